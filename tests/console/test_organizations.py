@@ -59,9 +59,9 @@ def test_a_ticket_waits_on_today_and_is_judged_by_its_own_times_once_matched(bro
         page.goto("/today")
         page.get_by_role("link", name="Organizations with tickets but no customer: 2").click()
         page.get_by_label("Customer: Free").fill("no such company")
-        page.keyboard.press("Enter")
-        expect(page.get_by_text("matches exactly one customer")).to_be_visible()
-        expect(page.get_by_text("<b>Paying</b>")).to_be_visible()
+        page.locator("#zendesk-2").get_by_role("button", name="Match").dispatch_event("click")
+        expect(page.get_by_role("alert").filter(has_text="no such company")).to_be_visible()
+        expect(page.get_by_text("<b>Paying</b>", exact=True)).to_be_visible()
         assert find_accessibility_problems(page) == []
         page.locator("#zendesk-2").get_by_role("button", name="No SLA").click()
         expect(page.get_by_text("Tickets waiting")).to_have_count(1)

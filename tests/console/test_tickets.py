@@ -18,7 +18,7 @@ from garant import client as api_client
 from garant.home import home_folder
 from services.console.screens.tickets.timeline import split_quote
 from shared.security.tokens import caller_token
-from tests.console.conftest import find_accessibility_problems, signed_in
+from tests.console.conftest import find_accessibility_problems, pick, signed_in
 from tests.garant_up import garant_in
 from tests.waiting import eventually
 
@@ -253,8 +253,8 @@ def test_a_phone_call_becomes_a_ticket(page: Page, installation: dict[str, str])
     page.get_by_label("Subject").fill(subject)
     page.get_by_role("button", name="Create ticket").click()
     expect(page.get_by_text("This field is required.")).to_be_visible()
-    page.get_by_label("Customer").press_sequentially("anna")
-    page.get_by_role("button", name="demo").click()
+    page.get_by_role("combobox", name="Customer").fill("anna")
+    page.get_by_role("button", name="Create ticket").dispatch_event("click")  # it only asks who called
     expect(page.get_by_label("Subject")).to_have_value(subject)
     expect(page.get_by_role("radio", name="Anna")).to_be_checked()
     assert find_accessibility_problems(page) == []
@@ -285,7 +285,7 @@ def test_a_phone_call_becomes_a_ticket(page: Page, installation: dict[str, str])
     page.locator("#matches [aria-selected]", has_text="New ticket").wait_for()
     page.keyboard.press("Enter")
     page.wait_for_url("**/tickets/new")
-    expect(page.get_by_label("Customer")).to_be_focused()
+    expect(page.get_by_role("combobox", name="Customer")).to_be_focused()
     page.keyboard.type("anna")
     page.keyboard.press("Enter")
     expect(page.get_by_role("complementary", name="Open tickets")).to_contain_text(subject)
@@ -307,9 +307,10 @@ def test_two_calls_are_two_tickets_and_nothing_typed_is_lost(page: Page) -> None
     first, second = (f"{what} {time.time_ns()}" for what in ("No sound", "No picture"))
     page.goto("/tickets/new?account=demo")
     page.get_by_label("Subject").fill(first)
-    page.get_by_role("button", name="Change").click()
-    page.get_by_role("searchbox", name="Customer").press_sequentially("anna")
-    page.get_by_role("button", name="demo").click()
+    page.get_by_role("button", name="Demo AG Remove").click()
+    expect(page.get_by_role("radio")).to_have_count(0)
+    pick(page, "Customer", "Demo AG")
+    expect(page.get_by_role("radio", name="Anna")).to_be_visible()
     expect(page.get_by_label("Subject")).to_have_value(first)
 
     other = page.context.new_page()
@@ -392,7 +393,7 @@ def test_an_email_in_quarantine_becomes_a_ticket_or_is_discarded(page: Page) -> 
     assert types["export.html"]["content-type"] == "application/octet-stream"
     assert types["export.html"]["content-disposition"].startswith("attachment")
 
-    expect(page.get_by_label("Customer")).to_have_value("demo")
+    expect(page.locator(".chip")).to_contain_text("Demo AG")
     page.get_by_role("button", name="Create ticket").click()
     expect(page.get_by_text("Any deadline counts from when it was received")).to_be_visible()
     assert find_ticket(wanted)["account"] == "demo"

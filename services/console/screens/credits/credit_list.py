@@ -78,11 +78,12 @@ def _read_statuses(request: RequestContext) -> tuple[str, ...]:
 def claim_ahead(request: StaffRequest) -> Response:
     """Records a claim for a month, quarter or year whose credit may not be granted yet."""
     form = request.form
-    subscription, period = form.id("subscription"), form.line("period").upper()
+    subscription = request.pickers["subscriptions"].read_one("subscription")
+    period = form.line("period").upper()
     if (dates := period_dates(period)) is None:
         form.refuse("period", "claim_period_unreadable")
     asked = read_claim(request, dates[0] if dates else None, None)
-    if not form.errors:
+    if subscription and not form.errors:
         with form.sending():
             send_claim(request, subscription, f"{subscription}/uptime/{period}", asked)
             return request.redirect("/credits?status=claimable", request.locale.text("claim_recorded"))

@@ -12,21 +12,26 @@ from garant.client.support.tickets import GET_LIMITS, LIST_TICKETS, OPEN_TICKET,
 from garant.time import Instant, format_instant
 from services.console.pages.forms import name_choices
 from services.console.people import Role
-from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, read_past_moment
+from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, read_customer, read_past_moment
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
 from shared.user_input.words import matches
 
 _ADDRESS = "/tickets/new"
-_FOUND_MOST = 6
 _OPEN_MOST = 5
-"""How many customers are offered, and how many open tickets of the one who was chosen."""
+"""How many of the customer's open tickets are shown."""
 
 
 @SCREEN.get("/new")
-def show(request: StaffRequest, account: str = "", q: str = "") -> Response:
-    """The form. Customers are found as one types (`q`); with an `account` one is chosen."""
-    text, account = q.strip()[:100], request.form.values.get("account", account)
+def show(
+    request: StaffRequest, account: str = "", q: str = "", account_picked: str | None = None
+) -> Response:
+    """The form, for the customer `account` or the only one whom `q` finds. The picker asks again with
+    `account_picked`, and `account` is then what was typed into it."""
+    if account_picked is not None:
+        account, q = account_picked, account
+    elif q.strip() and not account:
+        account = request.customers.find_account(q.strip()[:100]) or ""
     people = request.support.call(LIST_CONTACTS, account=account) if account else []
     open_tickets = (
         request.support.call(LIST_TICKETS, account=account, status="open", limit=_OPEN_MOST)
@@ -36,9 +41,8 @@ def show(request: StaffRequest, account: str = "", q: str = "") -> Response:
     return request.render(
         "new_ticket.html",
         account=account,
-        found=request.customers.search(text, limit=_FOUND_MOST) if text and not account else [],
         people=people,
-        likely_caller=_guess_caller(people, request.form.values.get("q", "")),
+        likely_caller=_guess_caller(people, q),
         open_tickets=open_tickets,
         severities=request.severity_choices(),
         kinds=name_choices(request.locale, "kind", KINDS),
@@ -48,18 +52,18 @@ def show(request: StaffRequest, account: str = "", q: str = "") -> Response:
 
 @SCREEN.post("/new", Role.SUPPORT)
 def open_ticket(request: StaffRequest) -> Response:
-    """Opens the ticket. A click on a customer, or Enter after a name, only chooses the customer."""
-    form = request.form
-    if (chosen := _choose_customer(request)) is not None:
-        kept = {name: value for name, value in form.values.items() if name != "contact"}
-        form.values = {**kept, "account": chosen}
-        response = show(request)
+    """Opens the ticket. After a name that was only typed, the form first comes back to ask who called."""
+    form, typed = request.form, request.form.values.get("account", "")
+    account = read_customer(request)
+    if account and (typed not in ("", account) or "choose" in form.values):  # earlier forms had that button
+        form.values = {name: value for name, value in form.values.items() if name != "contact"}
+        response = show(request, account, typed)
         response.headers["garant-draft"] = "keep"
         return response
     severity, kind = form.choice("severity", SEVERITIES), form.choice("kind", KINDS)
     received_at = read_past_moment(request, "received_at")
     ticket = {
-        "account": form.values.get("account"),
+        "account": account,
         "contact": form.values.get("contact") or None,
         "subject": form.line("subject", 300),
         "text": form.text("text", 100_000, required=False) or None,
@@ -77,7 +81,7 @@ def open_ticket(request: StaffRequest) -> Response:
                 answer = {"at": format_instant(opened.received_at)}
                 request.support.call(RESPOND, opened.ticket, body=answer, key=f"{form.key}.answered")
             return request.redirect(address, request.locale.text("ticket_opened"))
-    return show(request)
+    return show(request, account or "")
 
 
 @SCREEN.search
@@ -86,19 +90,6 @@ def find_form(request: RequestContext, text: str) -> Iterator[Match]:
     title, detail = request.locale.text("new_ticket"), request.locale.text("new_ticket_text")
     if request.person.has(Role.SUPPORT) and matches(text, f"{title} {detail}"):
         yield Match(title, _ADDRESS, detail)
-
-
-def _choose_customer(request: RequestContext) -> str | None:
-    """The customer who was clicked on, or whose name was typed; None where one was chosen before, or none is
-    found."""
-    form = request.form
-    if "choose" in form.values or form.values.get("account"):
-        return form.values.get("choose")
-    text = form.text("q", 100)
-    found = request.customers.search(text, limit=1) if text else []
-    if text and not found:
-        form.refuse("q", "no_such_customer")
-    return found[0].account if found else None
 
 
 def _guess_caller(people: list[Contact], typed: str) -> str:

@@ -64,17 +64,13 @@ def list_organizations(request: StaffRequest, q: str = "", start: int = 0) -> Re
 def match_organizations(request: StaffRequest, q: str = "", start: int = 0) -> Response:
     """Saves the fields `account-ORGANIZATION`: that of one row, or all suggestions on a page."""
     form = request.form
-    for field in [one for one in form.values if one.startswith("account-")]:
-        account: str | None = NO_SLA
-        if "no_sla" not in form.values:
-            account = request.customers.find_account(typed) if (typed := form.line(field, 100)) else None
-        if account is None:
-            form.refuse(field, "no_such_customer")
-            continue
-        with form.sending():
-            request.support.call(
-                MATCH_ORGANIZATION, field.removeprefix("account-"), body={"account": account}
-            )
+    fields = (one.removesuffix("_picked") for one in form.values if one.startswith("account-"))
+    for field in dict.fromkeys(fields):
+        if account := NO_SLA if "no_sla" in form.values else request.pickers["customers"].read_one(field):
+            with form.sending():
+                request.support.call(
+                    MATCH_ORGANIZATION, field.removeprefix("account-"), body={"account": account}
+                )
     request.announce("tickets")
     if form.errors:
         return list_organizations(request, q, start)

@@ -15,12 +15,8 @@ _CLOCK_SKEW_MS = 5 * MINUTE
 
 
 def read_customer(request: RequestContext, *, required: bool = True) -> str | None:
-    """The account of the customer whose company, person or id was typed into the field `account`."""
-    typed = request.form.line("account", 100, required=required)
-    account = request.customers.find_account(typed) if typed else None
-    if typed and account is None:
-        request.form.refuse("account", "no_such_customer")
-    return account
+    """The customer who was chosen in the field `account`."""
+    return request.pickers["customers"].read_one("account", required=required)
 
 
 def read_past_moment(request: RequestContext, name: str) -> int | None:
