@@ -130,10 +130,12 @@ def test_an_outage_links_to_its_incident_and_one_without_an_outage_is_listed(ser
 
 def test_an_incident_has_its_updates_marks_own_outages_and_post_mortem(services, publish):
     resolved, first = NOVEMBER.updates
-    publish(replace(NOVEMBER, updates=(resolved, replace(first, edited_at=instant(NOW)))))
+    news = replace(resolved, id="news", at=NOVEMBER.post_mortem.at, text={"en": "We have published it."})
+    publish(replace(NOVEMBER, updates=(news, resolved, replace(first, edited_at=instant(NOW)))))
 
     page = read(services, "/incidents/november")
 
+    assert "We have published it." not in page
     assert "november Resolved edited Affects: app Post-mortem" in words(page)
     assert re.search(r"Resolved \d.* It works again. Investigating edited .* We are looking.", words(page))
     assert "Outages 10 Nov 2026, 10:00 – 15:00 app 5 h Time zone" in words(page)

@@ -138,7 +138,7 @@ def own_incident_routes(
             "targets": name_targets(targets),
             "recovered": name_targets(targets & recovered),
             "outages": sorted(outages, key=lambda outage: (outage.starts_at, outage.target)),
-            "updates": [translate(update) for update in incident.updates],
+            "updates": [translate(update) for update in incident.reports],
             "post_mortem": incident.post_mortem and translate(incident.post_mortem),
         }
         return OwnIncident.model_validate(asdict(incident) | own)
@@ -179,7 +179,7 @@ def own_incident_routes(
             times = [(incident.opened_at, incident.resolved_at or NEVER)]
             times += [(one.starts_at, one.ends_at) for one in incident.outage_choices if one.included]
             if any(start < until and since <= end for start, end in times):
-                brief = replace(incident, updates=incident.updates[:1], post_mortem=None)
+                brief = replace(incident, updates=incident.reports[:1], post_mortem=None)
                 if own := await describe(brief, customer, language):
                     incidents.append(own)
         incidents.sort(key=lambda own: -own.opened_at)

@@ -187,15 +187,15 @@ def _change_entry(change: ConditionChange, site: Site, locale: Locale) -> FeedEn
 
 def _update_entry(posted: PostedUpdate, locale: Locale) -> FeedEntry:
     incident, update = posted.incident, posted.update
-    title = locale.label(incident.title, locale.text("incident"))
+    title, kind = locale.label(incident.title, locale.text("incident")), incident.classify_update(update)
     return FeedEntry(
         id=_urn(f"update/{incident.id}/{update.id}"),
         kind="update",
         at=update.at,
         updated_at=max(update.at, update.edited_at or 0, incident.edited_at or 0),
-        title=f"{title}{locale.text('colon')}{locale.text(f'status_{update.status}')}",
+        title=f"{title}{locale.text('colon')}{locale.text(f'status_{kind}')}",
         text=displayable(locale.pick(update.text)),
-        link=f"incidents/{incident.id}/#u-{update.id}",
+        link=f"incidents/{incident.id}/#{'post-mortem' if kind == 'post_mortem' else f'u-{update.id}'}",
     )
 
 

@@ -212,7 +212,7 @@ def _incident(
     incident: Incident, locale: Locale, components: Mapping[str, dict[str, Any]], url: str
 ) -> dict[str, Any]:
     monitoring = [update.at for update in incident.updates if update.status == "monitoring"]
-    updates = list(incident.updates)
+    updates = list(incident.reports)
     if written := incident.post_mortem:
         # Statuspage gives this update and its incident the status "postmortem". Programs that know only our
         # four statuses would refuse that, or take the incident for open.

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import date, timedelta
 from enum import StrEnum
+from itertools import pairwise
 from typing import Literal, get_args
 
 from msgspec import Struct
@@ -337,6 +338,21 @@ class Incident(Struct, frozen=True):
     def recovered_components(self) -> tuple[str, ...]:
         """The components that have recovered while the incident is still open."""
         return self.former_components if self.resolved_at is None else ()
+
+    def classify_update(self, update: Update) -> Status | Literal["post_mortem", "follow_up"]:
+        """What readers see an update as. Every update carries a status, but only one resolves the incident:
+        the announcement of the post-mortem, and any other later word, must not look like its end."""
+        before = next((old for new, old in pairwise(self.updates) if new.id == update.id), None)
+        if before is None or before.status != update.status:
+            return update.status
+        if self.post_mortem and self.post_mortem.at == update.at:
+            return "post_mortem"
+        return "follow_up" if update.status == "resolved" else update.status
+
+    @property
+    def reports(self) -> tuple[Update, ...]:
+        """The updates without the announcement of the post-mortem, for those who are shown that itself."""
+        return tuple(one for one in self.updates if self.classify_update(one) != "post_mortem")
 
     def with_components(self, components: Sequence[str] | None) -> Incident:
         """The incident after an update that names these components; None keeps them."""

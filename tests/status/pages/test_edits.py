@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -11,7 +12,7 @@ from sqlalchemy import Engine
 
 from garant.time import DAY, MINUTE, format_instant
 from services.status.pages.page_folder import PageFolder
-from services.status.site.model import Incident, PostMortem, Site
+from services.status.site.model import Incident, PostMortem, Site, Update
 from services.status.subscribers.dispatch import Dispatcher
 from services.status.subscribers.webhooks import add_webhook
 from services.status.writing.text_watcher import _read
@@ -91,6 +92,29 @@ def test_the_statuspage_api_has_the_post_mortem_as_an_update_with_a_known_status
         ("u0", "investigating", "b"),
     ]
     assert {one["updated_at"] for one in updates} == {format_instant(NOW)}
+
+
+def test_only_the_update_that_resolves_an_incident_looks_like_its_end() -> None:
+    news = Update("u3", NOW - DAY, "resolved", same("We have published it."))
+    later = Update("u2", NOW - 2 * DAY, "resolved", same("We have added disks."))
+    incident = replace(say("a"), updates=(news, later, *PAST_INCIDENT.updates))
+    kinds = [incident.classify_update(one) for one in incident.updates]
+    assert kinds == ["post_mortem", "follow_up", "resolved", "investigating"]
+    at_once = replace(PAST_INCIDENT, post_mortem=PostMortem(same("a"), PAST_INCIDENT.updates[0].at))
+    assert at_once.reports == PAST_INCIDENT.updates
+
+    site = showing(incident)
+    for path in ("en/", "en/components/web/", "en/history/2026-11/", "en/incidents/i-1/"):
+        page = render(site, f"{path}index.html")
+        dates = re.findall(r'<strong>Resolved</strong> · <time datetime="(.{10})', page)
+        assert set(dates) <= {"2026-11-09"}, path
+        assert re.search(r'Post-mortem.*\s?.*datetime="2026-11-27', page), path
+    items = json.loads(render(site, "en/feed.json"))["items"]
+    titles = [item["title"] for item in items if item["tags"] == ["update"]]
+    assert titles == ["a: Post-mortem", "a: Follow-up", "a: Resolved", "a: Investigating"]
+    (listed,) = json.loads(render(site, "api/v2/incidents.json"))["incidents"]
+    assert listed["resolved_at"] == format_instant(PAST_INCIDENT.updates[0].at)
+    assert [one["id"] for one in listed["incident_updates"]] == ["i-1-postmortem", "u2", "u1", "u0"]
 
 
 def test_only_the_post_mortem_is_markdown_and_the_history_links_to_it() -> None:

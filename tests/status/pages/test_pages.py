@@ -45,14 +45,14 @@ def test_the_banner_shows_the_overall_state(name: str, banner: str) -> None:
 
 def test_an_open_incident_is_in_the_banner_although_all_components_are_up() -> None:
     site = replace(sites.all_up(), incidents=(sites.OUTAGE,))
-    assert "All components are up; we’re working on an incident" in text_of(site)
+    assert "We’re working on an incident" in text_of(site)
 
 
 def test_without_reports_the_page_says_that_the_current_state_is_unknown() -> None:
     text = text_of(sites.silent())
     assert "No monitoring data has been received since 28 Nov 2026, 13:30:10" in text
     assert "All components are up" not in text
-    assert text.count(" No data 89 days ago") == 5
+    assert text.count(" No data 90 days") == 5
     assert "This page shows the last known status" in text_of(sites.silent(), "en/history/2026-11")
 
 
@@ -79,12 +79,28 @@ def test_months_show_uptime_rounded_down_gaps_and_the_promise() -> None:
     )
     site = sites.site(every)
     text = text_of(site, "en/components/web")
-    assert "November 2026 so far met 99.537% 99.5% 3 h –" in text
+    assert "November 2026 so far not final 99.537% 99.5% 3 h –" in text
     assert "October 2026 – – 99.5% – 31 days" in text
     assert "September 2026 met 99.999% 99.5% 1 s 3 days" in text
     assert "August 2026 breached 99.499% 99.5% 3 h 36 min" in text
-    this_month = "99.537% uptime this month · 99.5% SLA: met so far"
-    assert this_month in text_of(site)
+    assert "99.537% uptime this month · 99.5% SLA API" in text_of(site)
+
+
+def test_nothing_reassuring_stands_beside_a_component_that_is_down() -> None:
+    site = sites.one_down()
+    line = text_of(site).partition("API Down 90 days")[2].partition("Database")[0]
+    assert "Down since" in line
+    assert "%" not in line
+    assert 'class="kept"' not in render(site, "en/index.html")
+    resolved = replace(site, incidents=(replace(sites.OUTAGE, resolved_at=NOW),))
+    assert 'class="i up"' not in render(resolved, "en/incidents/i-2/index.html")
+    unticked = replace(site, incidents=(sites.OUTAGE.with_components(["web"]),))
+    assert "recovered" not in text_of(unticked) + text_of(unticked, "en/incidents/i-2")
+
+
+def test_the_notes_on_the_figures_are_folded() -> None:
+    notes = r"<details><summary>About these figures</summary>\s*<p>[^<]*rounded down"
+    assert re.search(notes, render(sites.all_up(), "en/index.html"))
 
 
 def test_outages_show_start_end_length_and_cause() -> None:
@@ -167,7 +183,7 @@ def test_maintenance_is_shown_in_each_phase() -> None:
     assert "Cancelled: Outgoing mail" in text_of(site, "en/history/2026-11")
     october = text_of(site, "en/history/2026-10")
     assert "Completed: Database" in october
-    assert "Downtime in this window counts against the SLA." in october
+    assert "Any downtime counts against the SLA." in october
 
 
 def test_an_incident_has_all_its_updates_the_newest_first() -> None:

@@ -176,7 +176,7 @@ def test_a_running_outage_has_no_length_and_its_entry_begins_with_an_earlier_inc
     assert "shop is down Began 30 Nov 2026, 17:17" in text
     assert "Down since 30 Nov 2026, 17:18" in text
     assert "42 minutes" not in text
-    assert "Local time (Central European Time)" in text
+    assert "Time zone Central European Time" in text
 
 
 def test_the_page_follows_the_outages_that_staff_have_added_and_removed() -> None:

@@ -56,20 +56,20 @@ def test_without_a_promise_there_are_figures_but_no_target_and_no_verdict():
 def test_a_yearly_promise_has_its_verdict_on_the_year():
     site = page_under(promising(period="year"), *outage("2026-08-02 10:00", 600)).at(NOW)
     assert [bool(one.quarter) for one in site.components["shop"].months] == [True] + [False] * 4
-    assert 'yearly SLA: <span class="kept">' in render(site, "index.html")
+    assert "yearly SLA</p>" in render(site, "index.html")
     assert '<th scope="row">2026 <small>so far' in render(site, COMPONENT)
 
 
 def test_a_year_that_can_still_be_met_is_not_called_breached_in_january():
     now = "2027-01-20 12:00"  # 99.5 % of a year allow 43 hours and 48 minutes
     site = page_under(promising(period="year"), *outage("2027-01-10 08:00", 43 * 60), until=now).at(now)
-    assert 'yearly SLA: <span class="below">below SLA so far' in render(site, "index.html")
+    assert 'yearly SLA: <span class="below">below so far' in render(site, "index.html")
 
 
 def test_the_verdict_on_a_year_has_the_downtime_and_the_gap_of_that_year():
     gap = state("2026-09-01 00:00", "unmeasured"), state("2026-09-21 00:00", "up")
     site = page_under(promising(period="year"), *outage("2026-08-02 10:00", 600), *gap).at(NOW)
-    assert "</span> (no data for 20 days)" in " ".join(render(site, "index.html").split())
+    assert "yearly SLA (no data for 20 days)" in " ".join(render(site, "index.html").split())
     year = render(site, COMPONENT).partition('<th scope="row">2026 ')[2].partition("<tr>")[0]
     assert " ".join(year.split()).endswith("<td>10 h<td>20 days")
 
@@ -83,23 +83,23 @@ def test_a_quarterly_promise_has_its_verdict_on_the_quarter():
         11: Quarter("99.175", met=None, over=False, can_recover=True),
         9: Quarter("99.547", met=True, over=True),
     }
-    assert 'quarterly SLA: <span class="below">below SLA so far' in render(site, "index.html")
+    assert 'quarterly SLA: <span class="below">below so far' in render(site, "index.html")
     assert render(site, COMPONENT).count('<span class="kept">') == 1
 
 
 @pytest.mark.parametrize(
     ("minutes", "met", "verdict", "words"),
     [
-        (1, True, "met_so_far", "met so far"),
-        (60, None, "below_so_far", "below SLA so far, can still be met"),
-        (216, None, "below_so_far", "below SLA so far, can still be met"),  # 0.5 % of November
-        (217, False, "missed", "breached"),
+        (1, True, "met_so_far", "SLA</p>"),
+        (60, None, "below_so_far", ">below so far<"),
+        (216, None, "below_so_far", ">below so far<"),  # 0.5 % of November
+        (217, False, "missed", ">breached<"),
     ],
 )
 def test_an_open_month_is_missed_only_once_it_can_no_longer_be_met(minutes, met, verdict, words):
     now = "2026-11-01 18:00"
     site = page_under(BUILT_IN, *outage("2026-11-01 10:00", minutes), until=now).at(now)
-    assert f">{words}</span>" in render(site, "index.html")
+    assert words in render(site, "index.html")
     assert ("breached" in render(site, COMPONENT)) == (verdict == "missed")
     [shop] = json.loads(render(site, "api/uptime.json"))["components"]
     assert (shop["met"], shop["verdict"]) == (met, verdict)
