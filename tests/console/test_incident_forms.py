@@ -13,6 +13,7 @@ from sqlalchemy import insert
 from garant.client import STATUS, SUPPORT, RequestRefused
 from garant.errors import Unavailable
 from garant.time import format_instant
+from services.console.screens.status_page.incidents import choose_texts
 from services.status.api import build_api, only_when
 from services.status.impact.api import impact_routes
 from services.status.settings import DATABASE
@@ -112,6 +113,37 @@ def test_what_was_suggested_goes_when_staff_write_a_title_and_tick_another_targe
     assert set(incident["title"].values()) == {"Slow network"}
     incident = publish(console, "target=bank", **{"target-bank": None, "component-api": "on"})
     assert (incident["is_private"], list_outages(incident)) == (False, [])
+
+
+@pytest.mark.parametrize(
+    ("typed", "published"),
+    [
+        ({"en": "Over.", "fr": "Fini."}, {"en": "Over.", "fr": "Fini."}),
+        ({"en": "Found.", "fr": "Trouvé."}, {"en": "Over.", "fr": "Fini."}),
+        ({"en": "Over.", "fr": "Fini. Sauf à Genève."}, {"fr": "Fini. Sauf à Genève."}),
+        ({"en": "Not yet.", "fr": "Pas encore."}, {"en": "Not yet.", "fr": "Pas encore."}),
+        ({}, {}),
+    ],
+)
+def test_an_offered_sentence_contradicts_neither_the_status_nor_what_was_written(typed, published):
+    sentences = {
+        "en": {"identified": "Found.", "resolved": "Over."},
+        "fr": {"identified": "Trouvé.", "resolved": "Fini."},
+    }
+    assert choose_texts(typed, "resolved", sentences) == published
+
+
+def test_the_offered_sentences_resolve_an_incident_and_its_post_mortem_does_not(console):
+    path = f"/incidents/{publish(console, 'target=api-1')['incident']}"
+    page = console.get(f"/status-page{path}").text
+    offered = dict(re.findall(r'<textarea [^>]*name="(text-\w+)"[^>]*>([^<]*)', page))
+    assert offered["text-de"].startswith("Wir untersuchen")
+    sent = {"form": form_token(page), "status": "investigating", "impact": "major", "then": "resolve"}
+    console.post(f"/status-page{path}", data=sent | offered)
+    assert STATUS.get(path)["updates"][0]["text"]["fr"].startswith("Cet incident est résolu.")
+    STATUS.request("PUT", f"{path}/post-mortem", {"text": {"en": "# Cause"}})
+    labels = re.findall(r"<header><b>(.*?)</b>", console.get(f"/status-page{path}").text)
+    assert labels == ["Post-mortem", "Resolved", "Investigating"]
 
 
 def test_customers_are_told_even_while_they_cannot_be_counted(console):

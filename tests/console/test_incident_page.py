@@ -91,14 +91,13 @@ def test_from_the_alert_to_told_customers_a_post_mortem_an_exclusion_and_goodwil
         expect(phone.locator("[data-language=en]").get_by_label("Title")).to_have_value("Checkout: outage")
         # The demonstration's mail server keeps all emails, and the form says so.
         expect(phone.locator("#audience-incident")).to_contain_text("people would get an email")
-        phone.keyboard.type("Nobody can pay at the moment.")
         assert find_accessibility_problems(phone) == []
         phone.get_by_role("button", name="Publish").tap()  # the third
 
         expect(phone.locator("#summary div", has_text="Customers told")).to_contain_text("2", timeout=60_000)
         (english,) = read_emails("florist@customers.example", "Checkout: outage")
-        assert "Nobody can pay at the moment." in english.get_body(("plain",)).get_content()
-        assert read_emails("libraire@customers.example", "panne")
+        assert "We are investigating this incident" in english.get_body(("plain",)).get_content()
+        assert read_emails("libraire@customers.example", "Panne")
         assert read_emails("miller@customers.example", "") == []
         page = phone.url
 
@@ -108,7 +107,7 @@ def test_from_the_alert_to_told_customers_a_post_mortem_an_exclusion_and_goodwil
         phone.get_by_label("Subscribers of the status page").uncheck()
         expect(phone.locator("#audience-update")).to_contain_text("2 people")
         phone.get_by_role("checkbox", name="Affected customers").uncheck()
-        expect(phone.locator("#audience-update")).to_contain_text("You have chosen to notify nobody.")
+        expect(phone.locator("#audience-update")).to_contain_text("Nobody gets an email.")
         phone.get_by_role("button", name="Publish and resolve").tap()
         phone.locator("article", has_text="at Florist").get_by_role("link", name="Edit").tap()
         phone.get_by_role("textbox", name="Message").fill("Paying works again.")

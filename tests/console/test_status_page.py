@@ -54,7 +54,17 @@ def test_an_incident_is_written_and_resolved_by_mouse(olga: Page, installation: 
     subscribe(installation)
     olga.get_by_role("link", name="Incidents").click()
     olga.get_by_role("link", name="Create incident").click()
-    write(olga, "", "We are looking for the cause.")
+    english, french = olga.locator("#field-text-en"), olga.locator("#field-text-fr")
+    status = olga.get_by_label("Status", exact=True)
+    status.select_option("identified")
+    expect(french).to_have_value(re.compile("^Nous avons identifié la cause"))
+    english.focus()
+    olga.keyboard.type("We are looking for the cause.")
+    status.select_option("investigating")
+    expect(french).to_be_empty()
+    olga.reload()  # the draft is back, without the sentences beside it
+    expect(english).to_have_value("We are looking for the cause.")
+    expect(french).to_be_empty()
     olga.get_by_role("button", name="Publish").click()
     expect(olga.get_by_text("This field is required.")).to_be_visible()
     write(olga, "Slow logins", "We are looking for the cause.")
@@ -86,7 +96,7 @@ def test_an_incident_is_written_and_resolved_by_mouse(olga: Page, installation: 
     olga.get_by_text("Post an update", exact=True).click()
     write(olga, "", "We have added disks.")
     olga.get_by_role("button", name="Publish").click()
-    expect(olga.locator("article", has_text="We have added disks.")).to_be_visible()
+    expect(olga.locator("article", has_text="We have added disks.")).to_contain_text("Follow-up")
     assert STATUS.get("/incidents", open=True) == []
 
 

@@ -86,7 +86,19 @@ function restoreDrafts(sentBack) {
     const draft = JSON.parse(localStorage.getItem(draftKey(form)));
     if (!draft) continue;
     for (const field of draftFields(form)) field.value = draft[field.name] ?? field.value;
+    offerSentences(form);
     form.dataset.changed = "";
+  }
+}
+
+/* Fields with data-sentences offer one for each status, until the person writes in any of them. */
+const isOffered = (field) => Object.values(JSON.parse(field.dataset.sentences ?? "{}")).includes(field.value);
+
+function offerSentences(form, edited) {
+  const fields = [...form.querySelectorAll("[data-sentences]")];
+  const unwritten = fields.filter((field) => field !== edited && (!field.value || isOffered(field)));
+  for (const field of unwritten) {
+    field.value = unwritten.length < fields.length ? "" : JSON.parse(field.dataset.sentences)[form.elements.status.value];
   }
 }
 
@@ -421,8 +433,10 @@ if (document.body.dataset.person !== undefined) {
   document.body.addEventListener("htmx:beforeSend", showProgress);
   document.addEventListener("input", (event) => {
     const form = event.target.closest("form[data-keep]");
+    if (form && event.target.matches("[data-sentences], [name=status]")) offerSentences(form, event.target);
     if (form) saveDraft(form);
   });
+  document.addEventListener("focusin", ({ target }) => { if (isOffered(target)) target.select(); });
   document.body.addEventListener("htmx:beforeRequest", (event) => {
     const form = event.detail.elt;
     if (form.matches("form[data-keep]")) event.detail.xhr.draftKey = draftKey(form);

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fastapi.responses import Response
@@ -30,6 +30,7 @@ from services.console.screens.status_page.screen import (
 )
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.task import call_if_offered
+from shared.locales.locale import LANGUAGES
 from shared.web.markdown import render_markdown
 
 IMPACTS = ("minor", "major", "critical", "none")
@@ -89,14 +90,30 @@ def _describe_form(
         "chosen_targets": () if is_sent else targets,
         "impacts": name_choices(request.locale, "impact", IMPACTS),
         "statuses": name_choices(request.locale, "status", STATUSES),
+        "sentences": _list_sentences(),
     }
 
 
-def _read_post(request: RequestContext) -> dict[str, Any]:
+def _list_sentences() -> dict[str, dict[str, str]]:
+    """The message that the forms offer, by language and status."""
+    locales = (read_locale(language, SCREEN.name) for language in LANGUAGES)
+    return {one.language: {status: one.text(f"sentence_{status}") for status in STATUSES} for one in locales}
+
+
+def choose_texts(
+    typed: Mapping[str, str], status: str, sentences: Mapping[str, Mapping[str, str]]
+) -> dict[str, str]:
+    """The texts to publish. What the person wrote replaces the offered sentences in all languages, because
+    those may contradict it. If they wrote nothing, the sentences are those of `status`."""
+    own = {language: text for language, text in typed.items() if text not in sentences[language].values()}
+    return own or {language: sentences[language].get(status, text) for language, text in typed.items()}
+
+
+def _read_post(request: RequestContext, status: str | None) -> dict[str, Any]:
     """What an incident and its updates have in common. An earlier status service knows only components."""
     form = request.form
     post = {
-        "text": read_texts(form, "text", TEXT_MOST),
+        "text": choose_texts(read_texts(form, "text", TEXT_MOST), status or "", _list_sentences()),
         "impact": form.choice("impact", IMPACTS),
         "components": read_components(form),
     }
@@ -115,7 +132,8 @@ def open_incident(request: StaffRequest) -> Response:
         for language, title in titles.items()
         if title != form.line(f"suggested-{language}", required=False)
     }
-    body = _read_post(request) | {"title": own or titles, "status": form.choice("status", STATUSES)}
+    status = form.choice("status", STATUSES)
+    body = _read_post(request, status) | {"title": own or titles, "status": status}
     tick, *outage = form.values.get("ended", "").split(" ")
     if tick in form.values:  # the outage that the form was opened for, unless its target was unticked
         body["outages"] = [dict(zip(("target", "starts_at", "ends_at"), outage, strict=False))]
@@ -157,7 +175,7 @@ def update(request: StaffRequest, incident: str) -> Response:
     resolves = form.values.get("then") == "resolve"
     status = "resolved" if resolves else form.choice("status", STATUSES)
     is_same = status == form.values.get("status_before")  # so it stays as it is
-    body = _read_post(request) | {"status": None if is_same else status}
+    body = _read_post(request, status) | {"status": None if is_same else status}
     if not form.errors and not _was_updated_meanwhile(request, incident):
         with form.sending():
             request.status.call(UPDATE_INCIDENT, incident, body=body, key=form.key)
