@@ -68,7 +68,8 @@ def console(tmp_path, clean_environment):
             serve_api(build_support(support, SupportSettings(), TOKEN, clock, list, list), "support")
         )
         for name in ("billing", "sla"):
-            stack.enter_context(serve_api(FastAPI(), name))
+            (empty := FastAPI()).get("/credits")(lambda: [])
+            stack.enter_context(serve_api(empty, name))
         client = SupportClient(os.environ["GARANT_SUPPORT_URL"], lambda: TOKEN, "GARANT_STATUS_SUPPORT")
         routes = [
             audience_routes(engine, lambda: projection.config, replica, client, clock),
@@ -90,7 +91,7 @@ def publish(console, query, **changes):
     fields = {"status": "investigating", "impact": "major", "text-en": "We are looking."}
     for tag in re.findall(r"<input [^>]*>", form):
         attributes = dict(re.findall(r'(\w+)="([^"]*)"', tag))
-        if attributes["type"] not in ("checkbox", "radio") or " checked" in tag:
+        if attributes.get("type") not in ("checkbox", "radio") or " checked" in tag:
             fields[attributes["name"]] = unescape(attributes.get("value", "on"))
     sent = {name: value for name, value in (fields | changes).items() if value is not None}
     return STATUS.get(console.post(NEW, data=sent).headers["location"].removeprefix("/status-page"))
@@ -111,8 +112,15 @@ def test_what_was_suggested_goes_when_staff_write_a_title_and_tick_another_targe
     changes = {"title-en": "Slow network", "component-api": None, "target-bank": "on"}
     incident = publish(console, "target=api-1", **changes)
     assert set(incident["title"].values()) == {"Slow network"}
-    incident = publish(console, "target=bank", **{"target-bank": None, "component-api": "on"})
+    incident = publish(console, "target=bank", **{"picked": "", "component-api": "on"})
     assert (incident["is_private"], list_outages(incident)) == (False, [])
+
+
+def test_a_typed_target_that_is_not_configured_is_published_only_once_confirmed(console):
+    assert publish(console, "target=api-1", targets="bank", targets_confirmed="bank")["targets"] == ["bank"]
+    sent = {"form": form_token(console.get(NEW).text), "status": "identified", "impact": "minor"}
+    answer = console.post(NEW, data=sent | {"title-en": "T", "text-en": "T", "targets": "bank"})
+    assert (answer.status_code, len(STATUS.get("/incidents", private=True))) == (422, 1)
 
 
 @pytest.mark.parametrize(

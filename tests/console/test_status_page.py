@@ -15,7 +15,7 @@ from garant.events.codec import decode_event
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES, Topic
-from tests.console.conftest import find_accessibility_problems, public_page
+from tests.console.conftest import find_accessibility_problems, pick, public_page
 from tests.waiting import eventually
 
 READER = "reader@status.example"
@@ -68,7 +68,10 @@ def test_an_incident_is_written_and_resolved_by_mouse(olga: Page, installation: 
     olga.get_by_role("button", name="Publish").click()
     expect(olga.get_by_text("This field is required.")).to_be_visible()
     write(olga, "Slow logins", "We are looking for the cause.")
-    olga.get_by_label("Application").check()
+    pick(olga, "Other affected targets", STATUS.get("/targets/demo-app")["name"])
+    expect(olga.get_by_text("Private incident")).to_be_visible()
+    olga.locator(".picker button").click()
+    olga.get_by_role("checkbox", name="Application").check()
     visitors = olga.frame_locator("#preview-incident iframe")
     expect(visitors.get_by_role("heading", name="Slow logins", include_hidden=True)).to_be_attached()
     assert find_accessibility_problems(olga) == []

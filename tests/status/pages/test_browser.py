@@ -169,7 +169,7 @@ def test_the_keyboard_reaches_every_link_in_order_and_the_focus_is_seen(
         "Subscribe",
         "API",
         "Web application",
-        "2 updates (The API refuses connections)",
+        "2\xa0updates (The API refuses connections)",
     ):
         assert expected in texts
     page.close()

@@ -88,7 +88,7 @@ def test_months_show_uptime_rounded_down_gaps_and_the_promise() -> None:
 
 def test_nothing_reassuring_stands_beside_a_component_that_is_down() -> None:
     site = sites.one_down()
-    line = text_of(site).partition("API Down 90 days")[2].partition("Database")[0]
+    line = text_of(site).partition("API Down 90 days")[2].partition("90 days")[0]
     assert "Down since" in line
     assert "%" not in line
     assert 'class="kept"' not in render(site, "en/index.html")

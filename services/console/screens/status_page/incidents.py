@@ -9,7 +9,7 @@ from fastapi.responses import Response
 
 from garant.client.status.incidents import GET_INCIDENT, OPEN_INCIDENT, UPDATE_INCIDENT, IncidentResponse
 from garant.client.status.page import GET_PAGE, PageResponse
-from garant.client.status.targets import GET_TARGET, LIST_TARGETS
+from garant.client.status.targets import GET_TARGET
 from garant.time import DAY, parse_instant
 from services.console.pages.forms import name_choices
 from services.console.pages.renderer import read_locale
@@ -29,13 +29,11 @@ from services.console.screens.status_page.screen import (
     read_texts,
 )
 from services.console.staff.request import RequestContext, StaffRequest
-from services.console.staff.task import call_if_offered
 from shared.locales.locale import LANGUAGES
 from shared.web.markdown import render_markdown
 
 IMPACTS = ("minor", "major", "critical", "none")
 STATUSES = ("investigating", "identified", "monitoring", "resolved")
-_MAX_OFFERED = 100
 _MAX_NAMED = 3
 
 
@@ -78,16 +76,11 @@ def _describe_form(
     incident: IncidentResponse | None = None,
 ) -> dict[str, Any]:
     """The values of a form for an incident or its update, in which `components` and `targets` are ticked."""
-    reach = request.start(lambda: read_audience(request, components, targets, incident))
-    listed = request.start(lambda: call_if_offered(request.status, LIST_TARGETS, limit=_MAX_OFFERED))() or []
-    named = [*targets, *read_targets(request.form)]
-    offered = {one.target: one.name for one in listed if one.target in named or not one.components}
     is_sent = "status" in request.form.values
     return form_values(request, page) | {
-        "reach": reach(),
-        "targets": {name: name for name in named} | offered,
+        "reach": read_audience(request, components, targets, incident),
+        "targets": request.pickers["targets"].read_names(targets),
         "chosen": () if is_sent else components,
-        "chosen_targets": () if is_sent else targets,
         "impacts": name_choices(request.locale, "impact", IMPACTS),
         "statuses": name_choices(request.locale, "status", STATUSES),
         "sentences": _list_sentences(),
@@ -117,7 +110,8 @@ def _read_post(request: RequestContext, status: str | None) -> dict[str, Any]:
         "impact": form.choice("impact", IMPACTS),
         "components": read_components(form),
     }
-    notify, targets = read_notify(form), read_targets(form)
+    form.values = {**form.values, "picked": " ".join(read_targets(form))}
+    notify, targets = read_notify(form), request.pickers["targets"].read("targets", unknown="ask")
     return post | notify | ({"targets": targets} if targets or notify else {})
 
 
@@ -135,7 +129,8 @@ def open_incident(request: StaffRequest) -> Response:
     status = form.choice("status", STATUSES)
     body = _read_post(request, status) | {"title": own or titles, "status": status}
     tick, *outage = form.values.get("ended", "").split(" ")
-    if tick in form.values:  # the outage that the form was opened for, unless its target was unticked
+    # The outage that the form was opened for, unless its target was taken off.
+    if tick in (*form.values, *(f"target-{one}" for one in read_targets(form))):
         body["outages"] = [dict(zip(("target", "starts_at", "ends_at"), outage, strict=False))]
     if not form.errors:
         with form.sending():

@@ -42,8 +42,8 @@ def read_components(form: Form) -> list[str]:
 
 
 def read_targets(form: Form) -> list[str]:
-    """The ids of the targets that are ticked beside the components."""
-    return _read_ticks(form, "target-")
+    """The ids of the targets that are picked beside the components, or named in a field `target-ID`."""
+    return [*form.values.get("picked", "").split(), *_read_ticks(form, "target-")]
 
 
 def _read_ticks(form: Form, prefix: str) -> list[str]:
