@@ -180,7 +180,8 @@ def queue_notice(
 ) -> bool | None:
     """Queues the email of the template `purpose`. Returns whether it is new; None for an invalid address."""
     values = {"name": to.name, **vendor_values(settings), **values}
-    whole = {"longest_value": ALL_WORDS_MOST} if purpose == "terms" else {}  # terms must not be cut short
+    # Terms must not be cut short.
+    whole: dict[str, Any] = {"longest_value": ALL_WORDS_MOST} if purpose == "terms" else {}
     rendered = render_email(purpose, to.language, values, **whole)
     email = write_email(settings, purpose, id, to, rendered, now, attachments=files)
     try:
