@@ -6,14 +6,18 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from playwright.sync_api import Browser, Page
 
 from cli.local.ports import free_port
+from garant.client.support.setup import GET_SETUP
 from services.console.access.diagnose_sign_in import diagnose
+from services.console.screens.system.connections import _try_part
 from services.console.settings import ConsoleSettings
 from tests.console.conftest import StartConsole, is_ready
+from tests.console.test_connections import NOTHING
 from tests.waiting import eventually
 
 HERE = Path(__file__).parent
@@ -125,7 +129,10 @@ def test_the_check_says_what_to_change(ports, mistake, level, text) -> None:
     }
     changed = {name: value.format(provider=provider, unused=free_port()) for name, value in mistake.items()}
 
-    (found,) = diagnose(ConsoleSettings(**right | changed))
+    (found,) = diagnose(settings := ConsoleSettings(**right | changed))
 
     assert found.level == level
     assert text in found.text
+    request = SimpleNamespace(console=SimpleNamespace(settings=settings))
+    result, problems = _try_part(request, GET_SETUP.read(NOTHING), "sign_in")
+    assert (result, len(problems)) == (("passed", 0) if level == "ok" else ("provider", 1))
