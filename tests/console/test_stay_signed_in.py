@@ -57,7 +57,6 @@ ROUTINE = """
 /status-page/preview/maintenance
 /status-page/subscribers
 /status-page/subscribers/export
-/system/mailbox
 /terms/comparison
 /terms/page
 /tickets/emails/sent/{email}/{decision}
@@ -238,7 +237,7 @@ def test_pages_warn_of_the_new_sign_in_only_where_a_form_needs_it(app, eve, stat
         paths = (
             "/people",
             "/status-page/subscribers/import",
-            "/system/mailbox",
+            "/system",
             "/status-page/incidents/new",
             "/tickets/new",
         )

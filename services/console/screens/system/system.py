@@ -30,7 +30,7 @@ SCREEN.post("/seller/issuer", Role.BILLING)(choose_issuer)
 SCREEN.get("/emails")(show_customer_emails)
 SCREEN.post("/emails", Role.BILLING)(save_customer_emails)
 SCREEN.get("/mailbox")(show_mailbox)
-SCREEN.post("/mailbox", Role.OPERATIONS, Role.ADMIN, is_routine=True)(try_connection)
+SCREEN.post("/mailbox", Role.OPERATIONS, Role.ADMIN)(try_connection)
 
 _RUNBOOKS = "/manual/docs/operations/runbooks"
 _TO_READ = (
