@@ -122,10 +122,9 @@ def running_with_history(home: Path) -> Iterator[dict[str, str]]:
     """A new installation in `home` with its made-up customers. Yields its environment, which this process
     has, too."""
     environment = new_environment(home) | {"GARANT_DEMO_HISTORY": "on"}
-    log = home / "logs" / "history.log"
     with pytest.MonkeyPatch.context() as patch:
         for name, value in environment.items():
             patch.setenv(name, value)
         with running(environment, check_pages=True):
-            eventually(lambda: log.exists() and "days of" in log.read_text())
+            assert "days of" in (home / "logs" / "history.log").read_text()
             yield environment

@@ -71,9 +71,9 @@ class LocalKafka:
         stop_process(self.process, STOP_S)
 
 
-def fetch_kafka(console: Console) -> list[Path]:
-    """Returns Kafka's jars. The first time they are downloaded and prepared for quick starts. Raises
-    JarsUnavailable."""
+def fetch_kafka(console: Console, *, record: bool = True) -> list[Path]:
+    """Returns Kafka's jars. The first time they are downloaded and, with `record`, prepared for quick
+    starts. Raises JarsUnavailable."""
     jars = fetch_jars(DEPLOY / "jars.lock", console)
 
     def run_once(option: str) -> None:
@@ -82,7 +82,8 @@ def fetch_kafka(console: Console) -> list[Path]:
             kafka = start_local_kafka(Path(folder), free_port(), jars, options=[option])
             stop_process(kafka.process, 4 * STOP_S)
 
-    record_start(jars, run_once)
+    if record:
+        record_start(jars, run_once)
     return jars
 
 

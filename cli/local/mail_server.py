@@ -31,9 +31,9 @@ PASSWORD = Token("mail", "GARANT_DEMO_MAIL_PASSWORD")
 _MAIN_CLASS = "com.icegreen.greenmail.standalone.GreenMailStandaloneRunner"
 
 
-def fetch_mail_server(console: Console) -> list[Path]:
-    """Returns GreenMail's jar. The first time it is downloaded and prepared for quick starts. Raises
-    JarsUnavailable."""
+def fetch_mail_server(console: Console, *, record: bool = True) -> list[Path]:
+    """Returns GreenMail's jar. The first time it is downloaded and, with `record`, prepared for quick
+    starts. Raises JarsUnavailable."""
     jars = fetch_jars(DEPLOY.parent / "mail" / "jars.lock", console)
 
     def run_once(option: str) -> None:
@@ -45,7 +45,8 @@ def fetch_mail_server(console: Console) -> list[Path]:
             time.sleep(0.05)
         stop_process(process, 120)
 
-    record_start(jars, run_once)
+    if record:
+        record_start(jars, run_once)
     return jars
 
 

@@ -54,14 +54,14 @@ class ProbesInvalid(OperatorError):
     """The probe configuration has mistakes; the message has each of them."""
 
 
-def mail_server(home: Path, demo: DemoSettings, console: Console) -> Program | None:
+def mail_server(home: Path, demo: DemoSettings, console: Console, *, record: bool = True) -> Program | None:
     """Returns the mail server; None if the settings give support a mailbox or a relay."""
     if any(os.environ.get(f"GARANT_SUPPORT_{name}") for name in ("IMAP_HOST", "SMTP_HOST", "MAIL_PROVIDER")):
         return None
     password = service_token(PASSWORD, demo.mail_password, home)
     return Program(
         "mail",
-        tuple(mail_command(fetch_mail_server(console), demo.smtp_port, demo.imap_port)),
+        tuple(mail_command(fetch_mail_server(console, record=record), demo.smtp_port, demo.imap_port)),
         {demo.smtp_port: "GARANT_DEMO_SMTP_PORT", demo.imap_port: "GARANT_DEMO_IMAP_PORT"},
         env=mail_environment(dict.fromkeys((SUPPORT, STAFF, CUSTOMER), password)),
     )

@@ -12,6 +12,7 @@ import signal
 import sys
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from importlib import import_module
 from pathlib import Path
@@ -23,7 +24,7 @@ from rich.markup import escape
 from cli.commands.ps import status_table
 from cli.format1.homes import refuse_old_home
 from cli.local.broker_logins import KAFKA_PASSWORDS, create_portal_secrets, require_logins
-from cli.local.demo.command import broken_flag
+from cli.local.demo.command import broken_flag, unfinished_flag
 from cli.local.demo.settings import DemoSettings
 from cli.local.empty.installation import (
     HoldsDemonstration,
@@ -52,9 +53,12 @@ from garant.client import SUPPORT
 from garant.client.support.contacts import LIST_CONTACTS
 from garant.errors import OperatorError
 from garant.home import home_folder
+from services.console.pages.renderer import read_locale
 from shared.kafka.permissions import user
 from shared.kafka.topic_admin import ensure_topics
 from shared.kafka.wait import wait_for_broker
+from shared.locales.locale import preferred_language
+from shared.runtime.demonstration import PROGRESS_FILE, STEPS
 from shared.runtime.shared_process import SHARING_SERVICES
 from shared.security.private_files import write_atomically
 from shared.security.tokens import PORTAL_TOKEN
@@ -65,6 +69,7 @@ _STARTING_S, _RUNNING_S = 0.05, 1.0
 """How often programs are checked."""
 _READY_S = 90.0
 _HISTORY_ACCOUNT = "alpine-analytics"
+_PROGRESS = "demo-progress"
 _NEEDED_BYTES = 100 * 1024 * 1024
 _USED_BY_SERVICES = (
     "alembic.command",
@@ -81,6 +86,8 @@ _USED_BY_SERVICES = (
 )
 """Imported once, while Kafka starts. Services are forked from this process, so they start faster and share
 memory."""
+_USED_BY_DEMO = (*(f"services.{name}.app" for name in SHARING_SERVICES), "cli.local.demo.history")
+_OBJECTS_PER_COLLECTION = 50_000
 
 
 @click.command()
@@ -98,13 +105,18 @@ def up(empty: bool = False) -> None:
     if wants_empty:
         check_home(home)
     with _running(home, console) as supervisor:
-        kafka = start_kafka(supervisor, home, settings, console)
-        mail = None if wants_empty else mail_server(home, demo, console)
-        supervisor.start([mail] if mail else [], {})
         # A process exports its traces under one service's name.
         is_apart = settings.services_apart or not wants_empty or os.environ.get(spans.ENDPOINT)
-        for name in _USED_BY_SERVICES if is_apart else ():
-            import_module(name)
+        if not wants_empty:
+            gc.set_threshold(_OBJECTS_PER_COLLECTION)  # the services inherit it, and start faster
+        modules = (_USED_BY_SERVICES if is_apart else ()) + (() if wants_empty else _USED_BY_DEMO)
+        # Recording the start of Java takes longer than it saves once, so a new demonstration leaves it out.
+        record = wants_empty or (home / "kafka").exists()
+        with ThreadPoolExecutor(1) as importer:  # its thread ends before a service is forked
+            importer.map(import_module, modules)
+            kafka = start_kafka(supervisor, home, settings, console, record=record)
+            mail = None if wants_empty else mail_server(home, demo, console, record=record)
+            supervisor.start([mail] if mail else [], {})
         gc.collect()
         gc.freeze()  # otherwise the next collection would write to the shared memory
         wait_for_kafka(supervisor, kafka, home, console)
@@ -115,19 +127,28 @@ def up(empty: bool = False) -> None:
             admit_portal(home, kafka)
         is_empty, has_demo_terms = _choose_content(home, kafka, settings, console, wants_empty=wants_empty)
         own_mail = mail is not None and not is_empty
-        programs = garant_programs(home, settings, demo, own_mail=own_mail, empty=is_empty)
-        supervisor.start(programs, env, () if is_apart else SHARING_SERVICES)
-        _wait_until_ready(supervisor, kafka, home, console)
         # A Kafka, mailbox or probes of somebody's own get no made-up customers.
         is_ours = own_mail and "bootstrap" not in KafkaSettings().model_fields_set
         is_demo = settings.probes is None and not is_empty
-        is_new = is_demo and _set_up_demo(console, with_history=demo.history and is_ours)
+        is_new = is_demo and demo.history and is_ours and not (has_demo_terms or unfinished_flag().exists())
+        if is_demo:
+            env[PROGRESS_FILE] = str(home / _PROGRESS)
+            write_atomically(home / _PROGRESS, STEPS[0].encode())
+        programs = garant_programs(home, settings, demo, own_mail=own_mail, empty=is_empty)
+        supervisor.start(programs, env, () if is_apart else SHARING_SERVICES)
+        heading = f"[b]{_word('preparing')}[/]  {_address('CONSOLE', settings.console_port)}/"
+        _wait_until_ready(supervisor, kafka, home, console, heading if is_new else "")
         if is_new:
+            write_atomically(home / _PROGRESS, STEPS[0].encode())  # again, if the services were late
             supervisor.start([demo_history(home, demo)], env)
+            _follow_history(supervisor, kafka, home, console)
+        elif is_demo:
+            _set_up_demo(console)
+        (home / _PROGRESS).unlink(missing_ok=True)
         notes = _list_notes(home, is_empty=is_empty, demo_terms=is_demo or has_demo_terms, own_mail=own_mail)
-        contact = _choose_contact(with_history=is_new) if own_mail and is_demo else None
+        contact = _choose_contact() if own_mail and is_demo else None
         portal = _describe_portal(settings, contact, own_mail=own_mail)
-        _print_next_steps(settings, console, notes, portal, contact, is_demo=is_demo, with_history=is_new)
+        _print_next_steps(settings, console, notes, portal, contact, is_demo=is_demo)
         report_started()
         _watch(supervisor, kafka, home)
 
@@ -165,7 +186,7 @@ def _running(home: Path, console: Console) -> Iterator[Supervisor]:
 
 
 def start_kafka(
-    supervisor: Supervisor, home: Path, settings: LocalSettings, console: Console
+    supervisor: Supervisor, home: Path, settings: LocalSettings, console: Console, *, record: bool = True
 ) -> KafkaSettings:
     """Starts a Kafka unless GARANT_KAFKA_BOOTSTRAP names one, and returns how to reach it. Raises
     BrokerFailed."""
@@ -178,7 +199,7 @@ def start_kafka(
             f"GARANT_KAFKA_SECURITY_PROTOCOL is {named.security_protocol}, but the Kafka that Garant starts "
             "itself has no encryption and no users. Set GARANT_KAFKA_BOOTSTRAP to yours."
         )
-    jars = fetch_kafka(console)
+    jars = fetch_kafka(console, record=record)
     on_server = require_logins(home, named) | WRITE_THROUGH if settings.public_apart else {}
     command = tuple(
         kafka_command(home / "kafka", settings.broker_port, jars, FEW_CLIENTS | on_server, SMALL_AT_REST)
@@ -202,8 +223,11 @@ def wait_for_kafka(supervisor: Supervisor, kafka: KafkaSettings, home: Path, con
         console.print(f"created   {len(created)} topics")
 
 
-def _wait_until_ready(supervisor: Supervisor, kafka: KafkaSettings, home: Path, console: Console) -> None:
-    """Waits until everything is ready, and says after a while what is not."""
+def _wait_until_ready(
+    supervisor: Supervisor, kafka: KafkaSettings, home: Path, console: Console, heading: str
+) -> None:
+    """Waits until everything is ready, and says after a while what is not. Prints the `heading` as soon as
+    the console answers."""
     deadline = time.monotonic() + _READY_S
     while waiting := supervisor.waiting():
         if time.monotonic() >= deadline:
@@ -211,10 +235,31 @@ def _wait_until_ready(supervisor: Supervisor, kafka: KafkaSettings, home: Path, 
                 f"[red]not ready[/] after {_READY_S:g} s: {', '.join(waiting)}. Logs: {home / 'logs'}"
             )
             deadline = math.inf
+            (home / _PROGRESS).unlink(missing_ok=True)  # the console then says what is wrong
             report_started()  # or systemd would end what does work
         time.sleep(_STARTING_S)
         _check_programs(supervisor, kafka, home)
+        if heading and "console" not in supervisor.waiting():
+            console.print(heading, soft_wrap=True)
+            heading = ""
     console.print(status_table(Run(os.getpid(), kafka.bootstrap, supervisor.components())))
+
+
+def _follow_history(supervisor: Supervisor, kafka: KafkaSettings, home: Path, console: Console) -> None:
+    """Prints each step, until the history is complete or has failed."""
+    shown = STEPS[0]
+    while any(one.name == "history" for one in supervisor.components()):
+        if (step := (home / _PROGRESS).read_text()) != shown:
+            shown = step
+            console.print(f"{STEPS.index(step) + 1}/{len(STEPS)}       {_word(f'preparing_{step}')}")
+        time.sleep(_STARTING_S)
+        _check_programs(supervisor, kafka, home)
+
+
+def _word(key: str) -> str:
+    """A text of the page that shows the progress, in the terminal's language."""
+    spoken = os.environ.get("LC_ALL") or os.environ.get("LANG", "")
+    return read_locale(preferred_language(spoken[:2]) or "en", "preparing").text(key)
 
 
 def _watch(supervisor: Supervisor, kafka: KafkaSettings, home: Path) -> None:
@@ -256,18 +301,14 @@ def _choose_content(
     return True, False
 
 
-def _set_up_demo(console: Console, *, with_history: bool) -> bool:
-    """Sets up the demo application's subscription. Returns whether its history is to be created, too: only in
-    a new installation."""
-    from cli.local.demo.subscription import has_subscription, set_up_demo
+def _set_up_demo(console: Console) -> None:
+    """Sets up the demo application's subscription."""
+    from cli.local.demo.subscription import set_up_demo
 
     try:
-        is_new = not has_subscription()
-        set_up_demo(time.time_ns() // 1_000_000, invoice=not with_history)
+        set_up_demo(time.time_ns() // 1_000_000)
     except OperatorError as problem:  # the services can be used without it
         console.print(f"[yellow]The demonstration could not be set up[/]: {problem}")
-        return False
-    return is_new and with_history
 
 
 def _list_notes(home: Path, *, is_empty: bool, demo_terms: bool, own_mail: bool) -> list[str]:
@@ -280,6 +321,11 @@ def _list_notes(home: Path, *, is_empty: bool, demo_terms: bool, own_mail: bool)
         notes.append(
             "[yellow]This installation has the demonstration's terms[/], by which an outage of seconds earns "
             f"every customer a credit. For real customers, {start_anew}."
+        )
+    if unfinished_flag().exists():
+        notes.append(
+            f"[red]The demonstration is incomplete[/]: see {escape(str(home))}/logs/history.log. For a "
+            "complete one, run `garant up` with a new GARANT_HOME."
         )
     if own_mail:
         notes.append("Emails go to a mail server on this machine, and reach nobody.")
@@ -294,10 +340,10 @@ def _list_notes(home: Path, *, is_empty: bool, demo_terms: bool, own_mail: bool)
     return notes
 
 
-def _choose_contact(*, with_history: bool) -> str:
-    """The address of the contact whose portal has most to show. An earlier start may have created her."""
+def _choose_contact() -> str:
+    """The address of the contact whose portal has most to show."""
     with suppress(OperatorError):
-        if with_history or SUPPORT.call(LIST_CONTACTS, account=_HISTORY_ACCOUNT):
+        if SUPPORT.call(LIST_CONTACTS, account=_HISTORY_ACCOUNT):
             return f"emily.ward@{_HISTORY_ACCOUNT}.example"
     return CUSTOMER
 
@@ -322,16 +368,10 @@ def _print_next_steps(
     contact: str | None,
     *,
     is_demo: bool,
-    with_history: bool,
 ) -> None:
-    history = "  (90 days of made-up customers appear there within seconds)" if with_history else ""
-    staff, page = (
-        escape(os.environ.get(f"GARANT_{name}_PUBLIC_URL", "").rstrip("/")) or f"http://{HOST}:{port}"
-        for name, port in (("CONSOLE", settings.console_port), ("STATUS", settings.status_port))
-    )
     lines = [
-        f"\n[b]Console:[/]     {staff}/{history}",
-        f"[b]Status page:[/] {page}/",
+        f"\n[b]Console:[/]     {_address('CONSOLE', settings.console_port)}/",
+        f"[b]Status page:[/] {_address('STATUS', settings.status_port)}/",
         f"[b]Portal:[/]      {portal}",
     ]
     if notes:
@@ -350,6 +390,10 @@ def _print_next_steps(
             "  " + _spell_commands(settings, "demo break", "demo mend", "invoice next demo-app"),
         ]
     console.print("\n".join([*lines, "\nCtrl-C stops everything."]), soft_wrap=True)
+
+
+def _address(service: str, port: int) -> str:
+    return escape(os.environ.get(f"GARANT_{service}_PUBLIC_URL", "").rstrip("/")) or f"http://{HOST}:{port}"
 
 
 def _spell_commands(settings: LocalSettings, *commands: str) -> str:

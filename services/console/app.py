@@ -32,15 +32,17 @@ from services.console.background.terms_comparisons import TermsComparisons
 from services.console.lookups.service_health import read_counters
 from services.console.pages.assets import Assets
 from services.console.pages.live_updates import LiveUpdates
+from services.console.pages.preparing import show_preparation
 from services.console.settings import SESSION_KEY, ConsoleSettings
 from services.console.staff import email_sign_in
 from services.console.staff.palette import search_screens
-from services.console.staff.request import Console, RequestContext, StaffRequest
+from services.console.staff.request import LANGUAGE_COOKIE, Console, RequestContext, StaffRequest
 from services.console.staff.screen import find_screens
 from services.console.staff.sign_in import sign_in_routes
 from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.clock import Clock, wall_clock
+from shared.runtime.demonstration import read_step
 from shared.runtime.metrics import register_process_metrics
 from shared.security.tokens import service_token
 from shared.service import health
@@ -79,7 +81,8 @@ def build_app(
     @contextlib.asynccontextmanager
     async def lifespan(_app: FastAPI) -> AsyncIterator[None]:
         updates = asyncio.create_task(live.run())
-        prepare_processes(MODULES)  # so that the first credit is explained as quickly as the others
+        if not read_step():  # the demonstration needs the processor first
+            prepare_processes(MODULES)  # so that the first credit is explained as quickly as the others
         log.info("console.started", port=settings.port)
         yield
         updates.cancel()
@@ -105,6 +108,7 @@ def build_app(
         app.include_router(screen.routes)
     app.mount("/static", Assets())
     _add_error_pages(app, console)
+    app.add_middleware(show_preparation, LANGUAGE_COOKIE)
     app.add_middleware(GZipMiddleware, minimum_size=500)
     app.add_middleware(BrowserSecurity, sessions=console.sessions, settings=settings)
     return app

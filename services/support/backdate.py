@@ -8,7 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Literal
 
-from sqlalchemy import Engine
+from sqlalchemy import Engine, update
 
 from garant import events
 from garant.time import Instant
@@ -16,7 +16,7 @@ from services.support.email.imap.mailbox import FetchedEmail
 from services.support.inbox.ingest_email import NO_UID, ingest_email
 from services.support.notifications.ticket_news import HISTORY_MAILBOX
 from services.support.settings import SupportSettings
-from services.support.tables import SUPPORT_DATABASE
+from services.support.tables import SUPPORT_DATABASE, outgoing_emails
 from services.support.tickets.replies import answer_ticket
 from services.support.tickets.ticket_commands import log_work
 from services.support.tickets.ticket_events import lock_ticket, record_event
@@ -37,9 +37,12 @@ def receive_email(engine: Engine, settings: SupportSettings, raw: bytes, at: int
 
 
 def reply(engine: Engine, settings: SupportSettings, ticket: str, text: str, at: int) -> None:
-    """Answers a ticket in the name of the current author."""
+    """Answers a ticket in the name of the current author. The email counts as sent then: in the outbox, it
+    would seem to have been stuck ever since."""
+    queued = update(outgoing_emails).filter_by(ticket=ticket, state="waiting")
     with write_transaction(engine) as connection:
         answer_ticket(connection, settings, ticket, text, fixed_clock(at))
+        connection.execute(queued.values(state="accepted", sent_at=at, attempts=1, next_attempt_at=None))
 
 
 def finish_ticket(

@@ -18,15 +18,17 @@ from cli.local.demo.probe_history import make_results, plan_near_miss, plan_outa
 from cli.local.find_broker import find_kafka
 from cli.platform.asyncapi import document
 from garant.client import BILLING, STATUS, SUPPORT
-from garant.events import CreditGranted, MonthClosed, SubscriptionStarted
+from garant.events import CreditGranted, MonthClosed, SubscriptionStarted, TargetStateChanged
 from garant.events.codec import decode_emitted_event, encode
 from garant.money import parse_amount
-from garant.time import HOUR, MINUTE, parse_instant
+from garant.time import DAY, HOUR, MINUTE, parse_instant
+from services.sla.projections.states.uptime_projection import apply_probe_event
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.topics import DEAD_LETTERS, REJECTED, TOPICS
 from tests.console.conftest import console_address
 from tests.console.console import OWN, form_token
+from tests.console.crawler import signed_in_client
 from tests.console.demonstration import ask_for_link, check_links_and_searches, portal_address
 from tests.garant_up import Garant, garant_in, running_with_history
 from tests.waiting import WITHIN_S, eventually
@@ -58,6 +60,21 @@ def test_one_server_misses_its_month_and_another_was_down_for_over_a_day(now: st
         ("cloud-geneva", 5 * HOUR),
         ("walser-dispo", 31 * HOUR),
     }
+
+
+@pytest.mark.parametrize("now", ["2026-04-01T05:10:00.000Z", "2026-12-23T20:59:00.000Z"])
+def test_few_slots_measure_the_whole_history_and_each_outage_exactly(now: str) -> None:
+    at = parse_instant(now)
+    outages, states = plan_outages(at), {}
+    results = make_results(at, 80, outages, clock=lambda: at)
+    events = [event for one in results for event in apply_probe_event(states, one, at)]
+    began = at // HOUR * HOUR - 90 * DAY
+    assert {(one.target, one.state, one.at) for one in events if isinstance(one, TargetStateChanged)} == {
+        *((target, "up", began) for target in states),
+        *((target, "down", one.starts_at) for target, one in outages.items()),
+        *((target, "up", one.ends_at) for target, one in outages.items()),
+    }
+    assert len(events) < 300
 
 
 @pytest.mark.parametrize(
@@ -92,10 +109,22 @@ def test_a_new_installation_starts_with_a_history_and_creates_it_once(
     tmp_path: Path, clean_environment: pytest.MonkeyPatch
 ) -> None:
     with running_with_history(tmp_path / "home") as environment:
+        _check_start(environment)
         _check_history(garant_in(environment))
         _check_portal(environment)
         _check_against_asyncapi(find_kafka())
         check_links_and_searches(console_address(environment))
+
+
+def _check_start(environment: dict[str, str]) -> None:
+    """The address came before the steps, and the first look at Today finds nothing stuck."""
+    printed = Path(f"{environment['GARANT_HOME']}.output").read_text()
+    assert printed.index(console_address(environment)) < printed.index("\n3/5") < printed.index("Console:")
+    assert "incomplete" not in printed
+    with signed_in_client(console_address(environment), "olga", "en") as client:
+        today = client.get("/today").raise_for_status().text
+    assert "Les rappels de rendez-vous" in today
+    assert "/tickets/emails" not in today
 
 
 def _check_history(garant: Garant) -> None:

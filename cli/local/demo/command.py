@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import signal
 import time
 from pathlib import Path
 
@@ -53,6 +54,7 @@ def create_history() -> None:
     """Create 90 days of a small vendor's customers, as `garant up` does in a new installation."""
     from cli.local.demo.history import create_history
 
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)  # it takes seconds, and half of it cannot be completed
     create_history(time.time_ns() // 1_000_000)
 
 
@@ -108,6 +110,11 @@ def wait(host: str, wait_s: float) -> None:
 def broken_flag() -> Path:
     """The demo application is broken while this file exists."""
     return home_folder().absolute() / "demo-is-broken"
+
+
+def unfinished_flag() -> Path:
+    """The demonstration has only a part of its history while this file exists."""
+    return home_folder().absolute() / "demo-is-unfinished"
 
 
 def _change(*, broken: bool) -> None:

@@ -7,7 +7,9 @@ functions, at the instants of the past.
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from pathlib import Path
 
@@ -16,6 +18,7 @@ from msgspec.structs import asdict
 
 from cli.local.demo.billing_history import Customer, issue_invoices, read_customers, start_subscriptions
 from cli.local.demo.claim_history import earn_credit, plan_claimed_outage, publish_plan
+from cli.local.demo.command import unfinished_flag
 from cli.local.demo.journal import wait_for_entry
 from cli.local.demo.probe_history import (
     HISTORY_DAYS,
@@ -28,7 +31,7 @@ from cli.local.demo.probe_history import (
     plan_outages,
 )
 from cli.local.demo.status_posts import call_as_olga
-from cli.local.demo.subscription import ACCOUNT, TARGET
+from cli.local.demo.subscription import ACCOUNT, TARGET, set_up_demo
 from cli.local.demo.ticket_history import create_tickets
 from cli.local.demo.wait import DemoFailed, wait_until
 from cli.local.find_broker import find_kafka
@@ -55,6 +58,8 @@ from services.support.settings import SupportSettings
 from shared.calendar import day_start, local_date
 from shared.clock import wall_clock
 from shared.kafka.publish import publish_events
+from shared.runtime.demonstration import PROGRESS_FILE, read_step
+from shared.security.private_files import write_atomically
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL
 from shared.user_input.yaml_document import read_bundled
@@ -69,25 +74,36 @@ def create_history(now_ms: int) -> None:
     has_customers = any(row.account != ACCOUNT for row in BILLING.read_all(LIST_SUBSCRIPTIONS))
     if has_customers or SUPPORT.call(LIST_TICKETS):
         raise DemoFailed("This installation has customers or tickets: a made-up history would mix with them.")
+    unfinished_flag().touch()
+    _report("measurements")
     customers, outages = read_customers(), plan_outages(now_ms)
     kafka, home, port = find_kafka(), home_folder(), LocalSettings().status_port
     near_miss, claimed = plan_near_miss(now_ms), plan_claimed_outage(wall_clock())
-    publish_plan(kafka, claimed)
     probed = outages | ({near_miss.target: near_miss.probed} if near_miss else {})
-    asyncio.run(publish_events(kafka, make_results(now_ms, port, probed), _SOURCE))
+    with ThreadPoolExecutor() as threads:  # each of the three keeps another service busy
+        results = threads.submit(
+            asyncio.run, publish_events(kafka, make_results(now_ms, port, probed), _SOURCE)
+        )
+        contacts = threads.submit(_add_contacts, customers)
+        set_up_demo(now_ms, invoice=False)
+        publish_plan(kafka, claimed)
+        results.result()
+        contacts.result()
     began = Instant(now_ms - HISTORY_DAYS * DAY)
     demo_was_up = TargetStateChanged(TARGET, began, "up", began, ())
     asyncio.run(publish_events(kafka, [*configure_servers(port), demo_was_up], _SOURCE))
-    _add_names(customers)
     _plan_maintenance(now_ms)
     if near_miss is not None:
         _correct_beginning(near_miss)
 
     # Subscriptions start only now, so that each month is complete when it is computed.
     _wait_for_journal(kafka, now_ms // HOUR * HOUR)
+    _report("tickets")
     billing_settings, support_settings = BillingSettings(), SupportSettings()
     billing = open_billing(billing_settings, home)
     start_subscriptions(billing, customers, now_ms)
+    for customer in customers:  # this also wakes billing, which then publishes the subscriptions
+        BILLING.call(PUT_CUSTOMER, customer.account, body=customer.address)
     accounts = {customer.account for customer in customers}
     wait_until(lambda: accounts <= _known_accounts(), "Support has not seen the subscriptions", _WAIT_S)
     support = open_support(support_settings, home)
@@ -97,6 +113,7 @@ def create_history(now_ms: int) -> None:
         for person, name in customer.people.items()
     }
     create_tickets(support, support_settings, people, outages, now_ms)
+    _report("invoices")
     credited = [one.account for one in customers if one.subscription.target in outages]
     wait_until(
         lambda: all(BILLING.call(LIST_SUBSCRIPTION_CREDITS, one) for one in credited),
@@ -104,15 +121,20 @@ def create_history(now_ms: int) -> None:
         _WAIT_S,
     )
     issue_invoices(billing, billing_settings.rules, customers, outages, now_ms)
+    _report("incident")
     _handle_incident(outages, customers)
     earn_credit(claimed, _WAIT_S)
+    unfinished_flag().unlink()
     click.echo(f"created {HISTORY_DAYS} days of {len(customers)} customers")
 
 
-def _add_names(customers: Sequence[Customer]) -> None:
-    """Stores the companies with their addresses, and their people."""
+def _report(step: str) -> None:
+    if read_step():
+        write_atomically(Path(os.environ[PROGRESS_FILE]), step.encode())
+
+
+def _add_contacts(customers: Sequence[Customer]) -> None:
     for customer in customers:
-        BILLING.call(PUT_CUSTOMER, customer.account, body=customer.address)
         for person, name in customer.people.items():
             contact = {"account": customer.account, "name": name, "language": customer.language}
             SUPPORT.call(PUT_CONTACT, person, body={**contact, "addresses": [customer.email(person)]})

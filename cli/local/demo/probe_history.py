@@ -107,18 +107,18 @@ def configure_servers(port: int) -> list[TargetConfigured]:
 def make_results(
     now_ms: int, port: int, outages: Mapping[str, Outage], clock: Clock = wall_clock
 ) -> Iterator[Event]:
-    """The results of each hour until `now_ms`, then of each minute until the present, which the agents
-    continue."""
+    """The results of each hour around the outages and before `now_ms`, then of each minute until the present,
+    which the agents continue. Other days have one slot, because every service works through each of them."""
     chance, hour = random.Random(HISTORY_DAYS), now_ms // HOUR * HOUR
-    start = hour - HISTORY_DAYS * DAY
-    yield from _declare(port, HOUR, start)
-    for slot in range(start, hour, HOUR):
-        yield from _probe(Instant(slot), port, outages, chance)
-    yield from _declare(port, MINUTE, hour)
-    slot = hour
+    hourly = [*outages.values(), Outage(hour, hour)]
+    slot, declared = hour - HISTORY_DAYS * DAY, 0
     while slot <= clock():
-        yield from _probe(Instant(slot), port, {}, chance)
-        slot += MINUTE
+        is_near = any(one.starts_at - DAY - HOUR < slot < one.ends_at + 2 * HOUR for one in hourly)
+        interval = MINUTE if slot >= hour else HOUR if is_near else DAY
+        if interval != declared:
+            yield from _declare(port, declared := interval, slot)
+        yield from _probe(Instant(slot), port, outages, chance)
+        slot += interval
 
 
 def _checks(port: int) -> tuple[Check, ...]:

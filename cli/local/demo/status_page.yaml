@@ -7,7 +7,7 @@ incident:
     de: Cloud Genève antwortet nicht
     fr: Cloud Genève ne répond plus
     it: Cloud Genève non risponde
-    en: Cloud Genève does not answer
+    en: Cloud Genève is unreachable
   updates:
     - after: 8
       status: investigating
@@ -15,13 +15,13 @@ incident:
         de: Zurzeit kann sich niemand anmelden. Wir suchen die Ursache.
         fr: Personne ne peut se connecter pour le moment. Nous cherchons la cause.
         it: Al momento nessuno può accedere. Stiamo cercando la causa.
-        en: Nobody can log in at present. We are looking for the cause.
+        en: Nobody can log in right now. We are investigating.
     - after: 55
       status: identified
       text:
         de: Eine Festplatte ist defekt. Wir ersetzen sie und stellen die Datenbank wieder her.
         fr: Un disque est défectueux. Nous le remplaçons et rétablissons la base de données.
-        it: Un disco è guasto. Lo stiamo sostituendo e ripristiniamo la banca dati.
+        it: Un disco si è rotto. Lo stiamo sostituendo, poi ripristineremo la banca dati.
         en: A disk has failed. We are replacing it and restoring the database.
     - after: 304
       status: resolved
@@ -29,7 +29,7 @@ incident:
         de: Alles funktioniert wieder, und es sind keine Daten verloren gegangen.
         fr: Tout fonctionne de nouveau, et aucune donnée n’est perdue.
         it: Tutto funziona di nuovo e nessun dato è andato perso.
-        en: Everything works again, and no data has been lost.
+        en: Everything is working again, and no data was lost.
   post_mortem:
     de: |
       # Was geschah
@@ -45,13 +45,13 @@ incident:
       - Nous testons la bascule chaque mois.
     it: |
       # Che cosa è successo
-      Un disco della banca dati si è guastato e **il disco di riserva non è subentrato**.
+      Un disco della banca dati si è rotto e **il disco di riserva non è subentrato**.
       # Che cosa cambiamo
       - La banca dati ora funziona su due server.
       - Proviamo il passaggio ogni mese.
     en: |
       # What happened
-      A disk of the database failed, and **the spare disk did not take over**.
+      A database disk failed, and **the spare disk did not take over**.
       # What we are changing
       - The database now runs on two servers.
       - We rehearse the failover every month.
@@ -73,9 +73,9 @@ maintenance:
     de: Neue Datenbankversion
     fr: Nouvelle version de la base de données
     it: Nuova versione della banca dati
-    en: New version of the database
+    en: Database upgrade
   text:
     de: Während der Arbeiten kann man sich für rund zehn Minuten nicht anmelden.
     fr: Pendant les travaux, la connexion sera impossible pendant une dizaine de minutes.
     it: Durante i lavori non sarà possibile accedere per circa dieci minuti.
-    en: During the work nobody can log in for about ten minutes.
+    en: Logging in will be unavailable for about ten minutes.

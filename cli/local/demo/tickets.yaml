@@ -9,7 +9,7 @@
   text: |
     Bonjour,
 
-    Depuis la mise à jour de la semaine dernière, l’export de la TVA met les montants en texte. Excel ne peut plus les additionner. Est-ce possible de corriger cela avant notre décompte trimestriel ?
+    Depuis la mise à jour de la semaine dernière, l’export de la TVA met les montants en texte. Excel ne peut plus les additionner. Est-ce possible de corriger cela avant notre décompte trimestriel ?
 
     Meilleures salutations
     Sylvie Rochat
@@ -71,7 +71,7 @@
     - after: 305
       by: olga
       text: |
-        Le service est rétabli. Un disque défectueux avait bloqué la base de données ; il est remplacé, et aucune donnée n’est perdue. L’avoir sera déduit de votre prochaine facture, sans démarche de votre part.
+        Le service est rétabli. Un disque défectueux avait bloqué la base de données ; il est remplacé, et aucune donnée n’est perdue. L’avoir sera déduit de votre prochaine facture, sans démarche de votre part.
     - after: 330
       text: |
         Merci pour votre réactivité, tout fonctionne.
@@ -83,7 +83,7 @@
   severity: serious
   kind: global
   text: |
-    Bonjour, le logiciel ne répond plus depuis ce matin. Je ne peux plus imprimer mes bulletins de travail. Est-ce général ?
+    Bonjour, le logiciel ne répond plus depuis ce matin. Je ne peux plus imprimer mes bulletins de travail. Est-ce général ?
 
     Pascal Berset
   thread:
@@ -110,7 +110,7 @@
       text: |
         Buongiorno,
 
-        no, il nostro server di Ginevra è guasto. Ci stiamo lavorando, e Le scriviamo appena tutto funziona di nuovo.
+        no, il nostro server di Ginevra non risponde. Ci stiamo lavorando, e Le scriviamo appena tutto funziona di nuovo.
   state: closed
 - from: chiara.bernasconi
   days: 58
@@ -232,7 +232,7 @@
   text: |
     Bonjour,
 
-    Je voudrais imprimer des étiquettes avec le millésime et le numéro de cuve. Le modèle actuel ne prévoit que le nom du vin. Pouvez-vous m’en préparer un ?
+    Je voudrais imprimer des étiquettes avec le millésime et le numéro de cuve. Le modèle actuel ne prévoit que le nom du vin. Pouvez-vous m’en préparer un ?
 
     Jean-Luc Favre
     Domaine Favre
@@ -242,7 +242,7 @@
       text: |
         Bonjour Monsieur Favre,
 
-        Le modèle « Étiquette cave » est prêt, avec le millésime et la cuve. Vous le trouvez sous Documents, Modèles.
+        Le modèle « Étiquette cave » est prêt, avec le millésime et la cuve. Vous le trouvez sous Documents, Modèles.
   work: 45
   state: closed
 - from: ueli.aeschbacher
@@ -384,7 +384,7 @@
   text: |
     Bonjour,
 
-    Les patients ne reçoivent plus les rappels de rendez-vous par SMS depuis hier soir. Nous avons déjà eu trois absences ce matin. Pouvez-vous regarder rapidement ?
+    Les patients ne reçoivent plus les rappels de rendez-vous par SMS depuis hier soir. Nous avons déjà eu trois absences ce matin. Pouvez-vous regarder rapidement ?
 
     Aline Pittet
     Réception, Clinique du Lac

@@ -85,7 +85,12 @@ def render_page(template: str, context: PageRequest, values: dict[str, Any]) -> 
         "recent": lambda instant: locale.recent(milliseconds(instant), context.now, context.zone),
         "distance": lambda instant: locale.distance(milliseconds(instant), context.now),
     }
-    return _environment().get_template(template).render({**shared, **values})
+    return render_template(template, **{**shared, **values})
+
+
+def render_template(template: str, /, **values: Any) -> str:
+    """A page that needs nothing of a request."""
+    return _environment().get_template(template).render(values)
 
 
 class _Environment(Environment):

@@ -22,13 +22,15 @@ from services.console.access.browser_security import add_security_headers, is_sa
 from services.console.background.credit_explanations import CreditExplanations
 from services.console.background.evidence_files import EvidenceFiles
 from services.console.pages.assets import Assets
+from services.console.pages.preparing import show_preparation
 from services.console.portal import credit_links, pages, sign_in
-from services.console.portal.customer_request import CustomerContext, Portal, read_customer
+from services.console.portal.customer_request import LANGUAGE_COOKIE, CustomerContext, Portal, read_customer
 from services.console.portal.error_pages import add_error_pages
 from services.console.portal.settings import PortalSettings
 from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.clock import Clock, wall_clock
+from shared.runtime.demonstration import read_step
 from shared.runtime.metrics import register_process_metrics
 from shared.security.tokens import PORTAL_TOKEN, service_token
 from shared.service import health
@@ -53,7 +55,8 @@ def build_app(
 
     @contextlib.asynccontextmanager
     async def lifespan(_app: FastAPI) -> AsyncIterator[None]:
-        prepare_processes(MODULES)  # so that the first credit is explained as quickly as the others
+        if not read_step():  # the demonstration needs the processor first
+            prepare_processes(MODULES)  # so that the first credit is explained as quickly as the others
         log.info("portal.started", port=settings.port)
         yield
         portal.calls.shutdown(wait=False, cancel_futures=True)
@@ -72,6 +75,7 @@ def build_app(
     app.get("/static/brand/{name}")(portal.vendor.serve_file)
     app.mount("/static", Assets())
     add_error_pages(app)
+    app.add_middleware(show_preparation, LANGUAGE_COOKIE)
     app.add_middleware(GZipMiddleware, minimum_size=500)
     app.add_middleware(_protect_browsers, settings.secure)
     return app

@@ -29,6 +29,7 @@ from services.status.site.model import Site
 from services.status.writing.text_watcher import SHOWN_MS, TextWatcher
 from shared.clock import Clock
 from shared.locales.locale import Language
+from shared.runtime.demonstration import read_step
 
 log = structlog.get_logger()
 
@@ -150,6 +151,8 @@ class PageWriter:
 
     def _may_write(self) -> bool:
         """Whether new pages would be at least as current as those in the folder."""
+        if read_step() and self.has_page:
+            return False  # half of the demonstration's history would show a past incident as open
         if self.knows_everything:
             return True
         if time.monotonic() - self._started_at < PATIENCE_S:

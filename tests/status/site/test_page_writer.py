@@ -75,6 +75,19 @@ async def test_earlier_pages_stay_until_all_events_are_read(pages: Pages) -> Non
     assert pages.front() != "earlier"
 
 
+async def test_only_a_first_page_is_written_while_the_demonstration_is_prepared(pages, monkeypatch):
+    monkeypatch.setattr(page_writer, "read_step", lambda: "incident")
+    async with pages.writing():
+        pages.catch_up()
+        await until(lambda: pages.site_on_disk)
+        first = pages.site_on_disk
+        pages.writer.request_write()
+        await asyncio.sleep(0.7)
+        assert pages.writer.site is first
+        monkeypatch.setattr(page_writer, "read_step", lambda: "")
+        await until(lambda: pages.writer.site is not first)
+
+
 async def test_a_plan_that_is_no_longer_public_goes_although_no_event_can_be_read(pages):
     PageFolder(pages.folder).write(sites.with_sla())
     async with pages.writing():

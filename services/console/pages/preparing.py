@@ -1,0 +1,26 @@
+"""The page that stands in for the console and the portal while `garant up` prepares the demonstration."""
+
+from __future__ import annotations
+
+from starlette.requests import Request
+from starlette.responses import HTMLResponse
+from starlette.types import ASGIApp, Receive, Scope, Send
+
+from services.console.pages.context import choose_language
+from services.console.pages.renderer import read_locale, render_template
+from shared.runtime.demonstration import STEPS, read_step
+
+_UNAFFECTED = ("/live", "/ready", "/metrics", "/events", "/static/")
+
+
+def show_preparation(app: ASGIApp, language_cookie: str) -> ASGIApp:
+    """The browser asks for the same address every second, and so goes on by itself."""
+
+    async def respond(scope: Scope, receive: Receive, send: Send) -> None:
+        if scope["type"] != "http" or scope["path"].startswith(_UNAFFECTED) or not (step := read_step()):
+            return await app(scope, receive, send)
+        locale = read_locale(choose_language(Request(scope), language_cookie), "preparing")
+        page = render_template("preparing/page.html", locale=locale, t=locale.text, step=step, steps=STEPS)
+        await HTMLResponse(page, 503, {"Refresh": "1"})(scope, receive, send)
+
+    return respond
