@@ -24,8 +24,8 @@ from rich.markup import escape
 from cli.commands.ps import status_table
 from cli.format1.homes import refuse_old_home
 from cli.local.broker_logins import KAFKA_PASSWORDS, create_portal_secrets, require_logins
-from cli.local.demo.command import broken_flag, unfinished_flag
-from cli.local.demo.settings import DemoSettings
+from cli.local.demo.command import broken_flag
+from cli.local.demo.settings import DemoSettings, unfinished_flag
 from cli.local.empty.installation import (
     HoldsDemonstration,
     check_home,

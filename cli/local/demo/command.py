@@ -112,11 +112,6 @@ def broken_flag() -> Path:
     return home_folder().absolute() / "demo-is-broken"
 
 
-def unfinished_flag() -> Path:
-    """The demonstration has only a part of its history while this file exists."""
-    return home_folder().absolute() / "demo-is-unfinished"
-
-
 def _change(*, broken: bool) -> None:
     settings, flag = DemoSettings(), broken_flag()
     began = format_instant(time.time_ns() // 1_000_000 - _SLOT_MS)

@@ -18,7 +18,6 @@ from msgspec.structs import asdict
 
 from cli.local.demo.billing_history import Customer, issue_invoices, read_customers, start_subscriptions
 from cli.local.demo.claim_history import earn_credit, plan_claimed_outage, publish_plan
-from cli.local.demo.command import unfinished_flag
 from cli.local.demo.journal import wait_for_entry
 from cli.local.demo.probe_history import (
     HISTORY_DAYS,
@@ -30,6 +29,7 @@ from cli.local.demo.probe_history import (
     plan_near_miss,
     plan_outages,
 )
+from cli.local.demo.settings import unfinished_flag
 from cli.local.demo.status_posts import call_as_olga
 from cli.local.demo.subscription import ACCOUNT, TARGET, set_up_demo
 from cli.local.demo.ticket_history import create_tickets

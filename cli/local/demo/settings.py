@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 from pydantic import Field, SecretStr
 from pydantic_settings import SettingsConfigDict
 
 from cli.local.ports import HOST
+from garant.home import home_folder
 from shared.settings import Settings
 
 
@@ -29,3 +32,8 @@ class DemoSettings(Settings):
     imap_port: int = Field(default=28143, ge=1, le=65_535)
     mail_password: SecretStr = SecretStr("")
     """The password of every mailbox; empty: the one in GARANT_HOME/mail.token."""
+
+
+def unfinished_flag() -> Path:
+    """The demonstration has only a part of its history while this file exists."""
+    return home_folder().absolute() / "demo-is-unfinished"
