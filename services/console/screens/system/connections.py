@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from fastapi.responses import Response
 
@@ -52,7 +52,7 @@ def find_missing(setup: SetupResponse, console: ConsoleSettings | None) -> dict[
     """The groups of settings that each part lacks. Mail servers without an address of the vendor's own are
     taken to be the demonstration's."""
     is_own, own = bool(setup.address or setup.provider), {"address": setup.address}
-    parts = {
+    parts: dict[str, Mapping[str, object]] = {
         "sends": own | {"smtp": is_own and setup.sends},
         "receives": own | {"imap": is_own and setup.receives, "senders": is_own and setup.authenticates},
         "sign_in": {"sign_in": not console or console.email_sign_in or console.oidc_issuer},
