@@ -134,9 +134,9 @@ def write_post_mortem(connection: Connection, incident: str, new: NewPostMortem,
     if earlier is None:
         page_texts = partial(read_translations, "services.status.pages", "translations")
         sentence = {language: page_texts(language)["post_mortem_news"] for language in LANGUAGES}
-        written = PostMortem(text, clock())
+        written = PostMortem(text, now := clock())
         news = NewUpdate.model_validate(new.model_dump() | {"text": sentence})
-        update_incident(connection, incident, news, (), lambda: written.at)
+        update_incident(connection, incident, news, (), lambda: now)
     else:
         written = earlier if text == earlier.text else PostMortem(text, earlier.at, clock())
     return _change(connection, incident, post_mortem=_to_json(written))
