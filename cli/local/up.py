@@ -302,11 +302,13 @@ def _choose_content(
 
 
 def _set_up_demo(console: Console) -> None:
-    """Sets up the demo application's subscription."""
+    """Sets up the demo application's subscription, and continues a history that an earlier start created."""
+    from cli.local.demo.history import continue_history
     from cli.local.demo.subscription import set_up_demo
 
     try:
         set_up_demo(time.time_ns() // 1_000_000)
+        continue_history(time.time_ns() // 1_000_000)
     except OperatorError as problem:  # the services can be used without it
         console.print(f"[yellow]The demonstration could not be set up[/]: {problem}")
 

@@ -14,7 +14,7 @@ import pytest
 
 from cli.audit.replay import replay_lines
 from cli.local.demo.claim_history import plan_claimed_outage
-from cli.local.demo.probe_history import make_results, plan_near_miss, plan_outages
+from cli.local.demo.probe_history import make_current_results, make_results, plan_near_miss, plan_outages
 from cli.local.find_broker import find_kafka
 from cli.platform.asyncapi import document
 from garant.client import BILLING, STATUS, SUPPORT
@@ -75,6 +75,10 @@ def test_few_slots_measure_the_whole_history_and_each_outage_exactly(now: str) -
         *((target, "up", one.ends_at) for target, one in outages.items()),
     }
     assert len(events) < 300
+
+    next_day = make_current_results(at + DAY, 80, ["cloud-zurich"])
+    *_, resumed, observed = [event for one in next_day for event in apply_probe_event(states, one, at + DAY)]
+    assert (resumed.state, resumed.at, observed.targets) == ("up", at + DAY, ("cloud-zurich",))
 
 
 @pytest.mark.parametrize(

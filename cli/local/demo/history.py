@@ -25,6 +25,7 @@ from cli.local.demo.probe_history import (
     NearMiss,
     Outage,
     configure_servers,
+    make_current_results,
     make_results,
     plan_near_miss,
     plan_outages,
@@ -41,9 +42,10 @@ from garant.client import BILLING, STATUS, SUPPORT
 from garant.client.billing.credits import GIVE_GOODWILL, LIST_SUBSCRIPTION_CREDITS
 from garant.client.billing.customers import PUT_CUSTOMER
 from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS
+from garant.client.status.budgets import LIST_BUDGET_CAUSES
 from garant.client.status.incidents import OPEN_INCIDENT, UPDATE_INCIDENT, WRITE_POST_MORTEM, IncidentResponse
 from garant.client.status.maintenance import PLAN_MAINTENANCE
-from garant.client.status.targets import CORRECT_DOWNTIME, EXCLUDE_DOWNTIME, GET_TARGET
+from garant.client.status.targets import CORRECT_DOWNTIME, EXCLUDE_DOWNTIME, GET_MEASURING, GET_TARGET
 from garant.client.support.contacts import LIST_ACCOUNTS, PUT_CONTACT
 from garant.client.support.outages import PUT_OUTAGES
 from garant.client.support.tickets import LIST_TICKETS
@@ -126,6 +128,19 @@ def create_history(now_ms: int) -> None:
     earn_credit(claimed, _WAIT_S)
     unfinished_flag().unlink()
     click.echo(f"created {HISTORY_DAYS} days of {len(customers)} customers")
+
+
+def continue_history(now_ms: int) -> None:
+    """After a long stop, the made-up servers would count as unmonitored until the agents' next minute. This
+    reports them at once. Raises DemoFailed and RequestRefused."""
+    measuring, port = STATUS.call(GET_MEASURING), LocalSettings().status_port
+    if silent := {one.target for one in SERVERS if measuring.get(one.target) == "silent"}:
+        asyncio.run(publish_events(find_kafka(), make_current_results(now_ms, port, silent), _SOURCE))
+        wait_until(
+            lambda: all(silent.isdisjoint(one.unmeasured_targets) for one in STATUS.call(LIST_BUDGET_CAUSES)),
+            "The status service has not seen the servers",
+            _WAIT_S / 4,
+        )
 
 
 def _report(step: str) -> None:

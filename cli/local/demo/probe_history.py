@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from datetime import timedelta
 
 from msgspec import Struct
@@ -119,6 +119,13 @@ def make_results(
             yield from _declare(port, declared := interval, slot)
         yield from _probe(Instant(slot), port, outages, chance)
         slot += interval
+
+
+def make_current_results(now_ms: int, port: int, targets: Collection[str]) -> Iterator[ProbeResults]:
+    """The results of the minute that has begun, in which the `targets` are up."""
+    for location in LOCATIONS:
+        results = [one for name in targets for one in _outcomes(name, location, port, None, random.Random())]
+        yield ProbeResults(location, Instant(now_ms // MINUTE * MINUTE), tuple(results))
 
 
 def _checks(port: int) -> tuple[Check, ...]:
