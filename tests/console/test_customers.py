@@ -63,17 +63,18 @@ def test_a_customer_is_added_and_changed_by_mouse(page: Page) -> None:
     id = f"alpenblick-{secrets.token_hex(4)}"
     page.get_by_role("link", name="Customers").click()
     page.get_by_role("link", name="New customer").click()
-    page.get_by_label("Customer").fill(id)
-    page.get_by_label("Subscription").fill(f"{id}-shop")
+    page.get_by_label("Company or full name").fill(id.replace("-", " ").title())
     page.get_by_label("Price").fill("a lot")
     page.get_by_label("Currency").select_option("CHF")
     page.get_by_role("button", name="Create subscription").click()
     expect(page.get_by_text("An amount such as 1234.50")).to_be_visible()
-    expect(page.get_by_label("Subscription")).to_have_value(f"{id}-shop")
+    expect(page.get_by_label("Company or full name")).not_to_have_value("")
     assert find_accessibility_problems(page) == []
     page.get_by_label("Price").fill("1’200")
     page.get_by_role("button", name="Create subscription").click()
 
+    page.wait_for_url(f"**/customers/{id}/address")
+    expect(page.get_by_label("Company or full name")).to_have_value(id.replace("-", " ").title())
     company = f"Alpenblick {id[-8:]} AG"
     page.get_by_label("Company or full name").fill(company)
     page.get_by_label("Postcode").fill("3920")
@@ -87,7 +88,7 @@ def test_a_customer_is_added_and_changed_by_mouse(page: Page) -> None:
     expect(page.get_by_role("heading", name=company)).to_be_visible()
     expect(page.get_by_text("CHF 1,200.00 per year")).to_be_visible()
     # Support learns of the subscription from the log.
-    assert eventually(lambda: SUPPORT.get("/accounts", search=f"{id}-shop"))[0]["account"] == id
+    assert eventually(lambda: SUPPORT.get("/accounts", search=id))[0]["account"] == id
 
     page.get_by_role("link", name="Add contact").click()
     page.get_by_label("Name").fill("Regula Ammann")
@@ -270,6 +271,7 @@ def fill_new_customer(page: Page, price: str = "1200") -> str:
     """Fills in the form for a new customer, and returns its id."""
     id = f"customer-{secrets.token_hex(4)}"
     page.goto("/customers/subscriptions/new")
+    page.get_by_text("Choose the IDs yourself").click()
     for name, typed in (("account", id), ("subscription", id), ("price", price)):
         page.locator(f"#field-{name}").fill(typed)
     page.locator("#field-currency").select_option("CHF")

@@ -37,6 +37,7 @@ def console(tmp_path: Path) -> Iterator[TestClient]:
     support.get("/account-ids")(
         lambda search="": {"": list("abcdef"), "eva@example.com": ["b"]}.get(search, [])
     )
+    support.get("/accounts")(lambda: [])
     with (
         billing_database("sqlite", tmp_path) as engine,
         serve_api(build_api(engine, RULES, TOKEN, clock, list, list), "billing"),
@@ -99,3 +100,29 @@ def test_a_customer_is_named_by_company_account_or_person(console: TestClient) -
         ("Client 1", [], ["Client 10"]),
     ]:
         assert read_field(console.get("/activity", params={"customer": typed}).text) == (chosen, offered)
+
+
+def test_nobody_invents_an_id_and_no_form_starts_two_subscriptions(console: TestClient) -> None:
+    new = "/customers/subscriptions/new"
+    sent = {"form": form_token(console.get(new).text), "price": "1200", "currency": "CHF", "term": "year"}
+    sent |= {"starts_on": "2025-01-01", "deployment": "cloud", "language": "en"}
+
+    def send(**fields: str) -> str:
+        return console.post(new, data=sent | fields).text
+
+    def list_ids(account: str) -> list[str]:
+        return [one["subscription"] for one in BILLING.get("/subscriptions", account=account)]
+
+    assert "field-name-error" in send(key="0")
+    assert send(key="1", name="Café Zürich") == send(key="1", name="Café Zürich") == ""
+    assert BILLING.get("/customers/cafe-zuerich")["name"] == "Café Zürich"
+    assert "Café Zürich is a customer already" in send(key="2", name="café zürich", price="5")
+    assert list_ids("cafe-zuerich") == ["cafe-zuerich"]
+
+    page = send(key="3", name="ACME")
+    assert 'name="proposed" value="b-2"' in page
+    for _ in range(2):
+        assert send(key="3", name="ACME", join="b", proposed="b-2") == ""
+    assert list_ids("b") == ["S-2", "S-3", "b-2"]
+    assert send(key="4", name="ACME", account="other") == ""
+    assert list_ids("other") == ["other"]

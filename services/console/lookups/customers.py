@@ -39,6 +39,11 @@ class Customers:
         self.read_names([account])
         return self._names[account]
 
+    def has_namesake(self, account: str) -> bool:
+        """Whether another customer whose name was read has the same name."""
+        name = self.name(account)
+        return name != account and list(self._names.values()).count(name) > 1
+
     def read_names(self, accounts: Iterable[str]) -> None:
         """Reads the names of several accounts at once."""
         with self._reads:

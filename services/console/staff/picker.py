@@ -53,8 +53,19 @@ class Picker(ABC):
         """The names, by id, of the best matches; None where the service is away."""
 
     @abstractmethod
+    def _fetch(self, ids: list[str]) -> None:
+        """Adds the names of up to 100 ids to `_names`."""
+
     def read_names(self, ids: Sequence[str]) -> dict[str, str]:
         """The names by id; an id stands for a name that is not known."""
+        unread = [id for id in ids if id not in self._names and is_id(id) and not self.is_away]
+        for start in range(0, len(unread), 100):  # they are in the address, whose length is limited
+            self._fetch(unread[start : start + 100])
+        return {id: self._names.get(id, id) for id in ids}
+
+    def describe(self, ids: Sequence[str]) -> dict[str, Option]:
+        """What a page shows of each id, with `ui.option_name`."""
+        return {one.id: one for one in self.list_options(self.read_names(ids))}
 
     def search(self, text: str) -> dict[str, str]:
         """The names, by id, of what `text` finds. Short names come first, since no more typing finds them."""
@@ -158,9 +169,9 @@ class CustomerNames(Picker):
     def _search(self, text: str) -> dict[str, str] | None:
         return self._request.unless_away(lambda: self._customers.find_all(text))
 
-    def read_names(self, ids: Sequence[str]) -> dict[str, str]:
+    def _fetch(self, ids: list[str]) -> None:
         self._customers.read_names(ids)
-        return {id: self._customers.name(id) for id in ids}
+        self._names |= {id: name for id in ids if (name := self._customers.name(id)) != id}
 
 
 class SubscriptionNames(Picker):
@@ -173,11 +184,8 @@ class SubscriptionNames(Picker):
     def _search(self, text: str) -> dict[str, str] | None:
         return self._call(search=text.partition(" · ")[0])
 
-    def read_names(self, ids: Sequence[str]) -> dict[str, str]:
-        unread = [id for id in ids if id not in self._names and is_id(id)]
-        for start in range(0, len(unread), 100):  # they are in the address, whose length is limited
-            self._call(subscription=unread[start : start + 100])
-        return {id: self._names.get(id, id) for id in ids}
+    def _fetch(self, ids: list[str]) -> None:
+        self._call(subscription=ids)
 
     def _split(self, text: str) -> list[str]:
         ids = self.read_names(text.replace(",", " ").split())
@@ -208,10 +216,7 @@ class TargetOptions(Picker):
     @cached_property
     def offered(self) -> list[TargetResponse]:
         """All of them; none where the status service is away."""
-        rows = self._request.unless_away(lambda: self._status.read_all(LIST_TARGETS))
-        self.is_away |= rows is None
-        self._names |= {one.target: one.name for one in rows or () if one.source in self._sources}
-        return [one for one in rows or () if one.source in self._sources]
+        return self._call()
 
     @cached_property
     def _known(self) -> TargetNames:
@@ -222,13 +227,19 @@ class TargetOptions(Picker):
         self._known = TargetNames({id: id for id in ids} | dict(self._known.names))
 
     def _search(self, text: str) -> dict[str, str] | None:
-        rows = self._request.unless_away(lambda: self._status.call(LIST_TARGETS, q=text, limit=200))
-        found = {one.target: one.name for one in rows or () if one.source in self._sources}
-        self._names |= found
-        return None if rows is None else found
+        return {one.target: one.name for one in self._call(q=text, limit=200)}
 
-    def read_names(self, ids: Sequence[str]) -> dict[str, str]:
-        return {id: self._known.names.get(id, id) for id in ids}
+    def _fetch(self, ids: list[str]) -> None:
+        with ignore_refusal(422):  # an older status service has no such filter
+            self._call(target=ids, limit=len(ids))
+
+    def _call(self, **query: Any) -> list[TargetResponse]:
+        call = self._status.call if query else self._status.read_all
+        rows = self._request.unless_away(lambda: call(LIST_TARGETS, **query))
+        self.is_away |= rows is None
+        found = [one for one in rows or () if one.source in self._sources]
+        self._names |= {one.target: one.name for one in found}
+        return found
 
     def _split(self, text: str) -> list[str]:
         return self._known.split(text)

@@ -124,6 +124,7 @@ def target_routes(
             view
             for view in listing(clock())
             if (page.state is None or view.condition == page.state)
+            and (not page.target or view.target in page.target)
             and (not page.q or matches(page.q, f"{view.name} {view.target} {view.host or ''}"))
         ]
         response.headers["Garant-Total"] = str(len(found))

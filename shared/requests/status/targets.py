@@ -58,6 +58,7 @@ class TargetPage(PageByNumber):
 
     q: str = Field(default="", max_length=200, description="A part of the name, id or host")
     state: Condition | None = None
+    target: list[str] = Field(default=[], max_length=100, description="Only these ids; may be repeated")
 
 
 class NewCorrection(BaseModel):

@@ -47,7 +47,6 @@ def decide(request: StaffRequest) -> Response:
                 credit = credit or preview.credits[0].credit
                 together = f"/credits?status=&q=goodwill/{credit.rpartition('/')[2]}"
                 return request.redirect(together if preview.credits[1:] else address_of(credit))
-            request.customers.read_names(one.account for one in preview.credits[:100])
     return _render(request, preview=preview, digest=digest)
 
 

@@ -48,6 +48,7 @@ def show(request: StaffRequest, q: str = "", after: str = "", sort: str = "name"
     return request.render(
         "list.html",
         rows=build_rows(shown, sold or [], uptimes or [], today),
+        names=list(names.values()),
         accounts=accounts,
         is_incomplete=sold is None or uptimes is None,
         wording=BudgetWording(request.locale.language),
@@ -74,4 +75,8 @@ def find_customer(request: RequestContext, text: str) -> Iterator[Match]:
     """Customers by company, account, subscription, and the name or address of a person."""
     for one in request.customers.search(text):
         name, people = request.customers.name(one.account), ", ".join(one.contacts[:3])
-        yield Match(name, address_of(one.account), people or one.account)
+        yield Match(
+            name,
+            address_of(one.account),
+            one.account if request.customers.has_namesake(one.account) else people,
+        )

@@ -33,6 +33,11 @@ class ValueQuestion(NamedTuple):
     meant: str | None
     choices: list[tuple[str, str]]
 
+    @property
+    def picker_name(self) -> str:
+        """The field in which targets are picked. It has no number, as numbers change between previews."""
+        return f"meant-{self.typed.encode().hex()}"
+
 
 def choose_options(request: RequestContext, columns: SheetColumns, remembered: SheetOptions) -> SheetOptions:
     """What is remembered, with what the form changes of it. The form may have been shown for an earlier
@@ -51,7 +56,12 @@ def choose_options(request: RequestContext, columns: SheetColumns, remembered: S
     values = {field: dict(meant) for field, meant in remembered.values.items()}
     for number in range(1, _MOST_VALUES + 1):
         field, _, typed = sent.get(f"typed-{number}", "").partition(":")
-        ticked = ", ".join(sent[name] for name in sent if name.startswith(f"value-{number}-"))
+        ids = [sent[name] for name in sent if name.startswith(f"value-{number}-")]  # earlier forms had boxes
+        if field == "targets":
+            name = ValueQuestion(field, typed, None, []).picker_name
+            picked = request.pickers["targets"].read(name)
+            ids += [] if name in request.form.errors else picked
+        ticked = ", ".join(ids)
         # An answer begins with "=", because the empty value is one too: the base terms, or no target.
         if field in CHOICE_COLUMNS and (answer := ticked or sent.get(f"value-{number}")):
             values.setdefault(field, {})[typed] = answer.removeprefix("=")

@@ -1,11 +1,40 @@
-"""Refuses an id for a new customer or subscription that is taken, in whatever case."""
+"""Proposes the ids of a new customer or subscription, and refuses one that is taken, in whatever case."""
 
 from __future__ import annotations
+
+from itertools import count
 
 from garant.client.billing.subscriptions import GET_TAKEN_IDS, TakenIdsResponse
 from garant.client.support.contacts import LIST_ACCOUNTS
 from services.console.screens.customers.screen import unless_missing
 from services.console.staff.request import RequestContext
+from shared.customer_import.customer_names import make_id
+from shared.user_input.words import fold_text
+
+
+def propose_subscription(request: RequestContext, account: str) -> str:
+    """A free id for one more subscription of `account`. The form carries it, so that a form that is sent
+    twice does not start two."""
+    ids = (f"{account[:90]}-{number}" for number in count(2))
+    return next(id for id in ids if not _find_taken(request, subscription=id).subscriptions)
+
+
+def read_ids(request: RequestContext, *, is_new_customer: bool) -> tuple[str, str, str]:
+    """The ids of account and subscription, as typed or else derived, and the account of a customer who
+    already has the new one's id or name."""
+    form, sent = request.form, request.form.values
+    is_derived = is_new_customer and not sent.get("account", "").strip()
+    name = form.line("name", 70, required=is_derived)
+    account = make_id(name) if is_derived else form.id("account")
+    proposed = account if is_new_customer else sent.get("proposed")
+    subscription = proposed if proposed and not sent.get("subscription") else form.id("subscription")
+    owner = check_ids(request, account, subscription, is_new_customer=is_new_customer) if account else ""
+    if is_derived and name and not owner:
+        names = request.pickers["customers"].search(name).items()
+        owner = next((id for id, other in names if id != account and fold_text(other) == fold_text(name)), "")
+        if owner:
+            refuse_account(request, owner)
+    return account, subscription, owner
 
 
 def check_ids(request: RequestContext, account: str, subscription: str, *, is_new_customer: bool) -> str:
@@ -27,8 +56,11 @@ def check_ids(request: RequestContext, account: str, subscription: str, *, is_ne
 
 
 def refuse_account(request: RequestContext, owner: str) -> None:
-    """Says which customer has the id."""
-    request.form.refuse("account", "account_exists", name=request.customers.name(owner))
+    """Says which customer has the id, or the name from which it would be derived."""
+    field = "account" if request.form.values.get("account") else "name"
+    request.form.refuse(
+        field, "account_exists" if field == "account" else "name_exists", name=request.customers.name(owner)
+    )
 
 
 def _find_taken(

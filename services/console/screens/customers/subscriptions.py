@@ -12,6 +12,7 @@ from fastapi.responses import Response
 
 from garant.choices import TERM_MONTHS
 from garant.client import RequestRefused
+from garant.client.billing.customers import PUT_CUSTOMER
 from garant.client.billing.invoices import GET_NEXT_INVOICE
 from garant.client.billing.seller import GET_CURRENCIES
 from garant.client.billing.subscriptions import (
@@ -36,7 +37,7 @@ from garant.money import format_amount, parse_amount
 from services.console.pages.forms import name_choices
 from services.console.people import Role
 from services.console.screens.customers.following_credits import describe_credits
-from services.console.screens.customers.new_ids import check_ids, refuse_account
+from services.console.screens.customers.new_ids import propose_subscription, read_ids, refuse_account
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of, comes_from_stripe
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff.request import RequestContext, StaffRequest
@@ -78,6 +79,7 @@ def _render_start(request: RequestContext, account: str, picker: TargetPicker, o
         language_choices=LANGUAGE_CHOICES,
         picker=picker,
         owner=owner,
+        proposed=propose_subscription(request, account or owner) if account or owner else "",
     )
 
 
@@ -88,9 +90,10 @@ def start(request: StaffRequest, account: str = "") -> Response:
     if joined := form.values.get("join"):  # the customer who has the id was meant
         account, form.values = joined, {**form.values, "account": joined}
     currency = form.currency("currency")
+    id, subscription, owner = read_ids(request, is_new_customer=not account)
     body: dict[str, Any] = {
-        "account": form.id("account"),
-        "subscription": form.id("subscription"),
+        "account": id,
+        "subscription": subscription,
         "deployment": form.choice("deployment", DEPLOYMENTS),
         "targets": picker.read(),
         "price": read_price(request, currency),
@@ -101,7 +104,6 @@ def start(request: StaffRequest, account: str = "") -> Response:
         "plan": form.values.get("plan") or None,
         "product": form.line("product", 100, required=False) or None,
     }
-    owner = check_ids(request, body["account"], body["subscription"], is_new_customer=not account)
     _question_quota(request, body, body["starts_on"])
     if account and not form.errors:
         _question_gap(request, account, date.fromisoformat(body["starts_on"]))
@@ -109,8 +111,11 @@ def start(request: StaffRequest, account: str = "") -> Response:
         with form.sending():
             try:
                 request.billing.call(START_SUBSCRIPTION, body=body, key=form.key)
-                is_named = request.customers.name(body["account"]) != body["account"]
-                address = address_of(body["account"]) + ("" if is_named else "/address")
+                is_named = request.customers.name(id) != id
+                if not is_named and not account and (name := form.values["name"]):
+                    with suppress(RequestRefused):  # the next page asks for it again
+                        request.billing.call(PUT_CUSTOMER, id, body={"name": name})
+                address = address_of(id) + ("" if is_named else "/address")
                 return request.redirect(address, request.locale.text("started"))
             except RequestRefused as refusal:
                 if "plan" in refusal.fields:
@@ -118,14 +123,13 @@ def start(request: StaffRequest, account: str = "") -> Response:
                     return _render_start(request, account, picker)
                 if refusal.status != 409 or form.key in str(refusal):
                     raise
-                form.refuse("subscription", "subscription_exists")
-                if (
-                    not account
-                    and request.billing.call(GET_SUBSCRIPTION, body["subscription"]).account
-                    == body["account"]
-                ):
-                    owner = body["account"]
+                if account or form.values.get("subscription"):
+                    form.refuse("subscription", "subscription_exists")
+                if not account and request.billing.call(GET_SUBSCRIPTION, subscription).account == id:
+                    owner = id
                     refuse_account(request, owner)
+                elif not form.errors:
+                    raise
     return _render_start(request, account, picker, owner)
 
 

@@ -33,7 +33,9 @@ class TargetPicker:
     ) -> None:
         self._form, self._present = request.form, list(present)
         self._options = TargetOptions(request, request.status, sources)
-        request.pickers["targets" if "file" in sources else "console-targets"] = self._options
+        kind = "targets" if "file" in sources else "console-targets"
+        self._options.candidates = request.pickers[kind].candidates
+        request.pickers[kind] = self._options  # so that the page need not read the names again
         self.offered, self.is_away = self._options.offered, self._options.is_away
         self.probed = {one.target: one.name for one in self.offered}
 
