@@ -57,7 +57,7 @@ def coming_plans():
 def test_one_customer_gets_their_own_terms_and_a_missed_step_is_made_up(vendor, browser):
     with signed_in(browser, console_address(vendor), STAFF) as page:
         page.goto("/customers/acme")
-        page.get_by_role("link", name="Give this customer their own terms").click()
+        page.get_by_role("link", name="Custom terms").click()
         expect(page.get_by_label("Uptime commitment")).to_have_value("99.95")
         page.get_by_label("Uptime commitment").fill("99.987")
         page.get_by_label("Credits are given").select_option("within_months")
