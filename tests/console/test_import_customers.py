@@ -15,7 +15,7 @@ from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, TARGETS, open_
 from tests.billing.helper import Billing, billing_database
 from tests.billing.imports.test_import_mapping import stored as stored_fields
 from tests.billing.imports.test_worded_sheets import BRITISH, settle_in_britain
-from tests.console.conftest import find_accessibility_problems
+from tests.console.conftest import find_accessibility_problems, pick
 from tests.console.console import form_token, new_console, sign_in
 from tests.console.test_invoices import open_page
 from tests.console.test_texts import fields
@@ -262,7 +262,7 @@ def test_a_value_is_mapped_to_several_targets(vendor, browser, start_console, tm
     page.get_by_label("Spreadsheet").set_input_files(file)
     page.get_by_label("In amounts such as 1.450").select_option("thousands")
     for name in ("API", "Online store"):
-        page.get_by_role("group", name="‘Both’ means").get_by_label(name).check()
+        pick(page, "‘Both’ means", name)
     page.get_by_role("button", name="Preview").click()
     expect(page.locator("#count-started")).to_have_text("3")
     assert find_accessibility_problems(page) == []
@@ -270,7 +270,7 @@ def test_a_value_is_mapped_to_several_targets(vendor, browser, start_console, tm
     expect(page.get_by_text("3 rows imported.")).to_be_visible()
     assert (stored_fields("price")["W02"], stored_fields("targets")["W03"]) == (
         ("4350.00",),
-        (["shop", "api"],),
+        (["api", "shop"],),
     )
     assert vendor.run(file.read_bytes()).stdout.count("unchanged") == 3
     page.close()

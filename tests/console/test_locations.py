@@ -21,7 +21,7 @@ from shared.kafka.publish import publish_events
 from shared.locales.locale import LANGUAGES
 from shared.locations.formats import FORMATS
 from shared.settings import KafkaSettings
-from tests.console.conftest import find_accessibility_problems, follow_main_action, signed_in
+from tests.console.conftest import find_accessibility_problems, follow_main_action, pick, signed_in
 from tests.console.console import form_token, new_console, sign_in
 from tests.console.crawler import signed_in_client
 from tests.databases import SetClock
@@ -158,7 +158,7 @@ def test_an_agent_is_added_with_a_warning_of_ties_and_removed_after_a_question(i
         ida.get_by_label("Garant’s agent").check()
         expect(ida.get_by_label("Trust this monitor")).to_be_hidden()
         ida.get_by_label("Name").fill("branch")
-        ida.get_by_label("Warehouse").check()
+        pick(ida, "Targets", "Warehouse")
         ida.get_by_role("button", name="Add a location").click()
         expect(ida.get_by_text(re.compile("Votes can tie on warehouse|already exists"))).to_be_visible()
     ida.get_by_role("link", name="Open branch").click()

@@ -230,7 +230,7 @@ class TargetOptions(Picker):
         return {one.target: one.name for one in self._call(q=text, limit=200)}
 
     def _fetch(self, ids: list[str]) -> None:
-        with ignore_refusal(422):  # an older status service has no such filter
+        with ignore_refusal(404, 422):  # an older status service has no such filter
             self._call(target=ids, limit=len(ids))
 
     def _call(self, **query: Any) -> list[TargetResponse]:
