@@ -58,7 +58,9 @@ def test_an_offset_is_nobodys_settlement_and_another_systems_document_need_not_b
         assert "CHF 30.00 offset against a credit that was lowered after its deduction" in page
         assert "settled manually" not in page
     assert "All or part of it was offset" in read(OFFSET, "basic")[1]
-    assert "has been deducted or paid out" in read(LOWERED, "basic")[1]
+    assert "Settled CHF 20.00 CHF 50.00 deducted on document CN-7." in read(LOWERED, "basic")[1]
+    for path in "/credits", "/months/2026-10":
+        assert "deducted on document CN-7." in new_portal("basic", clock=services.clock).get(path).text
 
 
 def test_garants_own_credit_note_is_not_shown_as_a_manual_settlement(services, read, tmp_path):

@@ -87,6 +87,7 @@ def open_credit(page: Page, credit: dict[str, Any]) -> None:
 def test_a_held_credit_is_understood_and_released_by_mouse(page: Page, grant_credit: GrantCredit) -> None:
     credit = grant_credit(HELD)
     page.locator(f"a[href*='{credit['account']}%2Foutage']").click()
+    page.get_by_text("What this is based on").click()
     expect(page.get_by_text("For every outage of more than 24 hours")).to_be_visible()
     expect(page.get_by_text("1 day 6 h", exact=True)).to_be_visible()
     expect(page.locator("svg.location rect.down")).to_have_count(2)
@@ -167,7 +168,7 @@ def test_staff_download_the_evidence_and_see_which_time_was_corrected(
     garant_in(installation)("publish", str(tmp_path / "correction.jsonl"))
     eventually(lambda: BILLING.get(f"/credits/{credit['credit']}")["granted"] != credit["granted"])
     open_credit(page, credit)
-    expect(page.get_by_text("Corrected by a person: down")).to_be_visible()
+    expect(page.get_by_text("Corrected by us: down")).to_be_visible()
     expect(page.locator(".timeline span.stated")).to_have_text("Corrected")
     with page.expect_download() as download:
         page.locator("#evidence-file summary").click()
@@ -246,8 +247,9 @@ def test_a_customer_sees_the_credit_without_signing_in_until_the_link_is_off(
 
     visitor = browser.new_context(locale="fr-CH").new_page()
     visitor.goto(link)
+    visitor.get_by_text("Base du calcul").click()
     expect(visitor.get_by_text("Pour chaque coupure excédant les 24 heures")).to_be_visible()
-    expect(visitor.get_by_text(re.compile(r"Prouvé\.|Vérifié depuis"))).to_be_visible()
+    expect(visitor.get_by_text("Calcul vérifié")).to_be_visible()
     expect(visitor.get_by_text("Composant 1")).to_be_visible()
     assert "Bruno" not in visitor.content()
     assert find_accessibility_problems(visitor) == []

@@ -7,17 +7,22 @@ import tomllib
 from datetime import date
 from decimal import Decimal
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from markupsafe import Markup
 from msgspec.structs import replace
 
+from garant.client.status.account_month import SeverityChange, TicketChanges
 from garant.client.status.late_facts import FieldChange, LateFact
 from garant.terms import BUILT_IN, LateCredit
 from services.billing.statements.api import statement_routes
 from services.billing.statements.emails.store import remember_statement
+from services.console.pages.renderer import read_locale
 from services.console.portal.customer_request import CustomerContext
+from services.console.portal.pages.tickets import word_postponements
 from services.console.portal.vendor import Vendor
+from services.console.screens.credits.explanation import word_settlements
 from services.sla.figures.account_month import read_account_month
 from shared.figures.late_wording import is_harmless
 from shared.locales.locale import LANGUAGES
@@ -69,17 +74,62 @@ def words(html):
     return Markup(html.replace("<", " <")).striptags()  # noqa: S704
 
 
+def in_view(html):
+    """The words that a customer reads without a click."""
+    return words(re.sub(r"(?s)</summary>.*?</details>", "", html))
+
+
 def test_only_what_cost_the_customer_something_is_shown_in_full(portal):
-    shown, _, folded = portal.get("/").text.partition('<details id="harmless-late-facts"')
+    page = portal.get("/").text
+    shown, folded = in_view(page), page.partition('<details id="harmless-late-facts"')[2]
     statement = text_of(portal.get("/statements/2026-12.pdf").content)
-    for text in words(shown), statement:
+    for text in shown, statement:
         assert "Downtime 1 h instead of 2 h." in text
         assert "Import from" not in text
+    assert ("Recorded 11 Dec 2026" in shown, "Recorded 11 Dec 2026" in words(page)) == (False, True)
+    assert "S-1" not in words(page)
     assert folded.count("Import from") == 3
-    assert "not to your disadvantage: 3" in statement
+    assert "to your advantage: 3" in statement
     november = portal.get("/months/2026-11").text + text_of(portal.get("/statements/2026-11.pdf").content)
-    assert november.count("not to your disadvantage: 1") == 2
-    assert "or flagged" not in november
+    assert november.count("to your advantage: 1") == 2
+    assert "Changed afterwards" not in november
+
+
+@pytest.mark.parametrize(
+    ("first", "moves", "expected"),
+    [
+        (2, [("down", "serious", {"response": 3})], ["lowered", "first due"]),
+        (2, [("down", "limited", {"response": None})], ["lowered", "first due"]),
+        (2, [("serious", "down", {"response": 1})], []),
+        (None, [("down", "serious", {})], []),
+        (None, [("serious", "down", {"response": 1}), ("down", "serious", {"response": 2})], ["lowered"]),
+        (2, [], ["first due"]),  # the ticket went to a subscription with other terms
+        (2, [("serious", "down", {"response": 3})], ["first due"]),
+    ],
+)
+def test_only_a_deadline_that_moved_against_the_customer_is_named(first, moves, expected):
+    changes = TicketChanges(
+        first_deadlines={"response": first} if first else {},
+        severities=[SeverityChange(at=0, before=old, severity=new, deadlines=due) for old, new, due in moves],
+    )
+    request = SimpleNamespace(locale=read_locale("en", "portal-pages"), name_severity=str, now=0, zone="UTC")
+    assert re.findall("lowered|first due", " ".join(word_postponements(request, changes))) == expected
+
+
+@pytest.mark.parametrize(
+    ("entries", "expected"),
+    [
+        ([("invoice", "1", "-5.00"), ("invoice", "2", "-3.00")], "from invoice 1. CHF 3.00 deducted from"),
+        ([("invoice", "1", "-5.00"), ("invoice", "1", "5.00"), ("invoice", "2", "-5.00")], "from invoice 2."),
+        ([("document", "X", "-7.00"), ("document", "X", "2.00")], "on document X."),
+    ],
+)
+def test_a_settled_credit_names_the_documents_that_still_count(entries, expected):
+    blank = dict.fromkeys(("invoice", "document", "credit_note"))
+    rows = [SimpleNamespace(**blank | {kind: number}, amount=amount) for kind, number, amount in entries]
+    request, record = SimpleNamespace(locale=read_locale("en", "portal")), SimpleNamespace(currency="CHF")
+    record.entries = rows
+    assert words(word_settlements(request, record)).startswith(f"CHF 5.00 deducted {expected}")
 
 
 @pytest.mark.parametrize(("month", "word"), [("2026-10", "corrected"), ("2026-11", "imported")])

@@ -92,10 +92,10 @@ def test_the_entries_add_up_to_what_the_sla_service_counts(services, portal):
     assert years[date(2026, 11, 15)].used_minutes == 125
 
 
-def test_the_overview_has_the_descriptions_and_links_to_the_year(portal):
+def test_the_overview_has_the_total_and_links_to_the_year(portal):
     page = portal.get("/")
 
-    assert f"{SUBJECT} {DONE} 1 Dec 2026 1 h 30 min" in read_lines(page)
+    assert "2 h 05 min used of 10 h" in " ".join(page.text.split())
     assert f'href="{SECOND_YEAR}"' in page.text
 
 
@@ -128,10 +128,9 @@ def test_only_a_year_of_an_own_subscription_has_a_list(portal, path, status):
     assert portal.get(f"/hours/{path}").status_code == status
 
 
-@pytest.mark.parametrize("path", ["/", SECOND_YEAR])
-def test_with_an_older_support_service_only_the_descriptions_are_missing(portal, monkeypatch, path):
+def test_with_an_older_support_service_only_the_descriptions_are_missing(portal, monkeypatch):
     monkeypatch.setattr(hours, "LIST_OWN_WORK", Endpoint("GET", "/portal/accounts/{account}/unknown", dict))
-    page = portal.get(path)
+    page = portal.get(SECOND_YEAR)
 
     assert f"{SUBJECT} 1 Dec 2026 1 h 30 min" in read_lines(page)
     assert "Part of this page is unavailable" not in page.text
@@ -170,7 +169,7 @@ def test_the_list_is_accessible_and_fits_a_phone(services, kafka, browser):
     with browsing(browser, services) as page:
         page.set_viewport_size({"width": 360, "height": 740})
         page.goto("/")
-        page.get_by_role("link", name="See the whole subscription year").click()
+        page.get_by_role("link", name="See the entries").click()
         page.wait_for_url(f"**{SECOND_YEAR}")
 
         assert find_accessibility_problems(page) == []

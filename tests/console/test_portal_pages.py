@@ -34,6 +34,7 @@ from tests.console.portal_services import (
     publish_story,
 )
 from tests.console.test_invoices import others_away
+from tests.console.test_portal_calm import in_view
 from tests.figures.replicas import replica_of
 from tests.figures.reported_story import strict_november
 from tests.sla import other_terms
@@ -87,10 +88,10 @@ def test_this_month_is_breached_only_where_it_can_no_longer_be_met(read):
 
     assert "Within the allowance If the downtime in December 2026 earns a credit" in monthly
     assert "app Down db Up Uptime so far 99.229% Promised 99.5%" in monthly
-    assert "can still be met" in monthly
+    assert "can still meet the promise" in monthly
     assert "1 h 03 min left of 3 h 43 min" in monthly
     assert "a credit of at least CHF 29.03" in monthly
-    assert "You can claim a credit of" in monthly
+    assert "You can claim CHF 30.00 until" in monthly
     assert "SLA breached" in quarterly
     assert "Downtime allowed this quarter Exceeded: 4 h of 2 h 12 min" in quarterly
     assert "Awaiting our response" in quarterly
@@ -100,7 +101,7 @@ def test_an_earlier_month_has_its_corrections_work_responses_and_credits(read):
     words = read("/months/2026-11")
 
     assert "10 Nov 2026, 10:00 – 15:00 Corrected app 5 h" in words
-    assert "1 h 30 min used of 10 h Checkout &lt;b&gt;fails" in words
+    assert "1 h 30 min used of 10 h See the entries" in words
     assert "1 of 1 on time" in words
     assert "Uptime in November 2026" in words
     assert "Assessed per quarter" in words
@@ -108,6 +109,16 @@ def test_an_earlier_month_has_its_corrections_work_responses_and_credits(read):
     assert "allowed" not in words
     for month in ("2026-09", "2027-01", "2026-13", "current"):
         read(f"/months/{month}", status=404)
+
+
+def test_a_page_has_at_most_one_main_button_and_folds_the_tickets_that_were_on_time(services):
+    portal = new_portal("A-1", clock=services.clock)
+    pages = {path: portal.get(path).text for path in PAGES}
+    main = r'class="(?:main|button|button end)"|<button>'
+    assert [len(re.findall(main, pages[path])) for path in ("/", "/months/2026-11", PAGES[-1])] == [1, 1, 1]
+    assert all(len(re.findall(main, page)) <= 1 for page in pages.values())
+    assert "1 of 1 on time Details Credits" in in_view(pages["/months/2026-11"])
+    assert "Answered after 25 min" in pages["/months/2026-11"].replace("\u00a0", " ")
 
 
 @contextmanager
@@ -143,8 +154,10 @@ def test_a_ticket_shows_its_first_deadline_and_its_severities_to_customer_and_st
         "1 Dec 2026, 11:04: severity changed from “moderate” to “down”.",
     )
     with figures_of(story, services.clock):
-        assert f"Answered after 1 h 3 min {' '.join(lines)} On time" in read("/")
-        assert " ".join(lines) in read("/tickets")
+        portal, lowered = new_portal("A-1", clock=services.clock), "from ‘Down’ to ‘Moderate’, which gave us"
+        for path in "/", "/tickets", "/tickets/T-000001":
+            shown = in_view(portal.get(path).text)
+            assert (lowered in shown, lines[0] in shown, "severity changed" in shown) == (True, True, False)
         assert " ".join(lines) in read("/tickets/T-000001")
         assert "severity changed" not in read("/tickets/T-000003")
         staff = new_console(tmp_path, services.clock)
@@ -191,8 +204,8 @@ def test_a_year_has_its_own_times_and_expects_no_credit_for_an_unconfirmed_outag
     with figures_of(story, services.clock, [ReportedSpan("app", *map(instant, outage), ["kuma"])]):
         unconfirmed = read("/")
     assert "Downtime, 2026 5 h 2026: Time without measurements (8 days) is left out." in confirmed
-    assert "expected to earn" in confirmed
-    assert "expected to earn" not in unconfirmed
+    assert "Credit expected" in confirmed
+    assert "Credit expected" not in unconfirmed
     assert "SLA breached · Under review" in unconfirmed
 
 
@@ -218,7 +231,7 @@ def test_a_breach_that_rests_on_an_unmeasured_target_promises_no_amount(services
         words = read("/")
     assert "Exceeded: 2 min" in words
     assert "We currently have no measurements for apq." in words
-    assert "expected to earn" not in words
+    assert "Credit expected" not in words
 
 
 def test_the_credit_for_a_breach_comes_on_top_of_one_that_is_expected(services, read):
@@ -228,9 +241,7 @@ def test_the_credit_for_a_breach_comes_on_top_of_one_that_is_expected(services, 
         story.at(at).record(state(at, now))
     with figures_of(story, services.clock):
         words = read("/")
-    assert (
-        "a credit of CHF 3.29. If we exceed the allowance, that earns you at least another CHF 3.29." in words
-    )
+    assert "so far: CHF 3.29. If we exceed the allowance: at least CHF 3.29 more." in words
 
 
 @pytest.mark.parametrize(
@@ -350,7 +361,7 @@ def test_this_month_refreshes_in_place(browser, services, monkeypatch):
     with browsing(browser, services) as page:
         page.clock.install()
         page.goto("/")
-        page.get_by_text("Show 1 more").click()
+        page.locator("summary").first.click()
         page.get_by_role("button", name="Other months").click()
         page.evaluate("scrollTo(0, 200)")
         monkeypatch.setattr(services.clock, "now", instant("2026-12-15 10:30"))
@@ -416,7 +427,7 @@ def test_a_held_credit_is_being_reviewed_and_shows_its_revisions(services, read)
 
     words = read("/credits/S-4/uptime/2026-10", "basic")
     assert "Being reviewed" in words
-    assert "CHF 100,000.00 removed after recalculation" in words
+    assert "Lowered by CHF 100,000.00" in words
     assert "limit" not in words
 
 

@@ -123,7 +123,7 @@ def test_no_claim_is_taken_after_the_last_day_or_without_downtime(services, port
     page, before = portal.get("/"), BILLING.get("/accounts/A-1/early-claims")
     for text in words(page), statement(portal):
         assert "for the downtime so far in Q4 2026 was 6 November 2026." in text
-    assert "expected to earn" not in words(page).partition("Shop Pro")[2]
+    assert "Credit expected" not in words(page).partition("Shop Pro")[2]
     for subscription in "S-1", "S-4":
         path = f"/months/2026-12/claims/{subscription}"
         assert path not in page.text

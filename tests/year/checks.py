@@ -29,7 +29,7 @@ _STATUS_WORDS = {
     "open": {"console": "Open", "portal": "Approved"},
     "deducted": {"console": "Deducted", "portal": "Settled"},
     "paid": {"console": "Deducted", "portal": "Settled"},
-    "withdrawn": {"console": "Withdrawn", "portal": "No longer due"},
+    "withdrawn": {"console": "Withdrawn", "portal": "Withdrawn"},
     "overpaid": {"console": "deducted in excess", "portal": "Reduced"},
     "declined": {"console": "Declined", "portal": "Declined"},
 }
@@ -295,7 +295,7 @@ def _check_budgets(installation, expected):
             account,
             f"{today:%Y-%m}",
         ) in expected.under_review or "no measurements" in for_customer
-        is_promised = f"expected to earn you a credit of {credit}" in for_customer
+        is_promised = f"Credit expected so far: {credit}" in for_customer
         assert is_promised == (earns and not is_doubtful), for_customer
 
 

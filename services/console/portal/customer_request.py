@@ -139,9 +139,9 @@ class CustomerContext(PageContext):
         return self.target_names.get(target, target)
 
     def name_subscription(self, subscription: str) -> str:
-        return name_subscriptions(self.plans, self.vendor.product, self.products).get(
-            subscription, subscription
-        )
+        names = name_subscriptions(self.plans, self.vendor.product, self.products)
+        is_sole_id = names == {subscription: subscription}
+        return self.locale.text("your_subscription") if is_sole_id else names.get(subscription, subscription)
 
     @property
     def is_signed_in(self) -> bool:

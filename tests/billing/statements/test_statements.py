@@ -78,7 +78,7 @@ def test_it_has_uptime_outages_responses_work_and_credits(services, billing, tmp
         "99.444% 99.5% 4 h Missed",
         "CHF 3.29 To be deducted from your next invoice",
         "20 Nov 2026, 08:00 Corrected 20 Nov 2026, 12:00 app 4 h 4 h",
-        "Recorded late",
+        "Changed afterwards",
         "Downtime 4 h instead of 5 h.",
         "First responses on time: 1 of 1.",
         f"2 Nov 2026 {ticket} #Login *fails* □□□ Привет 35",
@@ -99,7 +99,7 @@ def test_a_month_that_was_only_imported_says_so_and_lists_no_corrected_times(ser
     services.catch_up()
     text = read(services.http)
     assert "calculated at a later date, with records from our previous monitoring" in text
-    assert "Times that we entered" not in text
+    assert "Our corrections" not in text
 
 
 def test_a_credit_is_not_promised_for_the_next_invoice_of_a_subscription_that_ends(services):

@@ -18,7 +18,7 @@ from garant.client.billing.portal import (
     OwnEntry,
 )
 from services.console.portal.customer_request import CustomerRequest
-from services.console.portal.pages.lists import After, read_list, read_with_account
+from services.console.portal.pages.lists import After, read_list, read_settlements, read_with_account
 from services.console.portal.pages.month import read_own_month
 from services.console.screens.credits.credit import name_entry
 from services.console.screens.credits.explanation import add_explanation
@@ -33,7 +33,8 @@ ROUTES = APIRouter(prefix="/credits")
 @ROUTES.get("")
 def show_list(request: CustomerRequest, after: After = 0) -> Response:
     prepare_processes(MODULES)  # for the credit that is opened next
-    return request.render("credits.html", **read_list(request, LIST_OWN_CREDITS, after))
+    values = read_list(request, LIST_OWN_CREDITS, after)
+    return request.render("credits.html", settlements=read_settlements(request, values["rows"]), **values)
 
 
 @ROUTES.get("/{credit:path}/explanation")

@@ -4,11 +4,12 @@ itself, so they add up to it. Support adds the descriptions and subjects, which 
 from __future__ import annotations
 
 from datetime import date, timedelta
+from functools import partial
 
 from fastapi import APIRouter, HTTPException
 from fastapi.responses import Response
 
-from garant.client.status.account_month import GET_PORTAL_MONTH, Quota, Work
+from garant.client.status.account_month import GET_PORTAL_MONTH, Quota
 from garant.client.support.portal_work import LIST_OWN_WORK
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.lists import PAGE_LENGTH, After
@@ -27,26 +28,21 @@ def show_hours(request: CustomerRequest, starts_on: date, subscription: str, aft
     if year is None:  # A correction after the warning can leave a year with neither a quota nor work.
         return request.redirect("/")
     work = year.work[::-1][after : after + PAGE_LENGTH]
+    ids, descriptions = list(dict.fromkeys(one.ticket for one in work)), None
+    with ignore_refusal(404):  # an older support service lacks the route
+        read = partial(request.support.call, LIST_OWN_WORK, request.account, ticket=ids)
+        descriptions = request.unless_away(read) if ids else None
     return request.render(
         "hours.html",
         subscription=subscription,
         year=year,
         last_day=year.ends_on - timedelta(1),
         work=work,
-        tickets=read_tickets(request, list(dict.fromkeys(one.ticket for one in work))),
-        descriptions=read_descriptions(request, work),
+        tickets=read_tickets(request, ids),
+        descriptions=descriptions or {},
         next=after + PAGE_LENGTH if after + PAGE_LENGTH < len(year.work) else None,
         is_first_page=not after,
     )
-
-
-def read_descriptions(request: CustomerContext, work: list[Work]) -> dict[str, dict[str, str]]:
-    """The descriptions of these entries, by ticket and entry; none if support is away or lacks the route."""
-    if ids := list(dict.fromkeys(one.ticket for one in work))[:200]:  # the most that support accepts
-        with ignore_refusal(404):
-            found = request.start(lambda: request.support.call(LIST_OWN_WORK, request.account, ticket=ids))
-            return found() or {}
-    return {}
 
 
 def _read_quota(request: CustomerContext, subscription: str, starts_on: date, day: date) -> Quota | None:

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Annotated, Any, TypeVar
 
 from fastapi import Query
 from starlette.exceptions import HTTPException
 
-from garant.client.billing.portal import GET_OWN_ACCOUNT, OwnAccount, OwnCredit, OwnInvoice
+from garant.client import RequestRefused
+from garant.client.billing.portal import GET_OWN_ACCOUNT, GET_OWN_CREDIT, OwnAccount, OwnCredit, OwnInvoice
 from garant.client.endpoint import Endpoint
 from services.console.portal.customer_request import CustomerContext
+from services.console.screens.credits.explanation import word_settlements
 
 PAGE_LENGTH = 50
 After = Annotated[int, Query(ge=0, lt=2**63)]
@@ -36,3 +39,13 @@ def read_list(request: CustomerContext, endpoint: Endpoint[list[_Row]], after: i
     rows, account = read_with_account(request, endpoint, limit=PAGE_LENGTH + 1, after=after)
     following = rows[PAGE_LENGTH - 1].number if rows[PAGE_LENGTH:] else None
     return {"rows": rows[:PAGE_LENGTH], "next": following, "is_first_page": not after, "account": account}
+
+
+def read_settlements(request: CustomerContext, credits: list[OwnCredit]) -> dict[str, str]:
+    """The documents that settled these credits, in words and by credit. Billing's list lacks them."""
+    found = {}
+    with suppress(RequestRefused, HTTPException):
+        for credit in (one.credit for one in credits if one.status == "deducted" and one.granted != "0.00"):
+            record = request.billing.call(GET_OWN_CREDIT, *request.own_ids(credit))
+            found[credit] = word_settlements(request, record)
+    return found

@@ -13,13 +13,13 @@ from starlette.exceptions import HTTPException
 from garant.client import RequestRefused
 from garant.client.billing.credits import GET_OWN_REVIEWS
 from garant.client.billing.portal import CLAIM_OWN_PERIOD, GET_OWN_ACCOUNT, LIST_OWN_CREDITS
-from garant.client.status.account_month import GET_PORTAL_MONTH, AccountMonth, Work
+from garant.client.status.account_month import GET_PORTAL_MONTH, AccountMonth, FirstResponse
 from garant.client.status.budgets import LIST_PORTAL_BUDGETS
 from garant.money import format_amount
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
-from services.console.portal.pages.hours import read_descriptions
 from services.console.portal.pages.incidents import explains, read_incidents
-from services.console.portal.pages.tickets import ask_status, read_tickets
+from services.console.portal.pages.lists import read_settlements
+from services.console.portal.pages.tickets import ask_status, read_tickets, word_postponements
 from shared.calendar import month_of, period_containing
 from shared.figures.month_wording import ClaimNote, word_awaited_usage, word_deciding_target, word_early_claim
 from shared.locales.durations import format_downtime
@@ -100,7 +100,10 @@ def _render(request: CustomerContext, month: date) -> Response:
     if is_present and (past := [one for one in months if one < name]) and request.uses("claims"):
         # The last period's deadline runs while its credit still waits for the close or for usage.
         earlier = request.unless_away(lambda: ask_status(request, GET_PORTAL_MONTH, past[-1]))
-    work = _list_work(figures)
+    of_month = [one for one in credits if is_for_month(one.period, month, request.zone)]
+    postponed = {one.ticket: word_postponements(request, one.changes) for one in responses}
+    late = [one.ticket for one in figures.late_facts if one.ticket] if figures else []
+    tickets = read_tickets(request, [one.ticket for one in responses] + late)
     return request.render(
         "month.html",
         month=month,
@@ -116,11 +119,12 @@ def _render(request: CustomerContext, month: date) -> Response:
         maintenance=news.maintenance if news and is_present else [],
         explains=explains,
         responses=responses,
-        tickets=read_tickets(
-            request, list(dict.fromkeys(one.ticket for rows in (responses, work) for one in rows))
-        ),
-        descriptions=read_descriptions(request, work),
-        credits=[one for one in credits if is_for_month(one.period, month, request.zone)],
+        postponed=postponed,
+        on_time=[one for one in responses if _is_on_time(one) and not postponed[one.ticket]],
+        tickets=tickets,
+        subjects={id: one.subject for id, one in tickets.items()},
+        credits=of_month,
+        settlements=read_settlements(request, of_month),
         claimable=[one for one in credits if one.status == "claimable" and is_present],
         products=request.products,
         claim_notes=notes,
@@ -134,7 +138,5 @@ def _render(request: CustomerContext, month: date) -> Response:
     )
 
 
-def _list_work(figures: AccountMonth | None) -> list[Work]:
-    """The time entries that the page lists, each quota's latest first."""
-    quotas = [quota for one in (figures.subscriptions if figures else ()) for quota in one.quotas]
-    return [one for quota in quotas for one in reversed(quota.work)]
+def _is_on_time(response: FirstResponse) -> bool:
+    return response.outcome == "met" and (not response.resolution or response.resolution.outcome == "met")

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, TypeVar
+from typing import Any, TypeVar, get_args
 
 from fastapi import APIRouter, HTTPException
 from fastapi.responses import Response
 
+from garant.choices import Severity
 from garant.client import RequestRefused, quote_path
 from garant.client.endpoint import Endpoint
 from garant.client.status.account_month import GET_PORTAL_CHANGES, TicketChanges
 from garant.client.support.portal import GET_OWN_TICKET, LIST_OWN_TICKETS, OPEN_OWN_TICKET, OwnTicket
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.lists import PAGE_LENGTH, After
+from shared.figures.late_wording import late_locale
 from shared.profile.subscription_names import name_subscriptions
 from shared.terms.wording.locale import terms_locale
 from shared.web.refusals import ignore_refusal
@@ -28,7 +30,8 @@ _NAMED_MOST = 200
 def show_list(request: CustomerRequest, after: After = 0) -> Response:
     found = request.support.call(LIST_OWN_TICKETS, request.account, limit=PAGE_LENGTH, after=after)
     changes = _read_changes(request, [one.ticket for one in found.tickets])
-    return request.render("tickets.html", is_first_page=not after, found=found, changes=changes)
+    postponed = {ticket: word_postponements(request, one) for ticket, one in changes.items()}
+    return request.render("tickets.html", is_first_page=not after, found=found, postponed=postponed)
 
 
 @ROUTES.api_route("/new", methods=["GET", "POST"])
@@ -64,7 +67,25 @@ def show(request: CustomerRequest, ticket: str) -> Response:
     if found.ticket != ticket:  # it was merged into that one
         return request.redirect(f"/tickets/{quote_path(found.ticket)}")
     changes = _read_changes(request, [ticket]).get(ticket)
-    return request.render("ticket.html", ticket=found, changes=changes)
+    postponed = word_postponements(request, changes)
+    return request.render("ticket.html", ticket=found, changes=changes, postponed=postponed)
+
+
+def word_postponements(request: CustomerContext, changes: TicketChanges | None) -> list[str]:
+    """The changes of a ticket that gave the vendor more time. Customers see these without a click."""
+    if changes is None:
+        return []
+    rank, name, shared = get_args(Severity).index, request.name_severity, late_locale(request.locale.language)
+    latest = {kind: at for one in changes.severities for kind, at in one.deadlines.items()}
+    return [
+        request.locale.text("severity_lowered", old=name(one.before), new=name(one.severity))
+        for one in changes.severities
+        if one.deadlines and rank(one.severity) > rank(one.before)
+    ] + [
+        shared.text(f"first_{kind}_due", time=request.locale.recent(first, request.now, request.zone))
+        for kind, first in sorted(changes.first_deadlines.items(), reverse=True)
+        if (at := latest.get(kind)) is None or at > first
+    ]
 
 
 def _read_changes(request: CustomerContext, ids: list[str]) -> dict[str, TicketChanges]:
@@ -90,11 +111,9 @@ def ask_status(request: CustomerContext, endpoint: Endpoint[_T], *ids: str, **qu
 
 def read_tickets(request: CustomerContext, ids: Sequence[str]) -> dict[str, OwnTicket]:
     """The first of these tickets, by id; none while support is away."""
-    if not ids:
+    if not (ids := list(dict.fromkeys(ids))[:_NAMED_MOST]):
         return {}
-    found = request.start(
-        lambda: request.support.call(
-            LIST_OWN_TICKETS, request.account, ticket=ids[:_NAMED_MOST], limit=_NAMED_MOST
-        )
-    )()
+    found = request.unless_away(
+        lambda: request.support.call(LIST_OWN_TICKETS, request.account, ticket=ids, limit=_NAMED_MOST)
+    )
     return {one.ticket: one for one in found.tickets} if found else {}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from datetime import date
 from decimal import Decimal
@@ -29,6 +30,7 @@ from services.sla.audit.explain.fee_and_cap import FeeLine
 from services.sla.audit.explain.promise import word_promise
 from services.sla.audit.format_values import format_fraction
 from shared.calendar import local_date
+from shared.figures.late_wording import late_locale
 from shared.locales.locale import Locale, read_translations
 from shared.locations.monitors import REPORTED_BY
 from shared.terms.credit_periods import period_length
@@ -208,6 +210,20 @@ def read_last_revision(record: CreditRecordResponse | OwnCreditRecord) -> Credit
     return decode_ledger_record(msgspec.json.encode(record.event))
 
 
+def word_settlements(request: PageContext, record: CreditRecordResponse | OwnCreditRecord) -> str:
+    """Names each document that settled a part of the credit. A voided invoice's entries cancel out."""
+    sums, text = defaultdict[tuple[str, str], Decimal](Decimal), late_locale(request.locale.language).text
+    for entry in record.entries:
+        for kind in ("invoice", "document", "credit_note"):
+            if number := getattr(entry, kind):
+                sums[kind, number] -= Decimal(entry.amount)
+    return " ".join(
+        text(f"settled_{kind}", number=number, amount=request.locale.money(str(amount), record.currency))
+        for (kind, number), amount in sums.items()
+        if amount > 0
+    )
+
+
 def _list_reporters(found: Explanation) -> list[tuple[str, str]]:
     """The location and the product of each monitor that voted for the downtime. A confirmed period has no
     votes of its own, but the change at which it began has."""
@@ -243,10 +259,11 @@ def add_explanation(
     """What `explanation.html` needs to explain the credit `record`. With `may_wait` it waits until there
     are more steps than the `after` that the browser already has. `read_month` gives a customer's month."""
     event, wait_s = read_last_revision(record), _WAIT_S if may_wait else 0
+    of_any_credit = {"record": record, "event": event, "settled": word_settlements(request, record)}
     if isinstance(event, GoodwillRevision):  # it has a reason, and nothing to replay
         texts = read_translations("services.console", "templates/goodwill", request.locale.language)
         request.locale = Locale(request.locale.language, request.locale.translations | texts)
-        return {"record": record, "event": event, **event.calculation}
+        return of_any_credit | event.calculation
     explanations: CreditExplanations = request.request.app.state.explanations
     task = explanations.explain(record.credit, event.revision, after, wait_s, event.account)
     found = task.found.explanation if task.found else None
@@ -254,9 +271,7 @@ def add_explanation(
     if request.request.method == "POST":  # a form came back with a mistake, from an address below the page's
         path = path.rpartition("/")[0]
     months = Fraction((found.credit if found else event).calculation.get("mean_of_months", 1))
-    return {
-        "record": record,
-        "event": event,
+    return of_any_credit | {
         "reason": None,
         "sum": _read_sum(request, found.credit if found else event, found),
         "fee": _read_fee(request, found.fee if found else (), event.currency, months),
