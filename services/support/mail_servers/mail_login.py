@@ -4,6 +4,7 @@ secret and say what to change."""
 from __future__ import annotations
 
 import re
+from base64 import b64decode
 
 from garant.errors import OperatorError
 from shared.security.ip_addresses import is_loopback_host
@@ -51,6 +52,9 @@ def is_this_machine(peer: str) -> bool:
 
 def hide_secrets(text: str, password: str) -> str:
     """A server's answer without the password and without any token."""
+    for word in re.findall(r"[A-Za-z0-9+/]{4,}={0,2}", text) if password else ():
+        if len(word) % 4 == 0 and password.encode() in b64decode(word):  # a short login, quoted whole
+            text = text.replace(word, "(hidden)")
     return _ENCODED.sub("(hidden)", text.replace(password, "(password)") if password else text)
 
 

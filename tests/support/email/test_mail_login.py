@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from cli.local.ports import free_port
 from services.support.email.sending.smtp_client import Accepted, Deferred, SmtpConnection
 from services.support.inbox.diagnose_mail import diagnose
+from services.support.mail_servers.mail_login import hide_secrets
 from services.support.mail_servers.options import DeliveryOptions, SendingLimits
 from services.support.settings import SupportSettings
 from shared.settings import SettingsInvalid
@@ -246,3 +247,9 @@ def test_the_check_names_the_setting_for_each_usual_mistake(mail, relay):
     assert relay.accepted == []
     assert not any(b"\\Seen" in one.flags for one in mail.messages(good["address"]))
     assert diagnose(SupportSettings()) == []
+
+
+@pytest.mark.parametrize("login", [b"hush", b"\0a@example.com\0hush"])
+def test_a_short_login_that_a_server_quotes_is_hidden(login):
+    answer = f"535 this line fails: AUTH PLAIN {b64encode(login).decode()}"
+    assert hide_secrets(answer, "hush") == "535 this line fails: AUTH PLAIN (hidden)"
