@@ -17,6 +17,7 @@ def list_texts(value, language, is_chosen):
     if isinstance(value, str):
         return [value] if is_chosen else []
     parts = value.items() if isinstance(value, dict) else enumerate(value if isinstance(value, list) else ())
+    parts = [(key, part) for key, part in parts if key != "transfers"]  # ids of webhooks derive from those
     return [text for key, part in parts for text in list_texts(part, language, is_chosen or key == language)]
 
 
