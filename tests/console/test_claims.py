@@ -72,7 +72,7 @@ def test_claims_are_recorded_and_a_write_off_is_paid_out(browser, start_console,
             page.goto("/credits")
             expect(page.get_by_text("Withdrawn")).to_have_count(1)
             for period, words in (
-                ("2025-11", "less than what you have already received"),
+                ("2025-11", "less than you have already received"),
                 ("2025-04", "credit has been withdrawn"),
                 ("2025-03", "CHF 3,000.00 × 10%"),
             ):

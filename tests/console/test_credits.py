@@ -131,7 +131,7 @@ def test_today_leads_from_a_credit_for_a_mistyped_target_to_its_correction(page,
     expect(page.get_by_role("heading", name="shpo No such target")).to_be_visible()
     assert find_accessibility_problems(page) == []
     page.get_by_role("link", name="Change the subscription").click()
-    page.get_by_role("checkbox", name="shpo").uncheck()
+    page.get_by_role("button", name="shpo").click()
     page.get_by_role("button", name="Save").click()
     eventually(lambda: [one["granted"] for one in BILLING.get("/credits", account=account)] == ["0.00"])
 
