@@ -13,8 +13,10 @@ from pathlib import Path
 import httpx2 as httpx
 import pytest
 
+from cli.local.demo.settings import unfinished_flag
 from cli.local.ports import HOST
 from cli.local.run_state import read_run
+from cli.local.up import _list_notes
 from garant.client import BILLING, STATUS, SUPPORT
 from garant.client.support.notifications import LIST_PENDING_NOTIFICATIONS
 from garant.client.tokens import read_token
@@ -128,3 +130,13 @@ def test_an_email_is_acknowledged_answered_worked_on_and_warned_of(garant: Garan
     garant("contact", "erase", "anna")
     assert replayed_events(garant) >= replayed
     assert "Anna" not in garant("ticket", "show", ticket)
+
+
+def test_each_start_says_that_a_history_is_unfinished(tmp_path, monkeypatch):
+    def is_noted() -> bool:
+        return "incomplete" in "".join(_list_notes(tmp_path, is_empty=False, demo_terms=True, own_mail=True))
+
+    monkeypatch.setenv("GARANT_HOME", str(tmp_path))
+    assert not is_noted()
+    unfinished_flag().touch()
+    assert is_noted()
