@@ -237,7 +237,7 @@ class TargetOptions(Picker):
         call = self._status.call if query else self._status.read_all
         rows = self._request.unless_away(lambda: call(LIST_TARGETS, **query))
         self.is_away |= rows is None
-        found = [one for one in rows or () if one.source in self._sources]
+        found = [one for one in rows or () if getattr(one, "source", None) in self._sources]
         self._names |= {one.target: one.name for one in found}
         return found
 

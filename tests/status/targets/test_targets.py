@@ -125,6 +125,8 @@ def test_what_agents_probe_and_found_is_shown_and_can_be_corrected(
     eventually(lambda: ask(page, "GET", "/targets?state=up").json())
     eventually(lambda: ask(page, "GET", "/targets?q=API").json()[0]["results"])
     (shown,) = ask(page, "GET", "/targets?state=up&q=api").json()
+    assert ask(page, "GET", "/targets?target=ap").json() == []
+    assert len(ask(page, "GET", f"/targets?target=ap&target={shown['target']}").json()) == 1
     assert (shown["name"], shown["source"], shown["state"]) == ("API", "file", "up")
     assert (shown["since"], shown["components"]) == (format_instant(now - HOUR), ["api"])
     assert [(one["location"], one["rtt_ms"]) for one in shown["results"]] == [("zurich", 1.2)]
