@@ -37,7 +37,6 @@ def show(
     if chosen:
         budgets = request.start(lambda: fetch_budgets(request.status, LIST_BUDGETS, **query, **page))()
     rows = budgets if chosen else causes()
-    request.customers.read_names(one.account for one in budgets or ())
     first = {**chosen, "tight": "true"} if tight else chosen
     return request.render(
         "list.html" if chosen else "causes.html",

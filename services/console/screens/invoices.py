@@ -70,7 +70,6 @@ def show(request: StaffRequest, q: str = "", before: str = "") -> Response:
         LIST_INVOICES, search=search or None, after=before or None, newest_first=True, limit=_SHOWN_MOST + 1
     )
     invoices, more = cut_page(invoices, _SHOWN_MOST, lambda last: {"q": search, "before": last.number})
-    request.customers.read_names(one.account for one in invoices)
     last, formats = month_of(request.today) - _DAY, name_choices(request.locale, "csv", CSV_FORMATS)
     values: dict[str, Any] = {"first": month_of(last), "last": last, "csv_formats": formats}
     values |= {"csv_format": guess_csv_format(request), "more": more, "is_first_page": not before}
@@ -109,7 +108,6 @@ def show_next(request: StaffRequest, after: str = "", after_credit: int = 0) -> 
     transfers = request.billing.call(LIST_TRANSFERS, waiting=True, after=after_credit, limit=_SHOWN_MOST + 1)
     transfers = [] if waits_for == "start" else transfers
     transfers, more_credits = cut_page(transfers, _SHOWN_MOST, lambda last: {"after_credit": last.number})
-    request.customers.read_names([one.account for one in drafts] + [one.account for one in transfers])
     paging = {"more": more or more_credits, "is_first_page": not (after or after_credit)}
     return _render(
         request,
@@ -203,7 +201,6 @@ def show_waiting(request: StaffRequest, after: str = "") -> Response:
         summary = request.billing.call(GET_WAITING_SUMMARY)
         waiting = request.billing.call(LIST_WAITING_INVOICES, after=after, limit=_SHOWN_MOST + 1)
     more = urlencode({"after": waiting[-2].subscription}) if len(waiting) > _SHOWN_MOST else ""
-    request.customers.read_names(one.account for one in waiting)
     totals = [request.locale.money(one.total, one.currency) for one in summary.totals]
     return _render(
         request,

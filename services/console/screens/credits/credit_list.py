@@ -50,7 +50,6 @@ def show(
         after=before,
         limit=most + 1,
     )
-    request.customers.read_names(one.account for one in credits)
     filters = {name: value for name, value in (("q", search), ("account", account)) if value}
     credits, more = cut_page(credits, most, lambda last: {**filters, "status": status, "before": last.number})
     return request.render(

@@ -17,7 +17,6 @@ def show(request: StaffRequest, day: str = "") -> Response:
     request.form.values, unpaid = {"day": day}, None
     if day and (before := request.form.day("day")):
         unpaid = request.billing.call(LIST_UNPAID_BEFORE, day=before)
-        request.customers.read_names(one.account for one in unpaid.credits[:MAX_CREDITS_AT_ONCE])
     return request.render("paid_before.html", unpaid=unpaid, answer=None, most=MAX_CREDITS_AT_ONCE)
 
 
