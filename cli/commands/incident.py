@@ -247,7 +247,8 @@ def _print(incident: IncidentResponse) -> None:
     print_fields({"targets": targets, "withdrawn": incident.withdrawn_at, "title edited": incident.edited_at})
     print_languages(incident.title)
     for update in incident.updates:
-        click.echo(f"\n{update.at} {update.status}")
+        is_post_mortem = incident.post_mortem and incident.post_mortem.at == update.at
+        click.echo(f"\n{update.at} {update.status}{' (post-mortem)' if is_post_mortem else ''}")
         print_fields({"update": update.update, "edited": update.edited_at})
         print_languages(update.text)
     if post_mortem := incident.post_mortem:

@@ -145,6 +145,15 @@ def test_an_incident_has_its_updates_marks_own_outages_and_post_mortem(services,
     )
 
 
+def test_a_word_after_the_resolution_is_a_follow_up(services, publish):
+    later = replace(NOVEMBER.updates[0], id="later", at=instant(NOW), text={"en": "Exports are complete."})
+    publish(replace(NOVEMBER, updates=(later, *NOVEMBER.updates)))
+
+    page = words(read(services, "/incidents/november"))
+
+    assert re.search(r"Follow-up .* Exports are complete. Resolved \d.* It works again.", page)
+
+
 def test_who_sees_an_incident_follows_its_targets_its_time_and_the_outages_that_staff_chose(publish):
     added = OutageChoice("db", instant("2026-12-03 14:05"), instant("2026-12-03 16:25"), True)
     private = incident("private", "2026-12-04 10:00", "2026-12-04 11:00", targets=("other",), is_private=True)
