@@ -245,7 +245,9 @@ def test_an_invoice_is_issued_voided_and_replaced(page: Page) -> None:
     page.get_by_role("link", name="Invoices", exact=True).click()
     page.get_by_role("searchbox", name="number, customer or subscription").fill(id)
     page.get_by_role("link", name=first["number"]).click()
+    page.wait_for_url(f"**/invoices/{first['number']}")
     keys.press("v")
+    expect(page.get_by_label("Reason")).to_be_focused()
     page.get_by_role("button", name="Void invoice").click()
     expect(page.get_by_label("Reason")).to_be_focused()  # it must be filled in
     keys.type("Wrong address")

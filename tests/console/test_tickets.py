@@ -303,6 +303,16 @@ def test_a_call_that_was_answered_at_once_is_answered_when_it_came_in(page: Page
     assert ticket["responded_at"] == ticket["received_at"]
 
 
+def test_a_ticket_moves_to_a_customer_who_is_chosen_by_name(page: Page) -> None:
+    body = {"account": "unknown", "severity": "limited", "acknowledge": False}
+    page.goto(f"/tickets/{api_client.SUPPORT.post('/tickets', body)['ticket']}")
+    page.get_by_text("More actions").click()
+    page.get_by_role("button", name="Move to another customer").click()
+    pick(page, "Customer", "Demo AG")
+    page.locator("#move-to").get_by_role("button", name="Move").last.click()
+    expect(page.get_by_text("now belongs to Demo AG")).to_be_visible()
+
+
 def test_two_calls_are_two_tickets_and_nothing_typed_is_lost(page: Page) -> None:
     first, second = (f"{what} {time.time_ns()}" for what in ("No sound", "No picture"))
     page.goto("/tickets/new?account=demo")
