@@ -16,7 +16,10 @@ from services.console.staff.request import StaffRequest
 from shared.runtime.diagnosis import Diagnosis
 from shared.runtime.settings_file import SETTINGS_FILE
 
-_GUIDES = {"sends": "mailbox", "receives": "mailbox", "sign_in": "sign-in", "portal": "portal"}
+_GUIDES = dict.fromkeys(("sends", "receives"), "/manual/docs/how-to/mailbox.md") | {
+    "sign_in": "/manual/docs/how-to/sign-in.md",
+    "portal": "/manual/docs/how-to/portal.md",
+}
 _PROVIDERS = {"microsoft": "Microsoft 365", "google": "Google Workspace"}
 _WAYS = {"chart": "KUBERNETES_SERVICE_HOST", "compose": "GARANT_IN_COMPOSE", "server": "GARANT_PUBLIC_APART"}
 """The variable that shows each way to run Garant. The first that is on counts."""
