@@ -27,6 +27,7 @@ _MISSING = [
 ]
 _UNFILLED = re.compile(r"\{[a-z_]+\}")
 """A translation that did not get its value. One that does not exist is a status 500."""
+_VOID = ("br", "col", "hr", "img", "input", "link", "meta", "source", "wbr")
 
 
 class Page(HTMLParser):
@@ -48,6 +49,41 @@ class Page(HTMLParser):
 
     def handle_data(self, data):
         self.texts.append(data)
+
+
+class _MainButtons(HTMLParser):
+    def __init__(self, html):
+        super().__init__()
+        self.labels, self._open = [], []  # each open element: its tag, is it out of sight, is it main
+        self.feed(html)
+
+    def handle_starttag(self, tag, attributes):
+        if tag in _VOID:
+            return
+        values = dict(attributes)
+        classes = set((values.get("class") or "").split())
+        is_closed = tag in ("details", "dialog") and "open" not in values
+        is_hidden = is_closed or tag == "template" or values.keys() & {"hidden", "popover"}
+        is_hidden = is_hidden or "if-stacked" in classes or any(one[1] for one in self._open)
+        is_bare = not values.keys() & {"class", "name"} and any(one[0] == "form" for one in self._open)
+        looks_main = "button" in classes or (tag == "button" and ("main" in classes or is_bare))
+        is_main = looks_main and "plain" not in classes and not is_hidden
+        self.labels += [""] if is_main else []
+        self._open.append((tag, is_hidden, is_main))
+
+    def handle_endtag(self, tag):
+        while any(one[0] == tag for one in self._open) and self._open.pop()[0] != tag:
+            pass
+
+    def handle_data(self, data):
+        if any(one[2] for one in self._open):
+            self.labels[-1] += data.strip()
+
+
+def list_main_buttons(html):
+    """The labels of the buttons that `console.css` fills with colour, and that a wide window shows before
+    anything is opened."""
+    return _MainButtons(html).labels
 
 
 @contextmanager
@@ -76,7 +112,7 @@ def crawl(address, words):
             (person.id, language, stack.enter_context(signed_in_client(address, person.id, language)))
             for person, language in product(LOCAL_PEOPLE, LANGUAGES)
         ]
-        for_new_kinds = everybody if THOROUGH else everybody[:: len(LANGUAGES) + 1]
+        for_new_kinds = everybody if THOROUGH else [*everybody[:: len(LANGUAGES) + 1], everybody[-1]]
         turns, threads = cycle(everybody), stack.enter_context(ThreadPoolExecutor(4))
         while waiting:
             link = waiting.popleft()
@@ -107,6 +143,8 @@ def _visit(client, link, words):
     own = list(dict.fromkeys(one for one in found if one.startswith("/")))
     if any(text in response.text for text in _MISSING):
         return own, "a part is missing"
+    if len(buttons := list_main_buttons(response.text)) > 1:
+        return own, f"has several main buttons: {buttons}"
     # Reply templates and the manual show placeholders on purpose.
     has_placeholders = link.startswith(("/tickets/templates", "/manual"))
     unfilled = None if has_placeholders else _UNFILLED.search(" ".join(page.texts))

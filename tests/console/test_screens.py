@@ -17,9 +17,14 @@ from services.console.staff.screen import find_screens
 from shared.locales.locale import LANGUAGES
 from tests.console.conftest import find_accessibility_problems, follow_main_action, signed_in
 from tests.console.console import new_console, sign_in
+from tests.console.crawler import list_main_buttons
 from tests.databases import SetClock
 
 SCREENS = [*(screen.name for screen in find_screens()), "locations/new"]
+_LIST_FILLED = """buttons => {
+  const main = getComputedStyle(document.querySelector("#help .button")).backgroundColor;
+  return buttons.filter(one => getComputedStyle(one).backgroundColor === main).map(one => one.innerText);
+}"""
 
 
 @pytest.fixture
@@ -91,6 +96,15 @@ def test_main_actions_are_on_the_first_screen_of_a_phone(browser: Browser, addre
             for path in paths:
                 page.goto(path)
                 expect(page.locator("main > .head .button:not(.plain)"), path).to_be_in_viewport(ratio=0.99)
+
+
+def test_every_screen_has_at_most_one_main_button(page: Page) -> None:
+    """The crawler asks the same of every page of the demonstration, and must see what the browser sees."""
+    ticket = SUPPORT.get("/tickets", q="Nobody can log in")[0]["ticket"]
+    for screen in (*SCREENS, f"tickets/{ticket}", "tickets/new"):
+        page.goto(f"/{screen}")
+        filled = page.locator(":is(button, .button):visible").evaluate_all(_LIST_FILLED)
+        assert len(filled) == len(list_main_buttons(page.content())) <= 1, (screen, filled)
 
 
 def test_a_target_that_is_down_leads_with_its_incident(olga: Page) -> None:
