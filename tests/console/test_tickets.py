@@ -289,6 +289,7 @@ def test_a_phone_call_becomes_a_ticket(page: Page, installation: dict[str, str])
     page.keyboard.type("anna")
     page.keyboard.press("Enter")
     expect(page.get_by_role("complementary", name="Open tickets")).to_contain_text(subject)
+    expect(page.get_by_role("radio", name="Anna")).to_be_checked()
 
 
 def test_a_call_that_was_answered_at_once_is_answered_when_it_came_in(page: Page) -> None:

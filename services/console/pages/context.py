@@ -146,14 +146,14 @@ class PageContext(ABC):
         return [(one, self.name_severity(one)) for one in get_args(Severity)]
 
     def name_target(self, target: str) -> str:
-        """What the page calls a target. Staff see its id, and customers its name."""
+        """What the page calls a target: its id, unless the reader may see its name."""
         return target
 
     def name_targets(self, targets: Iterable[str]) -> str:
         return self.locale.listing([self.name_target(one) for one in targets])
 
     def name_subscription(self, subscription: str) -> str:
-        """What the page calls a subscription. Staff see its id, and customers its product and plan."""
+        """What the page calls a subscription. Staff see its customer, and customers its product and plan."""
         return subscription
 
     def name_credit(self, cause: str, period: str, credit: str = "") -> str:

@@ -151,6 +151,12 @@ class RequestContext(PageContext):
             "console-targets": TargetOptions(self, self.status, ("console",)),
         }
 
+    def name_target(self, target: str) -> str:
+        return self.pickers["targets"].read_names([target])[target] if self.is_signed_in else target
+
+    def name_subscription(self, subscription: str) -> str:
+        return self.pickers["subscriptions"].read_names([subscription])[subscription]
+
     @property
     def is_signed_in(self) -> bool:
         return self.session is not None

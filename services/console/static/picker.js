@@ -49,8 +49,8 @@
     if (!("several" in picker.dataset)) chips(picker)[0]?.remove();
     field.before(chip);
     show(picker, "several" in picker.dataset && !field.value ? part(picker, "listbox").innerHTML : "");
+    save(picker); // while the typed words are there: a new ticket guesses the caller from them
     field.value = "";
-    save(picker);
   }
 
   document.addEventListener("input", ({ target }) => {
