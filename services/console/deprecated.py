@@ -207,7 +207,7 @@ class TargetChoice(Struct, frozen=True):
 def list_choices(self: TargetPicker) -> list[TargetChoice]:
     """The targets that are picked, then the others by name."""
     picked, by_name = self.picked, sorted(self.probed, key=lambda id: self.probed[id].casefold())
-    names = {id: self.probed.get(id, id) for id in (*picked, *self._present, *by_name)}
+    names = {id: self.probed.get(id, id) for id in (*picked, *self.present, *by_name)}
     words = {id: " ".join(sorted(spellings(f"{name} {id}"))) for id, name in names.items()}
     return [
         TargetChoice(id, name, words[id], id in picked, not self.is_away and id not in self.probed)

@@ -14,6 +14,7 @@ from garant.client import STATUS, SUPPORT, RequestRefused
 from garant.errors import Unavailable
 from garant.time import format_instant
 from services.console.screens.status_page.incidents import choose_texts
+from services.console.staff.picker import TargetOptions
 from services.status.api import build_api, only_when
 from services.status.impact.api import impact_routes
 from services.status.settings import DATABASE
@@ -95,6 +96,18 @@ def publish(console, query, **changes):
             fields[attributes["name"]] = unescape(attributes.get("value", "on"))
     sent = {name: value for name, value in (fields | changes).items() if value is not None}
     return STATUS.get(console.post(NEW, data=sent).headers["location"].removeprefix("/status-page"))
+
+
+def test_a_target_that_was_only_typed_makes_no_incident_private_unseen(console, monkeypatch):
+    monkeypatch.setattr(TargetOptions, "_find", lambda _, typed: [typed.lower()])  # it has no list of targets
+    sent = {"form": form_token(console.get(NEW).text), "status": "investigating", "impact": "major"}
+    sent |= {"title-en": "Slow", "text-en": "We are looking.", "asks_audience": "on", "targets": "Bank"}
+
+    page = console.post(NEW, data=sent).text
+
+    assert "Check who is told now" in page
+    assert "Private incident" in page
+    assert STATUS.get("/incidents") == []
 
 
 def list_outages(incident):

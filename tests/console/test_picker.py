@@ -28,6 +28,8 @@ SOLD = [
     ("S-5", "d", "Twin SA", ""),
     ("S-6", "e", "Client 10", ""),
     ("S-7", "f", "Smith, Jones", ""),
+    ("nova", "g", "Nova", "Shop"),
+    ("nova-2", "g", "Nova", "Shop"),
 ]
 
 
@@ -35,7 +37,7 @@ SOLD = [
 def console(tmp_path: Path) -> Iterator[TestClient]:
     clock, support = SetClock(FRIDAY), FastAPI()
     support.get("/account-ids")(
-        lambda search="": {"": list("abcdef"), "eva@example.com": ["b"]}.get(search, [])
+        lambda search="": {"": list("abcdef"), "eva@example.com": ["b"], "Casa": ["b"]}.get(search, [])
     )
     support.get("/accounts")(lambda: [])
     with (
@@ -73,6 +75,8 @@ def test_typed_text_counts_only_where_it_names_one_subscription(console: TestCli
         ("Smith, Jones", False, ["Smith, Jones"], []),
         ("Müller, Acme", True, mueller, ["Acme · Blog", "Acme · Shop"]),
         ("Twin SA", True, [], twins),
+        ("nova", True, [], ["Nova · Shop (nova)", "Nova · Shop (nova-2)"]),
+        ("nova-2", False, ["Nova · Shop (nova-2)"], []),
         ("Client 1", True, [], ["Client 10"]),
         ("S-1", True, [], mueller),
         ("<b>\0%", True, [], []),
@@ -96,6 +100,7 @@ def test_a_customer_is_named_by_company_account_or_person(console: TestClient) -
     for typed, chosen, offered in [
         ("acme", ["Acme"], []),
         ("eva@example.com", ["Acme"], []),
+        ("Casa", [], ["Acme"]),  # a part of a person's name
         ("Twin", [], ["Twin SA c", "Twin SA d"]),
         ("Client 1", [], ["Client 10"]),
     ]:

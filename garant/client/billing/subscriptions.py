@@ -98,6 +98,7 @@ class SubscriptionName(Answer):
     subscription: str
     customer: str = Field(description="The customer's name, or its account if it has none")
     has_siblings: bool = Field(description="Whether the customer has other subscriptions")
+    has_twin: bool = Field(description="Whether one of those has the same product, or none like this one")
     product: str
     plan: str | None
     ends_on: date | None

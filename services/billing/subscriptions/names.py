@@ -19,9 +19,12 @@ def find_names(connection: Connection, search: str, ids: list[str], today: date)
     name = func.coalesce(customers.c.name, c.account).label("customer")
     product = func.coalesce(product_names.c.product, "").label("product")
     siblings = exists().where(other.account == c.account, other.subscription != c.subscription)
+    sold = product_names.alias()
+    products = select(sold.c.product).where(sold.c.subscription == other.subscription).correlate_except(sold)
+    twins = siblings.where(func.coalesce(products.scalar_subquery(), "") == product)
     text = name + " " + product + " " + c.account + " " + c.subscription
     query = (
-        select(c.subscription, name, product, siblings.label("has_siblings"))
+        select(c.subscription, name, product, siblings.label("has_siblings"), twins.label("has_twin"))
         .outerjoin(customers, customers.c.account == c.account)
         .outerjoin(product_names, product_names.c.subscription == c.subscription)
         .where(*(contains_text(word, text) for word in search.split()[:20]))

@@ -19,7 +19,7 @@ from services.console.lookups.customers import Customers
 from services.console.pages.context import PageContext
 from services.console.pages.forms import is_id
 from shared.targets.names import TargetNames
-from shared.user_input.words import fold_text, matches, spellings
+from shared.user_input.words import fold_text, spellings
 from shared.web.refusals import ignore_refusal
 
 Unknown = Literal["refuse", "ask", "accept"]
@@ -40,7 +40,7 @@ class Picker(ABC):
 
     unknown_text = "pick_unknown"
     has_people = False
-    """Whether the search also looks at people, whom the name does not show."""
+    """Whether the search also looks at people. Only an email address names their customer for certain."""
 
     def __init__(self, request: PageContext) -> None:
         self._request, self.is_away = request, False
@@ -100,7 +100,7 @@ class Picker(ABC):
         form, hidden = self._request.form, self.hidden_field(name)
         text = form.text(name, 100_000, required=False)
         picked, left = form.values.get(hidden, "").split() if several or not text else [], list[str]()
-        parts = (self._split(text) if several else [text]) if text else []
+        parts = (self.split(text) if several else [text]) if text else []
         for typed in parts:
             if len(found := self._find(typed)) == 1:
                 picked += found
@@ -114,27 +114,30 @@ class Picker(ABC):
             form.refuse(name, "form_required")
         return list(dict.fromkeys(picked + left))
 
-    def _split(self, text: str) -> list[str]:
+    def split(self, text: str) -> list[str]:
+        """The names or ids in a text that lists several."""
         if self._find(text):  # a name may have a comma
             return [text]
         return [part.strip() for part in re.split("[,;\n]", text) if part.strip()]
 
     def _find(self, typed: str) -> list[str]:
         """The ids of all that `typed` names. It may leave out words of the only match, but may not cut one:
-        "Client 1" is not "Client 10"."""
-        if typed in self._names or typed in (found := self.search(typed)):
-            return [typed]
+        "Client 1" is not "Client 10". An id that reads like its name may mean a namesake, too."""
         keys = spellings(typed)
+
+        def is_name(name: str) -> bool:
+            return any(keys & spellings(one) for one in (name, name.partition(" · ")[0]))
+
+        is_plain_id = typed in self._names and not is_name(self._names[typed])
+        found = {typed: self._names[typed]} if is_plain_id else self.search(typed)
+        if typed in found and not is_name(found[typed]):
+            return [typed]
         if len(found) == 1:
             ((id, name),) = found.items()
             has_words = any(f" {key} " in f" {one} " for key in keys for one in spellings(name))
-            if has_words or (self.has_people and not matches(typed, f"{name} {id}")):
+            if has_words or (self.has_people and "@" in typed):
                 return [id]
-        return [
-            id
-            for id, name in found.items()
-            if any(keys & spellings(one) for one in (id, name, name.partition(" · ")[0]))
-        ]
+        return [id for id, name in found.items() if is_name(id) or is_name(name)]
 
     def _suggest(self, typed: str) -> dict[str, str]:
         return self.search(typed)
@@ -187,9 +190,9 @@ class SubscriptionNames(Picker):
     def _fetch(self, ids: list[str]) -> None:
         self._call(subscription=ids)
 
-    def _split(self, text: str) -> list[str]:
+    def split(self, text: str) -> list[str]:
         ids = self.read_names(text.replace(",", " ").split())
-        return list(ids) if self.is_away or ids.keys() <= self._names.keys() else super()._split(text)
+        return list(ids) if self.is_away or ids.keys() <= self._names.keys() else super().split(text)
 
     def _call(self, **query: Any) -> dict[str, str] | None:
         request, rows, found = self._request, None, {}
@@ -198,6 +201,7 @@ class SubscriptionNames(Picker):
         self.is_away |= rows is None
         for one in rows or ():
             which = (one.product or one.plan or one.subscription) if one.has_siblings else ""
+            which += f" ({one.subscription})" if one.has_twin and which != one.subscription else ""
             ended = request.locale.text("pick_ended") if one.ends_on and one.ends_on <= request.today else ""
             found[one.subscription] = " · ".join(filter(None, (one.customer, which, ended)))
         self._names |= found
@@ -241,7 +245,7 @@ class TargetOptions(Picker):
         self._names |= {one.target: one.name for one in found}
         return found
 
-    def _split(self, text: str) -> list[str]:
+    def split(self, text: str) -> list[str]:
         return self._known.split(text)
 
     def _find(self, typed: str) -> list[str]:

@@ -31,7 +31,7 @@ class TargetPicker:
         present: Sequence[str] = (),
         sources: Sequence[str] = ("console", "file"),
     ) -> None:
-        self._form, self._present = request.form, list(present)
+        self._form, self.present = request.form, list(present)
         self._options = TargetOptions(request, request.status, sources)
         kind = "targets" if "file" in sources else "console-targets"
         self._options.candidates = request.pickers[kind].candidates
@@ -43,10 +43,10 @@ class TargetPicker:
     def picked(self) -> list[str]:
         """The ids that are picked."""
         values = self._form.values
-        return list(dict.fromkeys(values.get("picked", "").split())) if values else self._present
+        return list(dict.fromkeys(values.get("picked", "").split())) if values else self.present
 
     def read(self, unknown: Unknown = "ask") -> list[str]:
         """The ids that were picked or typed; in their present order where they are the present ones."""
-        self._options.allow(self._present)
+        self._options.allow(self.present)
         ids = self._options.read("targets", unknown=unknown)
-        return self._present if set(ids) == set(self._present) else ids
+        return self.present if set(ids) == set(self.present) else ids

@@ -42,7 +42,7 @@ def read_audience(
         fixed = {"since": incident.opened_at, "until": incident.resolved_at or ""}
         fixed["incident"] = incident.incident
         fixed["private"] = "yes" if incident.is_private else ""
-    is_private = bool(fixed.get("private", targets and not components))
+    is_private = bool(fixed.get("private", (targets or values.get("targets")) and not components))
     if request.request.method == "GET" and "garant-live" in request.request.headers:
         return Reach(None, is_private, fixed)  # a page that reloads itself keeps the count that it has
     form = Form(values, request.locale)  # a copy, so that an unfinished date of maintenance shows no error

@@ -110,8 +110,11 @@ def _read_post(request: RequestContext, status: str | None) -> dict[str, Any]:
         "impact": form.choice("impact", IMPACTS),
         "components": read_components(form),
     }
-    form.values = {**form.values, "picked": " ".join(read_targets(form))}
+    counted = read_targets(form)
+    form.values = {**form.values, "picked": " ".join(counted)}
     notify, targets = read_notify(form), request.pickers["targets"].read("targets", unknown="ask")
+    if {*read_targets(form)} - {*counted} and not form.errors:  # a typed target can make it private for good
+        form.refuse("targets", "check_audience")
     return post | notify | ({"targets": targets} if targets or notify else {})
 
 

@@ -53,9 +53,11 @@ def show(
 @SCREEN.post("/new", Role.SUPPORT)
 def open_ticket(request: StaffRequest) -> Response:
     """Opens the ticket. After a name that was only typed, the form first comes back to ask who called."""
-    form, typed = request.form, request.form.values.get("account", "")
+    form, sent = request.form, request.form.values
+    typed = sent.get("account") or sent.get("q", "")  # earlier forms had `q`, and a button `choose`
+    form.values = {**sent, "account": sent.get("choose") or typed}
     account = read_customer(request)
-    if account and (typed not in ("", account) or "choose" in form.values):  # earlier forms had that button
+    if account and (typed not in ("", account) or "choose" in sent):
         form.values = {name: value for name, value in form.values.items() if name != "contact"}
         response = show(request, account, typed)
         response.headers["garant-draft"] = "keep"
