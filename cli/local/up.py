@@ -131,7 +131,7 @@ def up(empty: bool = False) -> None:
         is_ours = own_mail and "bootstrap" not in KafkaSettings().model_fields_set
         is_demo = settings.probes is None and not is_empty
         is_new = is_demo and demo.history and is_ours and not (has_demo_terms or unfinished_flag().exists())
-        if is_demo:
+        if is_demo and is_ours:
             env[PROGRESS_FILE] = str(home / _PROGRESS)
             write_atomically(home / _PROGRESS, STEPS[0].encode())
         programs = garant_programs(home, settings, demo, own_mail=own_mail, empty=is_empty)
@@ -143,7 +143,7 @@ def up(empty: bool = False) -> None:
             supervisor.start([demo_history(home, demo)], env)
             _follow_history(supervisor, kafka, home, console)
         elif is_demo:
-            _set_up_demo(console)
+            _set_up_demo(console, with_history=is_ours)
         (home / _PROGRESS).unlink(missing_ok=True)
         notes = _list_notes(home, is_empty=is_empty, demo_terms=is_demo or has_demo_terms, own_mail=own_mail)
         contact = _choose_contact() if own_mail and is_demo else None
@@ -301,14 +301,15 @@ def _choose_content(
     return True, False
 
 
-def _set_up_demo(console: Console) -> None:
+def _set_up_demo(console: Console, *, with_history: bool) -> None:
     """Sets up the demo application's subscription, and continues a history that an earlier start created."""
     from cli.local.demo.history import continue_history
     from cli.local.demo.subscription import set_up_demo
 
     try:
         set_up_demo(time.time_ns() // 1_000_000)
-        continue_history(time.time_ns() // 1_000_000)
+        if with_history:
+            continue_history(time.time_ns() // 1_000_000)
     except OperatorError as problem:  # the services can be used without it
         console.print(f"[yellow]The demonstration could not be set up[/]: {problem}")
 
