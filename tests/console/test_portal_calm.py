@@ -127,7 +127,10 @@ def test_only_a_deadline_that_moved_against_the_customer_is_named(first, moves, 
 def test_a_settled_credit_names_the_documents_that_still_count(entries, expected):
     blank = dict.fromkeys(("invoice", "document", "credit_note"))
     rows = [SimpleNamespace(**blank | {kind: number}, amount=amount) for kind, number, amount in entries]
-    request, record = SimpleNamespace(locale=read_locale("en", "portal")), SimpleNamespace(currency="CHF")
+    request, record = (
+        SimpleNamespace(locale=read_locale("en", "portal")),
+        SimpleNamespace(granted="8.00", currency="CHF"),
+    )
     record.entries = rows
     assert words(word_settlements(request, record)).startswith(f"CHF 5.00 deducted {expected}")
 

@@ -108,9 +108,10 @@ def test_only_credits_to_deduct_and_outgoing_mail_are_shown(console, tmp_path):
     (file := tmp_path / "terms.json").write_text(garant("terms template --effective-on 2026-01-01"))
     garant(f"terms publish {file}")
     assert "No credits to deduct" in console.get("/invoices").text
-    page = console.get("/today").text
-    assert "outgoing mail" in page
-    assert not re.search("your mailbox|New ticket", page)
+    for path in ("/today", "/system/mailbox"):
+        page = console.get(path).text
+        assert "outgoing mail" in page.lower()
+        assert not re.search("IMAP|your mailbox|New ticket", page)
 
 
 def test_the_address_can_ask_for_the_deployment_field(console):

@@ -21,7 +21,7 @@ UNUSED = (
 )
 STAFF_NEVER_READ = re.compile(rf"{UNUSED}|component|\bVAT\b", re.I)
 CUSTOMERS_NEVER_READ = re.compile(rf"{UNUSED}|\btargets\b|\bsystems\b|\.0000", re.I)
-SWITCHES = "//*[@id='unused' or @id='profile' or @id='mailbox-receives'] | //form[@action='/language']"
+SWITCHES = "//*[@id='unused' or @id='profile'] | //form[@action='/language']"
 """Where a vendor gets more features and languages, and where each person chooses their own language."""
 NOT_FOLLOWED = re.compile(r"^/(manual|static|terms/new)|/evidence|[./](pdf|csv|xlsx)\b")
 

@@ -217,9 +217,11 @@ def word_settlements(request: PageContext, record: CreditRecordResponse | OwnCre
         for kind in ("invoice", "document", "credit_note"):
             if number := getattr(entry, kind):
                 sums[kind, number] -= Decimal(entry.amount)
+    parts = [(kind, number, amount) for (kind, number), amount in sums.items()]
+    parts.append(("excess", "", sum(sums.values()) - Decimal(record.granted)))  # it was lowered afterwards
     return " ".join(
         text(f"settled_{kind}", number=number, amount=request.locale.money(str(amount), record.currency))
-        for (kind, number), amount in sums.items()
+        for kind, number, amount in parts
         if amount > 0
     )
 
