@@ -71,6 +71,7 @@ def page_of(found, language="en", is_signed_in=True):
     task = SimpleNamespace(found=ExplainedCredit(found, [], ()), step=1, is_done=True, problem=None)
     request.request.app.state.explanations.explain.return_value = task
     booked = {"credit": found.credit.credit, "event": json.loads(encode(found.credit))}
+    booked |= {"entries": [], "granted": "1.00"}
     values = add_explanation(request, booked) | {"person": None}
     return Markup(render_page("credits/explanation.html", request, values).replace("<", " <")).striptags()  # noqa: S704
 

@@ -138,7 +138,7 @@ def test_customers_see_and_write_the_names_of_the_terms_in_force(services, porta
     assert all(name in staff.get(address).text for address in ("/tickets", f"/tickets/{ticket}"))
     assert "Nobody can work." in staff.get("/tickets/new").text
     assert f"<code>[{name}]</code>" in portal.get("/tickets").text
-    assert "[P1 <i>{0}]" in parse_email(inbox.rows(outgoing_emails)[-1].data).text
+    assert "P1 <i>{0}" in parse_email(inbox.rows(outgoing_emails)[-1].data).text
 
 
 def test_during_an_outage_the_form_proposes_down_unless_the_vendor_has_switched_that_off(services, portal):

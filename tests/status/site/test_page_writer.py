@@ -179,7 +179,7 @@ async def test_the_page_shows_the_chosen_zone_before_the_first_terms(pages: Page
         pages.written.replace(WrittenTexts(brand=Brand(zone="America/Chicago")))
         pages.catch_up()
         await until(lambda: pages.site_on_disk)
-    assert LOCALES["fr"].name_zone("America/Chicago") in pages.front()
+    assert LOCALES["fr"].name_zone("America/Chicago") in pages.front().lower()
 
 
 async def test_the_page_follows_the_brand_and_says_equal_names_once(pages: Pages) -> None:

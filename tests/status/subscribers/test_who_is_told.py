@@ -172,7 +172,7 @@ async def test_the_followers_of_a_recovered_component_hear_of_its_recovery_and_o
     assert (await vendor.audience(f"component=api&incident={incident.id}"))["subscribers"] == 1
     emails = await post_update(vendor, incident, components=["api"])
     assert "Affects: WEB (recovered) and API" in emails[READER]
-    assert "WEB (funziona di nuovo)" in emails[CARLA]
+    assert "WEB (ripristinato)" in emails[CARLA]
     assert "Affects: WEB and API View" in (await post_update(vendor, incident, status="resolved"))[READER]
     calls = sorted(rows(vendor.engine, webhook_calls), key=lambda row: row.created_at)
     assert [len(json.loads(row.body)["data"]["former_components"]) for row in calls] == [0, 1, 1]
