@@ -112,9 +112,7 @@ def test_a_test_says_that_settings_are_missing_and_needs_a_role(open_console):
 
 def test_each_mail_server_is_tried_alone(open_console):
     closed = {"smtp_host": HOST, "smtp_port": free_port(), "imap_host": HOST, "imap_port": free_port()}
-    browser = open_console(
-        closed | {"address": "a@vendor.example", "authserv_id": "mx", "imap_password": "p"}
-    )
+    browser = open_console(closed | {"address": "a@vendor.example", "imap_password": "p"})
     for part, verdict, other in (("sends", "can’t send email", "IMAP"), ("receives", "can’t read", "SMTP")):
         result = click(browser, part)
         assert verdict in result

@@ -58,7 +58,7 @@ def test_one_step_assigns_a_ticket_and_adds_the_senders_domain(browser: Browser,
         page.get_by_label(f"Ajouter le domaine {domain}").check()
         page.get_by_label("Autre client").fill("nobody at all")
         page.keyboard.press("Enter")
-        expect(page.get_by_text("Aucun client ne correspond")).to_be_visible()
+        expect(page.get_by_text("Aucun résultat")).to_be_visible()
         page.get_by_role("button", name=f"Attribuer à {name}").click()
         expect(page.get_by_text(f"Le ticket {old} a été attribué à {name}")).to_be_visible()
         new = SUPPORT.get(f"/tickets/{old}")["moved_to"]

@@ -51,7 +51,7 @@ def console(tmp_path: Path) -> Iterator[TestClient]:
         for id, account, name, product in SOLD:
             own = {"subscription": id, "account": account, "product": product, "language": "en"}
             BILLING.post("/subscriptions", usual | own | {"targets": []})
-            BILLING.put(f"/customers/{account}", {"name": name})
+            BILLING.put(f"/customers/{account}", {"name": name, "town": "Nyon" if account == "c" else ""})
         browser = new_console(tmp_path, clock)
         sign_in(browser, "bruno")
         yield browser
@@ -66,12 +66,12 @@ def read_field(page: str) -> tuple[list[str], list[str]]:
 
 def test_typed_text_counts_only_where_it_names_one_subscription(console: TestClient) -> None:
     sent = {"form": form_token(console.get("/credits/goodwill").text), "amount": "5", "reason": "Sorry"}
-    mueller, twins = ["Bäckerei Müller AG"], ["Twin SA S-4", "Twin SA S-5"]
+    mueller, twins = ["Bäckerei Müller AG"], ["Twin SA · S-5", "Twin SA · Nyon"]
     for typed, is_refused, chosen, offered in [
         ("baeckerei mueller ag", False, mueller, []),
         ("Müller", False, mueller, []),
         ("S-10 S-2,S-10", False, [*mueller, "Acme · Shop"], []),
-        ("Acme · Blog; S-4", False, ["Acme · Blog", "Twin SA"], []),
+        ("Acme · Blog; S-4", False, ["Acme · Blog", "Twin SA · Nyon"], []),
         ("Smith, Jones", False, ["Smith, Jones"], []),
         ("Müller, Acme", True, mueller, ["Acme · Blog", "Acme · Shop"]),
         ("Twin SA", True, [], twins),
@@ -89,7 +89,7 @@ def test_typed_text_counts_only_where_it_names_one_subscription(console: TestCli
 
 def test_a_link_fills_in_names_and_the_search_finds_words(console: TestClient) -> None:
     page = console.get("/credits/goodwill?subscriptions=S-2+S-4+S-5+gone").text
-    assert read_field(page) == (["Acme · Shop", "Twin SA S-4", "Twin SA S-5", "gone"], [])
+    assert read_field(page) == (["Acme · Shop", "Twin SA · Nyon", "Twin SA · S-5", "gone"], [])
     assert "Müller" not in page
     assert read_field(console.get("/customers/names/subscriptions?q=shop+acme").text)[1] == ["Acme · Shop"]
     assert "unavailable" in console.get("/customers/names/targets?q=shop").text

@@ -99,6 +99,7 @@ class SubscriptionName(Answer):
     customer: str = Field(description="The customer's name, or its account if it has none")
     has_siblings: bool = Field(description="Whether the customer has other subscriptions")
     has_twin: bool = Field(description="Whether one of those has the same product, or none like this one")
+    town: str | None = Field(description="The customer's town; null unless another customer has its name")
     product: str
     plan: str | None
     ends_on: date | None

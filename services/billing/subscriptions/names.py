@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import json
 from datetime import date
 
-from sqlalchemy import Connection, exists, func, select
+from sqlalchemy import Connection, case, exists, func, select
 
 from garant.client.billing.subscriptions import SubscriptionName
 from services.billing.subscriptions.store import read_subscriptions
@@ -22,9 +23,13 @@ def find_names(connection: Connection, search: str, ids: list[str], today: date)
     sold = product_names.alias()
     products = select(sold.c.product).where(sold.c.subscription == other.subscription).correlate_except(sold)
     twins = siblings.where(func.coalesce(products.scalar_subquery(), "") == product)
+    shared_names = select(customers.c.name).group_by(customers.c.name).having(func.count() > 1)
+    details = case((customers.c.name.in_(shared_names.correlate(None)), customers.c.details)).label("details")
     text = name + " " + product + " " + c.account + " " + c.subscription
     query = (
-        select(c.subscription, name, product, siblings.label("has_siblings"), twins.label("has_twin"))
+        select(
+            c.subscription, name, product, siblings.label("has_siblings"), twins.label("has_twin"), details
+        )
         .outerjoin(customers, customers.c.account == c.account)
         .outerjoin(product_names, product_names.c.subscription == c.subscription)
         .where(*(contains_text(word, text) for word in search.split()[:20]))
@@ -34,7 +39,10 @@ def find_names(connection: Connection, search: str, ids: list[str], today: date)
     found = read_subscriptions(connection, [row.subscription for row in rows])
     return [
         SubscriptionName(
-            **row._asdict(), plan=one.plan_on(max(today, one.started.starts_on)), ends_on=one.ends_on
+            **{field: value for field, value in row._asdict().items() if field != "details"},
+            town=row.details and json.loads(row.details).get("town", ""),
+            plan=one.plan_on(max(today, one.started.starts_on)),
+            ends_on=one.ends_on,
         )
         for row in rows
         if (one := found.get(row.subscription))

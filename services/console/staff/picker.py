@@ -202,8 +202,9 @@ class SubscriptionNames(Picker):
         for one in rows or ():
             which = (one.product or one.plan or one.subscription) if one.has_siblings else ""
             which += f" ({one.subscription})" if one.has_twin and which != one.subscription else ""
+            where = one.subscription if one.town == "" and one.subscription not in which else one.town
             ended = request.locale.text("pick_ended") if one.ends_on and one.ends_on <= request.today else ""
-            found[one.subscription] = " · ".join(filter(None, (one.customer, which, ended)))
+            found[one.subscription] = " · ".join(filter(None, (one.customer, where, which, ended)))
         self._names |= found
         return found
 

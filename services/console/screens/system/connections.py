@@ -100,6 +100,8 @@ def _try_part(request: StaffRequest, setup: SetupResponse, part: str) -> tuple[s
             return "other_site", [Diagnosis("error", f"{url}/sign-in: HTTP {page.status}")]
     protocol = "imap" if part == "receives" else "smtp"  # people sign in with an emailed link
     found = [Diagnosis(one.level, one.text) for one in request.support.call(CHECK_MAIL, protocol=protocol)]
+    if found and found[0].level != "ok" and setup.address:  # comes first, whatever else is missing
+        return _judge(protocol, found)
     if is_missing or not found:
         return "missing" if is_missing else f"no_{protocol}", found
     return _judge(protocol, found)
