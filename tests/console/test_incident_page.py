@@ -88,14 +88,14 @@ def test_from_the_alert_to_told_customers_a_post_mortem_an_exclusion_and_goodwil
         expect(phone.get_by_text("The target reports an error of its own")).to_be_visible()
         outage.get_by_role("link", name="Create incident").tap()  # the second
 
-        expect(phone.locator("[data-language=en]").get_by_label("Title")).to_have_value("Checkout: outage")
+        expect(phone.locator("[data-language=en]").get_by_label("Title")).to_have_value("Checkout outage")
         # The demonstration's mail server keeps all emails, and the form says so.
         expect(phone.locator("#audience-incident")).to_contain_text("people would get an email")
         assert find_accessibility_problems(phone) == []
         phone.get_by_role("button", name="Publish").tap()  # the third
 
         expect(phone.locator("#summary div", has_text="Customers told")).to_contain_text("2", timeout=60_000)
-        (english,) = read_emails("florist@customers.example", "Checkout: outage")
+        (english,) = read_emails("florist@customers.example", "Checkout outage")
         assert "We are investigating this incident" in english.get_body(("plain",)).get_content()
         assert read_emails("libraire@customers.example", "Panne")
         assert read_emails("miller@customers.example", "") == []
@@ -164,10 +164,10 @@ def test_from_the_alert_to_told_customers_a_post_mortem_an_exclusion_and_goodwil
         phone.get_by_text("Other outages around this time").tap()
         phone.locator("#nearby li", has_text="Checkout").get_by_role("button", name="Add to incident").tap()
         expect(phone.get_by_role("link", name="Exclude")).to_be_visible()
-        eventually(lambda: "Checkout: outage" in public_page(installation))
+        eventually(lambda: "Checkout outage" in public_page(installation))
         phone.get_by_role("button", name="Withdraw incident").tap()
         phone.locator("#withdraw-it").get_by_role("button").tap()
         expect(phone.get_by_text("Only staff can see this incident.")).to_be_visible()
-        eventually(lambda: "Checkout: outage" not in public_page(installation))
+        eventually(lambda: "Checkout outage" not in public_page(installation))
     assert len(STATUS.get("/targets/checkout")["outages"]) == 1
     STATUS.request("DELETE", "/targets/checkout")

@@ -89,9 +89,9 @@ def test_only_what_cost_the_customer_something_is_shown_in_full(portal):
     assert ("Recorded 11 Dec 2026" in shown, "Recorded 11 Dec 2026" in words(page)) == (False, True)
     assert "S-1" not in words(page)
     assert folded.count("Import from") == 3
-    assert "to your advantage: 3" in statement
+    assert "We later made 3 changes to your advantage." in statement
     november = portal.get("/months/2026-11").text + text_of(portal.get("/statements/2026-11.pdf").content)
-    assert november.count("to your advantage: 1") == 2
+    assert november.count("change to your advantage.") == 2
     assert "Changed afterwards" not in november
 
 

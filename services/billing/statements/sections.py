@@ -198,7 +198,7 @@ class _Writer:
         if any(result.detail for *_, result in rows):
             notes.append(late_locale(locale.language).text("uptime_review"))
         if harmless := sum(map(is_harmless, self._statement.late_facts)):
-            notes.append(late_locale(locale.language).text("harmless", n=harmless))
+            notes.append(late_locale(locale.language).count("harmless", harmless))
         columns = self._columns(subscription=37, period=29, uptime=-22, promise=-20, downtime=-33, result=29)
         return Part("", columns, rows, notes)
 

@@ -135,6 +135,7 @@ def _credit_values(
         "claim_until": locale.day(credit.claim_until) if credit.claim_until else "",
         "outcome": credit.outcome,
         "documents": locale.listing([words[kind].format(number=number) for kind, number in credit.documents]),
+        "is_deducted": all(kind == "invoice" for kind, _ in credit.documents),
         "offset": money(credit.offset or None),
         "declined": money(credit.declined or None),
         "decline_reason": credit.decline_reason,

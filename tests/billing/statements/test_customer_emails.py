@@ -433,7 +433,7 @@ async def test_a_settled_credit_names_its_invoice_and_not_a_voided_one(post, bil
     billing.book(credit("10.00", period="2026-11"))
     (voided,) = billing.issue("2026-12-01")
     invoice = billing.void(voided.number, replace=True)
-    assert f"Status: Already settled: see invoice {invoice.number} Amounts" in await post.text()
+    assert f"Status: Already deducted from invoice {invoice.number} Amounts" in await post.text()
 
 
 @pytest.mark.parametrize(

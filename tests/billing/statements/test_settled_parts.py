@@ -46,7 +46,7 @@ def test_each_kind_of_settlement_has_its_words_and_outdates_no_statement(service
         ([settled(50_00, "credit-note", credit_note="2026-7")], "Settled by credit note 2026-7"),
         (
             [settled(80_00), settled(-30_00, "credit-note", credit_note="2026-7")],
-            "Taken back (document 2026-7)",
+            "Taken back on invoice or credit note 2026-7",
         ),
     ):
         statement.credits = credits_after(*settlements)

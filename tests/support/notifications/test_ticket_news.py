@@ -210,7 +210,7 @@ def test_whoever_switches_off_still_gets_handovers_and_deadlines(desk):
     desk.miss(ticket)
     emails = desk.unread()
     assert set(emails) == {STAFF, MAX}
-    assert "Client: Acme SA Objet: Export vide" in words(emails[MAX])
+    assert "Client : Acme SA Objet : Export vide" in words(emails[MAX])
     desk.write(f"Re: Export vide [{ticket}]")
     assert set(desk.read()) == {STAFF}
     desk.call("PUT", "/ticket-emails", address=MAX, is_on=True)

@@ -96,7 +96,7 @@ def render_email(
     subject, *parts = [part for part in re.split(r"\n[ \t]*\n", source.strip()) if part.strip()]
     subject = sanitize_header(subject.replace("\u00a0", " "), _LONGEST_SUBJECT)
     blocks = [Block(markdown=markdown) if part.strip() == "|*" else _parse_block(part) for part in parts]
-    text = "\n\n".join(_plain_text(block) for block in blocks) + "\n"
+    text = "\n\n".join(_plain_text(block, language) for block in blocks) + "\n"
     button = next((block for block in blocks if block.is_button), None)
     if button and not blocks[0].heading:
         blocks.insert(0, Block(heading=subject, underline="="))
@@ -170,10 +170,11 @@ def _parse_block(part: str) -> Block:
     return Block(link=text) if _LINK.fullmatch(text) else Block(lines=[text])
 
 
-def _plain_text(block: Block) -> str:
+def _plain_text(block: Block, language: Language) -> str:
     if block.rows:
-        width = min(max(len(label) for label, _ in block.rows), _LONGEST_LABEL) + 2
-        text = "\n".join(_plain_row(label + ":", value, width) for label, value in block.rows)
+        colon = email_locale(language).text("colon")
+        width = min(max(len(label) for label, _ in block.rows), _LONGEST_LABEL) + len(colon)
+        text = "\n".join(_plain_row(label + colon.rstrip(), value, width) for label, value in block.rows)
     elif block.heading:
         text = f"{_wrap(block.heading)}\n{block.underline * min(len(block.heading), _WIDTH)}"
     elif block.label:
