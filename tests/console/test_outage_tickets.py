@@ -108,7 +108,7 @@ def test_five_customers_write_during_an_outage_and_are_answered_in_time_with_two
         expect(page.get_by_role("link", name="The till is down")).to_be_visible()
         page.get_by_label("Reply to Tailor").fill("Here is your invoice.")
         page.get_by_label("Severity after this reply").select_option("limited")
-        page.get_by_role("button", name="Send", exact=True).click()
+        page.get_by_role("button", name="Send and wait for customer").click()
         expect(page.get_by_text("Your reply is being sent")).to_be_visible()
 
     shop.status = 200

@@ -110,7 +110,7 @@ def test_a_ticket_is_answered_by_mouse(page: Page, installation: dict[str, str])
     page.get_by_label("Cc ugo@demo.example").uncheck()
     page.get_by_role("button", name="Template", exact=True).click()
     page.get_by_role("button", name="We are looking into it").click()
-    page.get_by_role("button", name="Send", exact=True).dblclick()
+    page.get_by_role("button", name="Send and wait for customer").dblclick()
     return_after_reply(page)
     expect(page.get_by_label("Reply to Anna Keller")).to_have_value("")
     expect(page.get_by_label("Cc ugo@demo.example")).not_to_be_checked()
@@ -193,7 +193,7 @@ def test_a_ticket_is_handled_by_keyboard(page: Page) -> None:
 def test_a_reply_whose_answer_gets_lost_goes_out_once(page: Page) -> None:
     ticket = find_ticket(write_email())["ticket"]
     page.goto(f"/tickets/{ticket}")
-    text, send = page.get_by_label("Reply to"), page.get_by_role("button", name="Send", exact=True)
+    text, send = page.get_by_label("Reply to"), page.get_by_role("button", name="Send and wait for customer")
     page.route("**/reply", lose_answer, times=2)
     text.fill("It works again.")
     for _ in range(2):
@@ -227,7 +227,7 @@ def test_an_answer_carries_files_that_were_chosen_dropped_and_pasted(
     expect(files).to_have_text(["März.pdf 1 KB", "image.png 2930 KB"])
     assert find_accessibility_problems(page) == []
 
-    form.get_by_role("button", name="Send", exact=True).click()
+    form.get_by_role("button", name="Send and wait for customer").click()
     expect(form.get_by_text("This field is required.")).to_be_visible()
     expect(files).to_have_count(2)
     page.keyboard.press("Escape")
@@ -237,7 +237,7 @@ def test_an_answer_carries_files_that_were_chosen_dropped_and_pasted(
     page.go_back()
     expect(files).to_have_count(2)
     text.fill("Here is the manual.")
-    form.get_by_role("button", name="Send", exact=True).click()
+    form.get_by_role("button", name="Send and wait for customer").click()
     return_after_reply(page)
     expect(files).to_have_count(0)
     sent = page.get_by_role("article").filter(has_text="Here is the manual.")
@@ -355,11 +355,11 @@ def test_two_people_at_a_ticket_see_each_other_and_no_text_is_lost(
     colleague.post(f"/tickets/{ticket}/response", {"text": "It is repaired."})
     expect(page.get_by_text("It is repaired.")).to_be_visible()
     assert not page.get_by_label("Cc ugo@demo.example").is_checked()
-    page.get_by_role("button", name="Send", exact=True).click()
+    page.get_by_role("button", name="Send and wait for customer").click()
     expect(page.get_by_text("Bruno replied while you were writing")).to_be_visible()
     page.reload()
     expect(page.get_by_label("Reply to")).to_have_value("Try again, please.")
-    page.get_by_role("button", name="Send", exact=True).click()
+    page.get_by_role("button", name="Send and wait for customer").click()
     expect(page.get_by_text("Your reply is being sent")).to_be_visible()
     sent = read_ticket(ticket)["emails"]
     assert [one["author"] for one in sent if one["purpose"] == "reply"] == ["bruno", "anna"]
@@ -382,10 +382,10 @@ def test_two_tickets_about_the_same_matter_become_one(page: Page) -> None:
     page.goto(f"/tickets/{third}")
     page.get_by_label("Reply to").press_sequentially("Try again, please.")
     api_client.SUPPORT.post(f"/tickets/{third}/merge", {"ticket": first})
-    page.get_by_role("button", name="Send", exact=True).click()
+    page.get_by_role("button", name="Send and wait for customer").click()
     expect(page.get_by_role("alert")).to_have_text(f"Ticket {third} was merged into this one.")
     expect(page.get_by_label("Reply to")).to_have_value("Try again, please.")
-    page.get_by_role("button", name="Send", exact=True).click()
+    page.get_by_role("button", name="Send and wait for customer").click()
     return_after_reply(page)
     expect(page.get_by_role("article").filter(has_text="Try again, please.")).to_be_visible()
     assert read_ticket(first)["responded_at"]
