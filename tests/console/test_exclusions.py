@@ -68,6 +68,15 @@ def test_an_exclusion_is_previewed_stated_and_withdrawn(olga: Page) -> None:
     olga.get_by_role("button", name="Preview credits").click()
     expect(olga.get_by_text("Choose at least one customer")).to_be_visible()
 
+    BILLING.post("/subscriptions", {"account": "bakers", "subscription": "bakers", "targets": [], **terms})
+    query = f"start={times['starts_at']}&end={times['ends_at']}&cause=Fire&subscription=bakers"
+    olga.goto(f"/targets/cellar/exclude?{query}")
+    olga.get_by_role("button", name="Preview credits").click()
+    expect(olga.get_by_text("‘bakers’ has never covered this target")).to_be_visible()
+
+    olga.goto("/activity")
+    expect(olga.locator("td[title=cellar] .id").first).to_have_text("Cellar")
+
 
 def test_each_clause_is_offered_once_in_the_vendors_language() -> None:
     terms = {"clauses": [to_builtins(Clause(Texts("Force majeure", "Höhere Gewalt"), Texts("Floods")))]}

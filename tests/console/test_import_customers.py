@@ -90,11 +90,12 @@ def test_a_file_is_previewed_imported_and_its_waiting_invoices_decided(
     currency.fill("chf")
     currency.press("Enter")
     expect(page.locator("#refused tbody tr")).to_contain_text(
-        ["5S-4Price per billing period: ‘much’ is not a valid amount"]
+        ["5Muster AG S-4Price per billing period: ‘much’ is not a valid amount"]
     )
     expect(page.locator("#started")).to_contain_text("CHF 1,200.00")
     expect(page.locator("#started")).to_contain_text("<b>Bäckerei</b>")
-    expect(page.locator("#ending tbody th")).to_contain_text(["S-2"])
+    expect(page.locator("#ending tbody th")).to_have_text(["<b>Bäckerei</b> S-2"])
+    expect(page.locator("#started")).to_contain_text("· Online store")
     expect(page.locator("#warned")).to_contain_text("Did you mean ‘shop’?")
     expect(page.get_by_text("Column ‘colour’ is unknown")).to_be_visible()
     expect(page.locator("#invoices-due summary")).to_contain_text("1 invoice · CHF 2,594.40")

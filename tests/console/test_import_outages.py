@@ -53,7 +53,7 @@ def test_outages_are_checked_previewed_and_imported(olga: Page) -> None:
     olga.get_by_label("Additional targets").fill("Archiv=archive")
     olga.get_by_role("button", name="Preview credits").click()
     expect(olga.locator("#credit-preview tbody tr")).to_have_count(2)
-    expect(olga.locator("#import-plan")).to_contain_text("archive was down for 4 days")
+    expect(olga.locator("#import-plan")).to_contain_text("Archive was down for 4 days")
     assert find_accessibility_problems(olga) == []
     assert STATUS.get("/targets/archive")["outages"] == []
 

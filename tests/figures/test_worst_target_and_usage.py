@@ -77,7 +77,9 @@ def test_a_target_that_is_down_shows_its_own_budget_although_another_has_used_mo
     budget = budgets(served)["S-1"]
     assert [(each.target, each.down_ms) for each in budget.used_by] == [("db", 10 * MINUTE)]
     assert (budget.runs_out_at, budget.breach_credit) == (NOW + ALLOWED_MS - 10 * MINUTE, 300_00)
-    assert BudgetWording("en").left(budget).startswith("db · 33")
+    wording = BudgetWording("en", {"db": "Database"})
+    assert wording.left(budget).startswith("Database · 33")
+    assert "Database (10" in next(wording.downtime(budget))
     assert TestClient(served.api).get("/uptimes").json()[0]["uptime_percent"] == "99.857"
     dependents = find_dependents(served.replica, served.book, NOW, ["app"])
     assert dependents.least_left_ms == ALLOWED_MS - 40 * MINUTE

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 from urllib.parse import urlencode
 
@@ -43,11 +43,14 @@ def address_of_cause(cause: BudgetCause) -> str:
 
 
 class BudgetWording:
-    """Budgets in the language of a page, whichever screen it belongs to."""
+    """Budgets in the language of a page, whichever screen it belongs to. `names` are those of targets."""
 
-    def __init__(self, language: Language) -> None:
-        self._locale = read_locale(language, "budgets")
+    def __init__(self, language: Language, names: Mapping[str, str] | None = None) -> None:
+        self._locale, self._names = read_locale(language, "budgets"), names or {}
         self.text = self._locale.text
+
+    def _name(self, targets: Iterable[str]) -> str:
+        return self._locale.listing([self._names.get(one, one) for one in targets])
 
     def time(self, ms: int) -> str:
         return format_downtime_nowrap(ms)
@@ -65,7 +68,10 @@ class BudgetWording:
         return "warn" if one.unmeasured_targets or one.used_percent >= TIGHT["used_percent"] else ""
 
     def left(self, budget: Budget) -> str:
-        allowed, name = self.time(budget.allowed_ms), f"{budget.target} · " if budget.target else ""
+        allowed, name = (
+            self.time(budget.allowed_ms),
+            f"{self._name([budget.target])} · " if budget.target else "",
+        )
         if budget.is_missed:
             return name + self.text("over", used=self.time(budget.used_ms), allowed=allowed)
         return name + self.text("left_of", left=self.time(budget.left_ms), allowed=allowed)
@@ -92,7 +98,7 @@ class BudgetWording:
     def downtime(self, budget: Budget) -> Iterator[str]:
         """Sentences about what used the budget, and what it still takes."""
         if budget.used_by:
-            parts = [f"{each.target} ({self.time(each.down_ms)})" for each in budget.used_by]
+            parts = [f"{self._name([each.target])} ({self.time(each.down_ms)})" for each in budget.used_by]
             yield self.text("used_by", targets=self._locale.listing(parts))
         if failed_ms := budget.failed_requests_ms:
             yield late_locale(self._locale.language).text("failed_requests", time=self.time(failed_ms))
@@ -102,7 +108,7 @@ class BudgetWording:
     def outage(self, budget: Budget) -> Iterator[str]:
         """Sentences about the targets that are down."""
         key = "down_now" if budget.is_down else "down_excluded" if budget.is_excluded else "in_maintenance"
-        yield self.text(key, targets=self._locale.listing(budget.down_targets))
+        yield self.text(key, targets=self._name(budget.down_targets))
         if budget.runs_out_at is not None:
             yield self.text("runs_out_in", time=self.time(budget.runs_out_at - budget.as_of))
         if (outage := budget.outage) and outage.earns_credit_at and outage.credit:
@@ -115,7 +121,7 @@ class BudgetWording:
 
     def unmeasured(self, budget: Budget) -> str:
         """Names the targets that nobody measures, and says what follows from that."""
-        return self.text("unmeasured", targets=self._locale.listing(budget.unmeasured_targets))
+        return self.text("unmeasured", targets=self._name(budget.unmeasured_targets))
 
     def cause_title(self, cause: BudgetCause) -> str:
         if cause.target is None:
@@ -138,7 +144,7 @@ class BudgetWording:
         if expected := self._sums([(each.expected_credit, each.currency) for each in cause.stakes]):
             parts.append(self.text("credits_expected", amount=expected))
         if cause.unmeasured_targets:
-            parts.append(self.text("cause_unmeasured", targets=", ".join(cause.unmeasured_targets)))
+            parts.append(self.text("cause_unmeasured", targets=self._name(cause.unmeasured_targets)))
         return " · ".join(parts)
 
     def _sums(self, amounts: Sequence[tuple[int, str]]) -> str:

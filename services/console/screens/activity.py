@@ -54,8 +54,13 @@ def show(request: StaffRequest, after: str = "") -> Response:
         changes, following, missing = read_activity(_PAGE, **query, **between_days(first, last, request.zone))
         request.away += [one for one in missing if one not in request.away]
     request.customers.read_names(one.account for one in changes if one.account)
+    names: dict[str, dict[str, str]] = {"person": request.colleagues}
+    for kind in ("target", "subscription"):
+        ids = {one.subject for one in changes if one.subject and one.action.startswith(f"{kind}.")}
+        names[kind] = request.pickers[f"{kind}s"].read_names([*ids])
     return request.render(
         "list.html",
+        names=names,
         changes=[(one, name_action(one.action, request.locale.language), _link(one)) for one in changes],
         filters=urlencode(filters),
         more=following and urlencode(filters | {"after": following}),

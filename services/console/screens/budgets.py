@@ -37,6 +37,9 @@ def show(
     if chosen:
         budgets = request.start(lambda: fetch_budgets(request.status, LIST_BUDGETS, **query, **page))()
     rows = budgets if chosen else causes()
+    targets = [id for one in causes() or () for id in one.unmeasured_targets]
+    for one in budgets or ():
+        targets += [one.target or "", *one.down_targets, *one.unmeasured_targets]
     first = {**chosen, "tight": "true"} if tight else chosen
     return request.render(
         "list.html" if chosen else "causes.html",
@@ -48,6 +51,6 @@ def show(
         first=f"?{urlencode(first)}",
         whole=f"/budgets?{urlencode(chosen)}" if tight else "",
         is_first_page=not after,
-        wording=BudgetWording(request.locale.language),
+        wording=BudgetWording(request.locale.language, request.pickers["targets"].read_names([*{*targets}])),
         address_of_cause=address_of_cause,
     )

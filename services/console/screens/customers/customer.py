@@ -155,6 +155,8 @@ def show(request: StaffRequest, account: str) -> Response:
     down = _read_down(request, named) if targets else []
 
     events = [(one, cast(SubscriptionEvent, decode_event(encode(one.event)))) for one in reversed(recorded())]
+    ever = {id for _, event in events for id in getattr(event, "targets", None) or ()}
+    target_names = request.pickers["targets"].read_names([*ever])
     found = _Account(events, months(), drafts(), quotas(), down)
     budgets, address, present = wait_for_budgets(), wait_for_address(), wait_for_month()
     if address:
@@ -185,7 +187,7 @@ def show(request: StaffRequest, account: str) -> Response:
         ],
         budgets={one.subscription: one for one in budgets or ()},
         lacks_budgets=budgets is None and any(one.targets for one in subscriptions),
-        wording=BudgetWording(request.locale.language),
+        wording=BudgetWording(request.locale.language, target_names),
         notes={one.subscription: one for one in notes()},
         name_period=name_period,
         late_facts=late_facts(),
@@ -346,7 +348,7 @@ def _list_changes(
     if isinstance(deployment, str):
         changes.append(locale.text(f"deployment_{deployment}"))
     if isinstance(targets, Sequence):
-        changes.append(", ".join(targets) or locale.text("no_targets"))
+        changes.append(", ".join(map(request.name_target, targets)) or locale.text("no_targets"))
     if plan is not UNSET:
         changes.append(_name_plan(request, plan))
     return " · ".join(changes)

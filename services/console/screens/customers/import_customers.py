@@ -136,7 +136,7 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
         return render()
     if currency:
         sheet = fill_currency(sheet, rows, currency)
-    picker = TargetPicker(request)
+    picker, cells = TargetPicker(request), {row.line: row.values for row in sheet.rows}
     choices = _decide(request, picker)
     file_digest = sha256(data + repr((mapped, options, choices, currency)).encode()).hexdigest()
     seen_file, _, seen_report = request.form.values.get("seen", "").partition(" ")
@@ -151,7 +151,7 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
             remember()
             # The preview has told of the credits.
             report.warnings = [one for one in report.warnings if one.code != "credits_may_follow"]
-            return _render(request, **describe_report(request, report))
+            return _render(request, **describe_report(request, report), cells=cells)
     report = preview_import(sheet, services, progress=progress, choices=choices)
     if set(report.counts) == {"unchanged"}:  # there is nothing to confirm
         remember()
@@ -159,6 +159,7 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
         **describe_with_credits(request, report),
         seen=f"{file_digest} {report.digest}",
         is_outdated=bool(seen_file),
+        cells=cells,
         picker=picker,
         choices=choices,
         questions=ask_about_values(request, sheet, options, report, picker),

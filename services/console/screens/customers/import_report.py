@@ -35,12 +35,18 @@ def describe_report(request: RequestContext, report: Report) -> dict[str, Any]:
     started = {one.subscription: one for one in report.events if isinstance(one, SubscriptionStarted)}
     prices = {id: Price(format_amount(one.price), one.currency, one.term) for id, one in started.items()}
     prices |= {row.subscription: row.price for row in report.rows if row.price}
+    accepted = [row for row in report.rows if not row.problems]
+    changes = (one for row in accepted for one in row.changes if one.column == "targets")
+    ids = {id for one in changes for id in f"{one.before} {one.after}".split()}
+    targets = request.pickers["targets"].read_names([*ids.union(*(one.targets for one in started.values()))])
     return {
         "report": report,
+        "target_names": targets,
         "rows": rows,
+        "lines": {(row.account, id): row.line for row in accepted for id in (row.subscription, None)},
         "ending": [row for row in report.rows if any(c.column == "ends_on" and c.after for c in row.changes)],
         "warned": [row for row in report.rows if row.warnings and not row.problems],
-        "starts": {id: _describe_start(locale, event) for id, event in started.items()},
+        "starts": {id: _describe_start(locale, event, targets) for id, event in started.items()},
         "invoices": {state: planned for state, planned in by_state.items() if planned},
         "totals": partial(_list_totals, locale),
         "period": partial(_name_period, locale),
@@ -85,11 +91,11 @@ def _describe_price(locale: Locale, price: Price) -> str:
     )
 
 
-def _describe_start(locale: Locale, event: SubscriptionStarted) -> str:
+def _describe_start(locale: Locale, event: SubscriptionStarted, targets: dict[str, str]) -> str:
     """How a new subscription was read: "Starts on 1 Feb 2027 · shop"."""
     plan = [] if event.plan is None else [locale.text("plan_named", plan=event.plan)]
     begins = locale.text("begins", day=locale.short_day(event.starts_on))
-    return " · ".join((begins, *plan, *event.targets))
+    return " · ".join((begins, *plan, *(targets[id] for id in event.targets)))
 
 
 def _list_totals(locale: Locale, invoices: list[PlannedInvoice]) -> str:

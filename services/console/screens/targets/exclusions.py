@@ -60,6 +60,10 @@ def exclude(request: StaffRequest, target: str) -> Response:
                 return request.redirect(
                     request.back or address_of(target), request.locale.text("exclusion_saved")
                 )
+    for id in only or ():
+        if any(f" {id} has never used " in f" {one}" for one in form.errors.values()):
+            form.errors.clear()
+            form.refuse("subscriptions", "never_used", subscription=request.name_subscription(id))
     return _render(request, target, ticked, review=review, planned=planned)
 
 

@@ -17,6 +17,7 @@ from garant.client.status.locations import (
     LIST_UNCONFIRMED_OUTAGES,
     UnconfirmedOutage,
 )
+from garant.client.status.page import GET_PAGE
 from garant.client.status.targets import CORRECT_DOWNTIME, GET_TARGET, REMOVE_TARGET
 from garant.errors import OperatorError
 from garant.events import Event, State
@@ -24,6 +25,7 @@ from garant.time import format_instant, parse_instant
 from services.console.lookups.budgets import BudgetWording, fetch_budgets
 from services.console.pages.forms import local_moment, name_choices
 from services.console.people import Role
+from services.console.screens.status_page.screen import name_components
 from services.console.screens.targets.check_options import list_options
 from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.outage_summary import summarize_outage
@@ -67,8 +69,12 @@ def show(request: StaffRequest, target: str) -> Response:
     suggested = (
         one for monitor in monitors for one in request.status.call(GET_LOCATION, monitor).suggestions
     )
+    page = (
+        name_components(request, request.status.call(GET_PAGE)) if details.components and not is_poll else {}
+    )
     return request.render(
         "target.html",
+        components=[page.get(one, one) for one in details.components],
         outage=None if is_poll else summarize_outage(request, [details]),
         added=added,
         suggestions=[one for one in suggested if one.target == target],
