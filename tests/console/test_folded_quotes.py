@@ -19,6 +19,7 @@ from tests.support.helper import email
 
 HEADING = "From: Support\nSent: 15 December 2026 10:00\nTo: Anna\nSubject: RE: Export"
 FORWARD = "The supplier says this.\n\nOn 3 May 2026, Max wrote:\n> The firewall blocks port 443 since Monday."
+REPLY = "We have raised the limit.\nPlease export again.\nDoes it work now?"
 NOTE = "The firewall blocks port 443 since Monday."
 
 
@@ -49,7 +50,7 @@ def test_console_and_portal_fold_quotes_of_our_emails_in_place_and_show_a_forwar
             acknowledge_ticket(connection, inbox.settings, row, row.received_at + HOUR, clock)
         answer(f"Please hurry.\n\n{HEADING}\n\n{read_last_sent()}")
         clock.now += MINUTE
-        SUPPORT.post(f"/tickets/{ticket}/response", {"text": "Does it work now?"})
+        SUPPORT.post(f"/tickets/{ticket}/response", {"text": REPLY})
         SUPPORT.post(f"/tickets/{ticket}/notes", {"text": NOTE})
         answer(f"No.\n\n{HEADING}\n\n{read_last_sent()}\n\nPS: <b>now it does")
         answer(FORWARD)
@@ -59,8 +60,8 @@ def test_console_and_portal_fold_quotes_of_our_emails_in_place_and_show_a_forwar
         sign_in(staff)
         for_staff = read_passages(staff.get(f"/tickets/{ticket}").text)
     last = ["No.", None, "PS: <b>now it does", FORWARD]
-    assert shown == ["It stops.", "Please hurry.", None, "Does it work now?", *last]
-    assert for_staff[-8:] == ["Please hurry.", None, "Does it work now?", NOTE, *last]
+    assert shown == ["It stops.", "Please hurry.", None, REPLY, *last]
+    assert for_staff[-8:] == ["Please hurry.", None, REPLY, NOTE, *last]
 
 
 def read_texts(received, sent=()):

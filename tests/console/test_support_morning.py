@@ -63,8 +63,10 @@ def read_reply(address, subject):
 
 
 def set_reminder(page):
-    page.get_by_role("button", name="Me le rappeler").click()
-    page.get_by_role("dialog", name="Me le rappeler").get_by_role("button", name="Me le rappeler").click()
+    page.get_by_role("button", name="Programmer un rappel").click()
+    page.get_by_role("dialog", name="Programmer un rappel").get_by_role(
+        "button", name="Programmer un rappel"
+    ).click()
     expect(page.get_by_text("ou jusqu’à ce que le client écrive")).to_be_visible()
 
 
@@ -82,17 +84,17 @@ def test_a_reply_stops_for_new_mail_reaches_everybody_and_leads_to_the_next_tick
 
     page.goto(f"/tickets/{ticket}")
     expect(page.locator("#reply")).to_contain_text("Équipe support")
-    page.get_by_label("Note pour les collègues").evaluate(BRING_FILE, ["drop", "interne.txt", 1])
+    page.get_by_label("Note interne").evaluate(BRING_FILE, ["drop", "interne.txt", 1])
     page.get_by_label("Réponse à").fill("Voir https://aide.example/caisse")
-    page.get_by_label("Ajouter quelqu’un en copie").fill("nora")
+    page.get_by_label("Ajouter en copie").fill("nora")
     send = page.get_by_role("button", name="Envoyer et attendre le client")
     send.click()
-    expect(page.get_by_label("Ajouter quelqu’un en copie")).to_have_attribute("aria-invalid", "true")
-    page.get_by_label("Ajouter quelqu’un en copie").fill(f"Nora <{NORA}>")
+    expect(page.get_by_label("Ajouter en copie")).to_have_attribute("aria-invalid", "true")
+    page.get_by_label("Ajouter en copie").fill(f"Nora <{NORA}>")
     write_email(f"Re: {subject}", "Seulement le matin.", In_Reply_To=message_id, Cc=f"{LUC}, {NORA}")
     expect(page.get_by_text("Seulement le matin.")).to_be_visible()
     send.click()
-    expect(page.get_by_text("a écrit pendant que vous rédigiez")).to_be_visible()
+    expect(page.get_by_text("vient d’écrire")).to_be_visible()
     expect(page.get_by_label(f"Copie à {LUC}")).to_be_checked()
     assert find_accessibility_problems(page) == []
     send.click()
@@ -124,16 +126,16 @@ def test_work_gets_a_description_and_a_reminder_hides_the_ticket_until_the_custo
     page.get_by_role("button", name="Envoyer et garder ouvert").click()
     expect(page.get_by_role("article").filter(has_text="Nous regardons.")).to_be_visible()
     page.get_by_label("Minutes").fill("20")
-    page.get_by_label("Travail effectué").fill("Analyse des journaux")
+    page.get_by_label("Description (visible").fill("Analyse des journaux")
     page.get_by_label("Réponse à").fill("Nous avons trouvé.")
     page.get_by_role("button", name="Envoyer et attendre le client").click()
-    expect(page.get_by_text("n’est pas encore enregistrée")).to_be_visible()
-    page.get_by_role("button", name="Saisir le travail").click()
+    expect(page.get_by_text("Il reste à enregistrer")).to_be_visible()
+    page.get_by_role("button", name="Enregistrer le temps").click()
     page.get_by_role("listitem").filter(has_text="Analyse des journaux").get_by_role("link").click()
     page.wait_for_url("**/work/1")
-    page.get_by_label("Travail effectué").fill("")
+    page.get_by_label("Description (visible").fill("")
     page.get_by_role("button", name="Enregistrer").click()
-    expect(page.get_by_text("Corrigé.")).to_be_visible()
+    expect(page.get_by_text("Temps corrigé.")).to_be_visible()
     assert read_ticket(ticket)["work"][0]["description"] is None
 
     set_reminder(page)
