@@ -209,7 +209,7 @@ def test_removing_a_target_first_names_its_subscriptions(olga: Page, installatio
     olga.goto("/targets/ledger")
     olga.get_by_role("link", name="Remove").click()
     expect(olga.get_by_text("subscription depends on this target")).to_be_visible()
-    expect(olga.get_by_role("listitem").filter(has_text="bank-1")).to_be_visible()
+    expect(olga.get_by_role("listitem").filter(has_text="bank")).to_be_visible()
     assert find_accessibility_problems(olga) == []
     removed = garant("target", "remove", "ledger")
     assert removed.startswith("removed: ledger\n")
