@@ -55,7 +55,9 @@ def open_ticket(request: StaffRequest) -> Response:
     """Opens the ticket. After a name that was only typed, the form first comes back to ask who called."""
     form, sent = request.form, request.form.values
     typed = sent.get("account") or sent.get("q", "")  # earlier forms had `q`, and a button `choose`
-    form.values = {**sent, "account": sent.get("choose") or typed}
+    # A caller's name is enough here, because the form comes back with the customer that it found.
+    found = typed.strip() and request.customers.find_account(typed.strip()[:100])
+    form.values = {**sent, "account": sent.get("choose") or found or typed}
     account = read_customer(request)
     if account and (typed not in ("", account) or "choose" in sent):
         form.values = {name: value for name, value in form.values.items() if name != "contact"}
