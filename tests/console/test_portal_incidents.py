@@ -106,13 +106,13 @@ def test_the_present_month_opens_with_open_incidents_and_the_own_maintenance(ser
 
 
 def test_nothing_is_green_above_what_is_down_or_has_an_open_incident(services, publish):
-    assert '<span class="tag ">SLA met so far' in read(services, "/")
-    assert '<span class="tag up">SLA met so far' in read(services, "/", "B-1")
+    assert '<span class="tag ">Within the allowance' in read(services, "/")
+    assert '<span class="tag up">Within the allowance' in read(services, "/", "B-1")
 
     publish(OPEN)
 
     page = read(services, "/", "B-1")
-    assert "SLA met so far other Up, incident open" in words(page)
+    assert "Within the allowance other Up, incident open" in words(page)
     assert re.findall(r'class="(?:tag|state) up"', page) == []
 
 

@@ -86,7 +86,7 @@ def browsing(browser, services):
 def test_this_month_is_breached_only_where_it_can_no_longer_be_met(read):
     monthly, quarterly = read("/").split(" Quarterly ")
 
-    assert "SLA met so far If the downtime in December 2026 earns a credit" in monthly
+    assert "Within the allowance If the downtime in December 2026 earns a credit" in monthly
     assert "app Down db Up Uptime so far 99.229% Promised 99.5%" in monthly
     assert "can still meet the promise" in monthly
     assert "1 h 03 min left of 3 h 43 min" in monthly
