@@ -23,6 +23,7 @@ from tests.plugins.selection import find_browser
 
 IMAGES = Path(__file__).parents[2] / "docs" / "images"
 WINDOW = {"viewport": {"width": 1280, "height": 800}, "locale": "en-GB"}
+LOADING = ".htmx-request, [aria-busy=true]"
 
 
 def list_pages() -> dict[str, str]:
@@ -49,7 +50,7 @@ def take_pictures(address: str, folder: Path, **options: Any) -> None:
         page.wait_for_url("**/today")
         for name, path in list_pages().items():
             page.goto(path)
-            expect(page.locator(".htmx-request")).to_have_count(0, timeout=30_000)  # parts that load later
+            expect(page.locator(LOADING)).to_have_count(0, timeout=30_000)
             page.screenshot(path=folder / f"{name}.png")
 
 
@@ -63,7 +64,7 @@ def take_portal_pictures(link: str, folder: Path, **options: Any) -> None:
         page.screenshot(path=folder / "overview.png", full_page=True)
         claim.click()
         page.wait_for_url("**/credits/**")
-        expect(page.locator(".htmx-request")).to_have_count(0, timeout=30_000)
+        expect(page.locator(LOADING)).to_have_count(0, timeout=30_000)
         page.screenshot(path=folder / "credit.png")
 
 
