@@ -130,7 +130,7 @@ def test_today_warns_of_a_missing_or_old_backup(engines, tmp_path, monkeypatch):
     sign_in(browser)
     assert "#backup" not in browser.get("/today").text
     monkeypatch.setenv("GARANT_BACKUP_TARGET", "/backups")
-    assert "No backup has been made" in browser.get("/today").text
+    assert "no record of a backup" in browser.get("/today").text
     SUPPORT.call(REPORT_BACKUP)
     assert "Last backup" in browser.get("/system").text
     for age, is_old in ((36 * HOUR, False), (36 * HOUR + 1, True)):
