@@ -230,7 +230,7 @@ def test_production_has_tls_and_sign_in_and_outlives_its_volumes(
     checked = clone.run("docker compose exec garant garant platform check 2>&1", fails=True)
     assert ".env: GARANT_BACKUP_KEPP is not a setting" in checked
     assert "on this server's own disk" in checked
-    assert "No backup has been made" in checked
+    assert "no record of a backup" in checked
     clone.configure(*PRODUCTION)
     clone.follow("up -d")
     clone.follow("platform check")
