@@ -137,7 +137,7 @@ def test_a_vendor_moves_in_and_nothing_follows_that_a_preview_did_not_show(
         def steps_left():
             return re.findall(r'<li id="step-(\w+)"', console.get("/today").text)
 
-        eventually(lambda: steps_left() == ["terms", "seller", "targets", "customers"])
+        eventually(lambda: steps_left() == ["terms", "seller", "targets", "customers", "sign_in", "portal"])
         follow(3)
         terms = Path("terms.yaml")
         terms.write_text(re.sub(r"(longer_than_hours:) \d+", r"\1 12", terms.read_text()))
@@ -170,7 +170,7 @@ def test_a_vendor_moves_in_and_nothing_follows_that_a_preview_did_not_show(
 
         follow(10)
         eventually(lambda: "not monitored" not in console.get("/today").text)
-        assert steps_left() == []
+        assert steps_left() == ["sign_in", "portal"]
         assert {one["credit"]: one["granted"] for one in BILLING.get_all("/credits")} == shown_credits
         issued = BILLING.get_all("/invoices")
         assert {(one["subscription"], one["term_start"], one["total"]) for one in issued} == shown_invoices

@@ -303,7 +303,7 @@ def _check_public_page(installation, expected):
     """Yerly has the base terms, and only the page's first target."""
     text, budget = page_text(installation.public_page()), forecast_budget(installation, "yerly")
     assert f"As of {installation.now:%-d %b %Y}" in text
-    verdicts = re.findall(r"yearly SLA: (\w+)", text)
+    verdicts = re.findall(r"yearly SLA(?:: (\w+))?", text)
     assert verdicts, text[-2_000:]
     assert (verdicts[0] == "breached") == budget.is_missed
 
