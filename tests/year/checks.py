@@ -324,7 +324,7 @@ def _check_console(installation, expected):
     assert bool(_rows(console.open_page("/today"), "credits")) == is_any_held
     invoices = _rows(console.open_page("/invoices"), "invoice")
     for account in CUSTOMERS:
-        totals = [re.search(r"CHF \S+", row)[0] for row in invoices if account in row]
+        totals = [re.search(r"CHF \S+", row)[0] for row in invoices if account in row.lower()]
         assert totals[::-1] == list(map(_money, _invoice_totals(expected, account)))
         page = console.open_page(f"/customers/{account}")
         for month in _changed_months(expected, account):
