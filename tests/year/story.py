@@ -183,7 +183,7 @@ def _claim_before_the_close(installation):
 
 def _give_own_terms(installation):
     console = installation.console()
-    (link,) = console.open_page("/customers/ulmer").xpath(".//a[contains(., 'their own terms')]/@href")
+    (link,) = console.open_page("/customers/ulmer").xpath(".//a[contains(., 'Custom terms')]/@href")
     typed = {
         "Credits are given": "within_months",
         "Calendar months to claim": "2",

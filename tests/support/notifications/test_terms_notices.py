@@ -188,7 +188,7 @@ def test_it_shows_the_rows_that_differ_and_promises_that_end(support):
 def test_the_complete_terms_are_complete(language):
     text = " ".join(render_terms(language, OTHER_TERMS).text.split())
     for section in describe_terms(OTHER_TERMS, language):
-        for line in section.lines():
+        for line in section.lines(" : " if language == "fr" else ": "):
             assert line.replace("\xa0", " ") in text
 
 

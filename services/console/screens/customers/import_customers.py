@@ -136,7 +136,8 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
         return render()
     if currency:
         sheet = fill_currency(sheet, rows, currency)
-    picker, cells = TargetPicker(request), {row.line: row.values for row in sheet.rows}
+    picker = TargetPicker(request)
+    cells = {row.line: {one: row.values.get(one) or "" for one in ("name", "product")} for row in sheet.rows}
     choices = _decide(request, picker)
     file_digest = sha256(data + repr((mapped, options, choices, currency)).encode()).hexdigest()
     seen_file, _, seen_report = request.form.values.get("seen", "").partition(" ")
