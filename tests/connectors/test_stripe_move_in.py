@@ -95,7 +95,7 @@ def follow_in_the_console(page, stripe):
     page.get_by_role("link", name="Take your customers from Stripe").click()
     page.get_by_role("button", name="Read from Stripe").click()
     page.get_by_role("link", name="Hosting <Pro>").click()
-    page.get_by_label("Targets", exact=True).fill("App")
+    page.get_by_role("combobox", name="Target").fill("App")
     assert find_accessibility_problems(page) == []
     page.get_by_role("button", name="Save").click()
     page.get_by_role("link", name="Preview").click()
