@@ -131,8 +131,8 @@ def create_history(now_ms: int) -> None:
 
 
 def continue_history(now_ms: int) -> None:
-    """After a long stop, the made-up servers would count as unmonitored until the agents' next minute. This
-    reports them at once. Raises DemoFailed and RequestRefused."""
+    """Publishes current results for the made-up servers. After a long stop, they would otherwise count as
+    unmonitored until the agents' next minute. Raises DemoFailed and RequestRefused."""
     measuring, port = STATUS.call(GET_MEASURING), LocalSettings().status_port
     if silent := {one.target for one in SERVERS if measuring.get(one.target) == "silent"}:
         asyncio.run(publish_events(find_kafka(), make_current_results(now_ms, port, silent), _SOURCE))

@@ -14,7 +14,8 @@ _UNAFFECTED = ("/live", "/ready", "/metrics", "/events", "/static/")
 
 
 def show_preparation(app: ASGIApp, language_cookie: str) -> ASGIApp:
-    """The browser asks for the same address every second, and so goes on by itself."""
+    """Wraps `app`, so that it answers with the progress page until the demonstration is complete. That
+    page reloads every second, and so leads on to the page that was asked for."""
 
     async def respond(scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != "http" or scope["path"].startswith(_UNAFFECTED) or not (step := read_step()):

@@ -89,7 +89,7 @@ def render_page(template: str, context: PageRequest, values: dict[str, Any]) -> 
 
 
 def render_template(template: str, /, **values: Any) -> str:
-    """A page that needs nothing of a request."""
+    """Renders a template with only these `values`, for a page that needs no request."""
     return _environment().get_template(template).render(values)
 
 

@@ -75,7 +75,7 @@ class Picker(ABC):
         return dict(ranked)
 
     def list_options(self, names: dict[str, str]) -> list[Option]:
-        """`names` as a list shows them."""
+        """Turns `names`, which are by id, into options. Those that share a name show their ids."""
         counts = Counter(map(fold_text, names.values()))
         return [
             Option(id, name, id != name and counts[fold_text(name)] > 1, self._is_unprobed(id))
@@ -84,7 +84,7 @@ class Picker(ABC):
 
     @staticmethod
     def hidden_field(name: str) -> str:
-        """The field with the ids that were picked in the field `name`. The first release had only targets."""
+        """The field with the ids that were picked in the field `name`. `picked` is a released name."""
         return "picked" if name == "targets" else f"{name}_picked"
 
     def read_one(self, name: str, *, required: bool = True, unknown: Unknown = "refuse") -> str | None:
@@ -220,7 +220,7 @@ class TargetOptions(Picker):
 
     @cached_property
     def offered(self) -> list[TargetResponse]:
-        """All of them; none where the status service is away."""
+        """All targets of the `sources`; none where the status service is away."""
         return self._call()
 
     @cached_property

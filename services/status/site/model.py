@@ -340,8 +340,8 @@ class Incident(Struct, frozen=True):
         return self.former_components if self.resolved_at is None else ()
 
     def classify_update(self, update: Update) -> Status | Literal["post_mortem", "follow_up"]:
-        """What readers see an update as. Every update carries a status, but only one resolves the incident:
-        the announcement of the post-mortem, and any other later word, must not look like its end."""
+        """Returns the label of an update: its status, "post_mortem" or "follow_up". Updates after the
+        resolution still have the status "resolved", but must not look like the incident's end."""
         before = next((old for new, old in pairwise(self.updates) if new.id == update.id), None)
         if before is None or before.status != update.status:
             return update.status
@@ -351,7 +351,7 @@ class Incident(Struct, frozen=True):
 
     @property
     def reports(self) -> tuple[Update, ...]:
-        """The updates without the announcement of the post-mortem, for those who are shown that itself."""
+        """The updates, except the one that announces the post-mortem. Pages show the post-mortem instead."""
         return tuple(one for one in self.updates if self.classify_update(one) != "post_mortem")
 
     def with_components(self, components: Sequence[str] | None) -> Incident:

@@ -65,12 +65,12 @@ def find_missing(setup: SetupResponse, console: ConsoleSettings | None) -> dict[
 
 
 def show_mailbox(request: StaffRequest) -> Response:
-    """What is set up, the lines for what is missing, and the emails that were skipped."""
+    """Shows the page "Mail and access": what is set up, the missing lines, and the skipped emails."""
     return _render(request, request.support.call(GET_SETUP))
 
 
 def try_connection(request: StaffRequest) -> Response:
-    """The same page, with the result of a test. The form chooses only the part, and never an address."""
+    """Tests one part, and shows the result on its page. The form names the part, and never an address."""
     setup, part = request.support.call(GET_SETUP), request.form.choice("part", list(_GUIDES))
     return (
         _render(request, setup, part, *_try_part(request, setup, part)) if part else _render(request, setup)
@@ -78,7 +78,7 @@ def try_connection(request: StaffRequest) -> Response:
 
 
 def _try_part(request: StaffRequest, setup: SetupResponse, part: str) -> tuple[str, Sequence[Diagnosis]]:
-    """The result, which names a text, and the lines that `garant platform check` would print."""
+    """Tests one part. Returns the key of the verdict's text, and the problems that were found."""
     console = request.console.settings
     is_missing = bool(find_missing(setup, console)[part])
     if part == "sign_in" and console.oidc_issuer:
