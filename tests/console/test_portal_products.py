@@ -115,7 +115,8 @@ def test_a_closed_month_without_a_credit_is_claimed_and_staff_see_that(
     with closed_port() as away:
         monkeypatch.setenv("GARANT_SLA_URL", away)
         sign_in(console := new_console(tmp_path, services.clock))
-        assert "S-1 · November 2026: claimed on 15 Dec 2026" in words(console.get("/customers/A-1"))
+        for_staff = words(console.get("/customers/A-1"))
+    assert "Maps &lt;b&gt; · November 2026: claimed on 15 Dec 2026" in for_staff
     assert "S-1/uptime/2026-11" in str(BILLING.get("/activity"))
 
 
