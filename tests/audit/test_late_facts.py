@@ -49,6 +49,7 @@ from tests.sla.story import (
     changed,
     close_month,
     corrected,
+    in_batch,
     instant,
     maintenance_cancelled,
     november,
@@ -130,6 +131,18 @@ def test_each_way_to_take_a_credit_away_is_named_with_its_cost(recorded, effect)
     assert effects([fact]) == [effect]
     assert (fact.recorded_at, fact.credits) == (instant(LATER), ("S-1/uptime/2026-11",))
     assert (fact.missed_before, fact.missed_after) == (True, fact.kind == "price")
+
+
+def test_an_import_that_reaches_into_a_month_is_not_dated_by_an_outage_of_the_month_before():
+    period = corrected("2026-11-01 00:00", "2026-12-15 00:00", "up", at=LATER)
+    in_november = replace(corrected(*OUTAGE, "down", at=LATER), reason="in November")
+    story = finish(begun())
+    story.at("2026-12-10 08:00").record(state(story.now, "down"))
+    story.at("2026-12-10 09:00").record(state(story.now, "up"))
+    story.at(LATER).record(observed(LATER), *in_batch(period, in_november))
+    [december] = [one for one in late(story) if one.month == "2026-12"]
+    assert (december.kind, december.down_before_ms, december.down_after_ms) == ("import", HOUR, 0)
+    assert (december.stated_at, december.reasons) == (period.starts_at, (period.reason,))
 
 
 def test_backdated_first_terms_are_late():

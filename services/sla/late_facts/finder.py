@@ -195,10 +195,15 @@ class _Finder:
                     )
 
     def _part_about(self, step: Step, month: date) -> Step:
-        """The candidates that state a time in the month, or else the last before: a step can span years."""
+        """The candidates of a step, which can span years, that are about this month: those that state a time
+        in it, else corrections that reach into it, else the last one before it."""
         start, end = (calendar.day_start(day, self._zone) for day in (month, calendar.next_month(month)))
         earlier = [one for one in step if one.stated_at < end] or step[:1]
-        within = [one for one in earlier if one.stated_at >= start]
+        within = [one for one in earlier if one.stated_at >= start] or [
+            one
+            for one in earlier
+            if isinstance(one.fact.event, events.DowntimeCorrected) and one.fact.event.ends_at > start
+        ]
         return [one for one in within if not one.is_outside] or within or earlier[-1:]
 
 
