@@ -207,3 +207,13 @@ def test_a_target_that_nobody_measures_is_named_with_the_budget(read, served):
     assert "SLA breached · CHF 3.29 in credits expected · not monitored: bd" in read("/today")
     for path in ("/budgets?cause=db", "/customers/A-3"):
         assert "Not monitored: bd. Until that changes, no time counts as up" in read(path)
+
+
+def test_today_calls_a_silent_target_by_its_name(read, served, answers):
+    answers["measuring"] = {"db": "silent"}
+    answers["targets"][0]["source"] = "console"
+    targets = [{"target": "db", "subscriptions": 1, "account": "A-3"}]
+    imported = {"invoices": 0, "totals": {}}
+    overview = {"subscriptions": 1, "targets": targets, "blocked": [], "imported": imported}
+    served.api.add_api_route("/overview", lambda: overview)
+    assert "No location reports on Database" in read("/today")

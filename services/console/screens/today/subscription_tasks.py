@@ -33,9 +33,11 @@ def find_unmeasured(dependents: Sequence[Dependents], measuring: Mapping[str, st
 def unmeasured_tasks(request: RequestContext, unmeasured: Sequence[Unmeasured]) -> Iterator[Task]:
     """A line for each target. It leads to the target if that is silent, else to the first customer."""
     locale = request.locale
+    silent = [one.target for one in unmeasured if one.target and one.reason == "silent"]
+    names = request.pickers["targets"].read_names(silent)  # the other targets do not exist, and have no name
     for one in unmeasured:
         count, customer = one.subscriptions, request.customers.name(one.account)
-        reason = locale.text(f"unmeasured_{one.reason}", target=one.target)
+        reason = locale.text(f"unmeasured_{one.reason}", target=names.get(one.target or "", one.target))
         url = f"/customers/{quote_path(one.account)}"
         yield Task(
             "targets",
