@@ -188,7 +188,7 @@ def test_staff_filter_by_country_and_name_each_tax_rate_once(
         for link, rows in (("DE", 1), ("CHF", 0), ("All countries", 2), ("All currencies", 3)):
             page.get_by_role("link", name=link, exact=True).click()
             expect(page.locator(".list li")).to_have_count(rows)
-        expect(page.get_by_text("S-2 · DE")).to_be_visible()
+        expect(page.locator(".list .title").nth(1)).to_have_text("Customer 2 Uptime in November 2025 · DE")
         page.get_by_role("button", name="Create batch").click()
         expect(page.get_by_text("Credit notes dated 15 January 2026")).to_be_visible()
         page.get_by_label("File for").select_option("quickbooks")

@@ -234,7 +234,6 @@ def show_credit_notes(request: StaffRequest, before: str = "") -> Response:
     """The credit notes, the newest first."""
     notes = request.billing.call(LIST_CREDIT_NOTES, after=before, newest_first=True, limit=_SHOWN_MOST + 1)
     notes, more = cut_page(notes, _SHOWN_MOST, lambda last: {"before": last.number})
-    request.customers.read_names(one.account for one in notes)
     return request.render("credit_notes.html", notes=notes, more=more, is_first_page=not before)
 
 

@@ -25,9 +25,11 @@ def show(request: StaffRequest, after: str = "") -> Response:
     statements = request.billing.call(LIST_OUTDATED_STATEMENTS, after=after, limit=_PAGE + 1)
     statements, more = cut_page(statements, _PAGE, lambda last: {"after": last.statement})
     request.customers.read_names(statement.account for statement in statements)
+    changed = {change.subscription for statement in statements for change in statement.changes}
     return request.render(
         "outdated.html",
         statements=statements,
+        named=request.pickers["subscriptions"].describe([*changed]),
         more=more,
         is_first_page=not after,
         shown_at=format_instant(request.now),

@@ -253,6 +253,7 @@ async def test_staff_decide_in_the_console_or_by_command(clean_environment, desk
             sign_in(browser, person)
             page = browser.get("/statements").text
             assert "/customers/A-1/statements/2026-11.pdf" in page
+            assert "S-1" not in page  # the customer's only subscription needs no name
             form = dict(re.findall(r'name="(account|month|outdated_by)" value="([^"]+)"', page))
             answer = browser.post("/statements/dismiss", data=form | {"form": form_token(page)})
             assert answer.status_code == status
