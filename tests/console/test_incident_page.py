@@ -9,7 +9,6 @@ import pytest
 from playwright.sync_api import expect
 
 from cli.local.demo.emails import _read_inbox
-from cli.local.demo.wait import DemoFailed
 from cli.local.mail_server import STAFF
 from garant.client import BILLING, STATUS, SUPPORT
 from garant.time import DAY, format_instant
@@ -41,10 +40,7 @@ def shop():
 
 
 def read_emails(address, subject):
-    try:
-        emails = [message_from_bytes(raw, policy=policy.default) for raw in _read_inbox(address)]
-    except DemoFailed:  # the mailbox comes with its first email
-        return []
+    emails = [message_from_bytes(raw, policy=policy.default) for raw in _read_inbox(address)]
     return [email for email in emails if subject in email["Subject"]]
 
 

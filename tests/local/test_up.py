@@ -117,6 +117,7 @@ def test_an_email_is_acknowledged_answered_worked_on_and_warned_of(garant: Garan
     # The warning waits a quarter of an hour for corrections.
     eventually(lambda: [one.kind for one in SUPPORT.call(LIST_PENDING_NOTIFICATIONS)].count("quota") == 2)
     assert "% of your support hours" not in garant("demo", "inbox")
+    assert garant("demo", "inbox", "new@customer.example") == "0 emails in new@customer.example\n"
 
     records = [record for topic in (DEADLINES, QUOTA) for record in read_topic(KafkaSettings(), topic)]
     # After a standstill the same may be published again.

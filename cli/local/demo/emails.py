@@ -12,6 +12,7 @@ from email.utils import format_datetime, make_msgid
 
 import click
 from imapclient import IMAPClient
+from imapclient.exceptions import LoginError
 
 from cli.local.demo.settings import DemoSettings
 from cli.local.demo.wait import DemoFailed
@@ -57,11 +58,11 @@ def show_inbox(address: str) -> None:
 
 
 def _read_inbox(address: str) -> list[bytes]:
-    settings = DemoSettings()
+    settings, is_built_in = DemoSettings(), address in (CUSTOMER, STAFF, SUPPORT)
     try:
         with IMAPClient(settings.mail_host, settings.imap_port, ssl=False, timeout=_WAIT_S) as client:
             # GreenMail creates any other mailbox at its first email, with the address as its password.
-            client.login(address, _password(settings) if address in (CUSTOMER, STAFF, SUPPORT) else address)
+            client.login(address, _password(settings) if is_built_in else address)
             client.select_folder("INBOX", readonly=True)
             uids = client.search()
             emails = client.fetch(uids, ["BODY.PEEK[]"]) if uids else {}
@@ -70,8 +71,13 @@ def _read_inbox(address: str) -> list[bytes]:
             f"No mail server answers at {settings.mail_host}:{settings.imap_port} ({error}). `garant up` "
             "runs one, unless support has a mailbox of its own."
         ) from None
-    except IMAPClient.Error:
-        raise DemoFailed(f"{address} has no mailbox here: it gets one with its first email.") from None
+    except IMAPClient.Error as error:
+        if isinstance(error, LoginError) and not is_built_in:  # it has had no email yet
+            return []
+        raise DemoFailed(
+            f"The mailbox of {address} cannot be read ({error}). Check that GARANT_HOME is that of the "
+            "`garant up` that runs the mail server."
+        ) from None
     return [emails[uid][b"BODY[]"] for uid in sorted(emails)]
 
 
