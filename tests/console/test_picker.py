@@ -13,6 +13,7 @@ from fastapi.testclient import TestClient
 
 from garant.client import BILLING
 from services.billing.api import build_api
+from services.console.staff.picker import Picker
 from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.console import form_token, new_console, sign_in
@@ -131,3 +132,20 @@ def test_nobody_invents_an_id_and_no_form_starts_two_subscriptions(console: Test
     assert list_ids("b") == ["S-2", "S-3", "b-2"]
     assert send(key="4", name="ACME", account="other") == ""
     assert list_ids("other") == ["other"]
+
+
+def test_no_id_is_looked_up_twice_even_if_it_has_no_name() -> None:
+    fetched = []
+
+    class OnlyShop(Picker):
+        def _search(self, _text):
+            return {}
+
+        def _fetch(self, ids):
+            fetched.append(ids)
+            self._names["shop"] = "Online store"
+
+    picker = OnlyShop(None)
+    assert picker.read_names(iter(["shop", "gone", "shop"])) == {"shop": "Online store", "gone": "gone"}
+    assert picker.read_names(["gone"]) == {"gone": "gone"}
+    assert fetched == [["shop", "gone"]]

@@ -56,8 +56,8 @@ def show(request: StaffRequest, after: str = "") -> Response:
     request.customers.read_names(one.account for one in changes if one.account)
     names: dict[str, dict[str, str]] = {"person": request.colleagues}
     for kind in ("target", "subscription"):
-        ids = {one.subject for one in changes if one.subject and one.action.startswith(f"{kind}.")}
-        names[kind] = request.pickers[f"{kind}s"].read_names([*ids])
+        ids = (one.subject for one in changes if one.subject and one.action.startswith(f"{kind}."))
+        names[kind] = request.pickers[f"{kind}s"].read_names(ids)
     return request.render(
         "list.html",
         names=names,

@@ -51,6 +51,6 @@ def show(
         first=f"?{urlencode(first)}",
         whole=f"/budgets?{urlencode(chosen)}" if tight else "",
         is_first_page=not after,
-        wording=BudgetWording(request.locale.language, request.pickers["targets"].read_names([*{*targets}])),
+        wording=BudgetWording(request.locale.language, request.pickers["targets"].read_names(targets)),
         address_of_cause=address_of_cause,
     )

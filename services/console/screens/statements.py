@@ -29,7 +29,7 @@ def show(request: StaffRequest, after: str = "") -> Response:
     return request.render(
         "outdated.html",
         statements=statements,
-        named=request.pickers["subscriptions"].describe([*changed]),
+        named=request.pickers["subscriptions"].describe(changed),
         more=more,
         is_first_page=not after,
         shown_at=format_instant(request.now),

@@ -6,7 +6,7 @@ from __future__ import annotations
 import re
 from abc import ABC, abstractmethod
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from functools import cached_property
 from typing import Any, Literal
 
@@ -45,6 +45,7 @@ class Picker(ABC):
     def __init__(self, request: PageContext) -> None:
         self._request, self.is_away = request, False
         self._names: dict[str, str] = {}
+        self._asked: set[str] = set()
         self.candidates: dict[str, list[Option]] = {}
         """For each field that `read` has refused, what may have been meant."""
 
@@ -56,14 +57,17 @@ class Picker(ABC):
     def _fetch(self, ids: list[str]) -> None:
         """Adds the names of up to 100 ids to `_names`."""
 
-    def read_names(self, ids: Sequence[str]) -> dict[str, str]:
-        """The names by id; an id stands for a name that is not known."""
-        unread = [id for id in ids if id not in self._names and is_id(id) and not self.is_away]
+    def read_names(self, ids: Iterable[str]) -> dict[str, str]:
+        """Returns the name of each id, or the id itself if it has none. No id is looked up twice."""
+        wanted = dict.fromkeys(ids)
+        new = (id for id in wanted if id not in self._names and id not in self._asked)
+        unread = [id for id in new if is_id(id) and not self.is_away]
+        self._asked.update(unread)
         for start in range(0, len(unread), 100):  # they are in the address, whose length is limited
             self._fetch(unread[start : start + 100])
-        return {id: self._names.get(id, id) for id in ids}
+        return {id: self._names.get(id, id) for id in wanted}
 
-    def describe(self, ids: Sequence[str]) -> dict[str, Option]:
+    def describe(self, ids: Iterable[str]) -> dict[str, Option]:
         """What a page shows of each id, with `ui.option_name`."""
         return {one.id: one for one in self.list_options(self.read_names(ids))}
 

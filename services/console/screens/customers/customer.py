@@ -156,7 +156,7 @@ def show(request: StaffRequest, account: str) -> Response:
 
     events = [(one, cast(SubscriptionEvent, decode_event(encode(one.event)))) for one in reversed(recorded())]
     ever = {id for _, event in events for id in getattr(event, "targets", None) or ()}
-    target_names = request.pickers["targets"].read_names([*ever])
+    target_names = request.pickers["targets"].read_names(ever)
     found = _Account(events, months(), drafts(), quotas(), down)
     budgets, address, present = wait_for_budgets(), wait_for_address(), wait_for_month()
     if address:

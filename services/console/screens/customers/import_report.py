@@ -38,7 +38,8 @@ def describe_report(request: RequestContext, report: Report) -> dict[str, Any]:
     accepted = [row for row in report.rows if not row.problems]
     changes = (one for row in accepted for one in row.changes if one.column == "targets")
     ids = {id for one in changes for id in f"{one.before} {one.after}".split()}
-    targets = request.pickers["targets"].read_names([*ids.union(*(one.targets for one in started.values()))])
+    ids |= {id for one in started.values() for id in one.targets}
+    targets = request.pickers["targets"].read_names(ids)
     return {
         "report": report,
         "target_names": targets,
