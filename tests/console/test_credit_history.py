@@ -58,7 +58,10 @@ def test_an_offset_is_nobodys_settlement_and_another_systems_document_need_not_b
         assert "CHF 30.00 offset against a credit that was lowered after its deduction" in page
         assert "settled manually" not in page
     assert "All or part of it was offset" in read(OFFSET, "basic")[1]
-    lowered = "paid out CHF 20.00 CHF 50.00 deducted on document CN-7. That is CHF 30.00 more than the"
+    lowered = (
+        "Deducted or paid out CHF 20.00 CHF 50.00 deducted on document CN-7. "
+        "That is CHF 30.00 more than the revised"
+    )
     assert lowered in read(LOWERED, "basic")[1]
     for path in "/credits", "/months/2026-10":
         assert "deducted on document CN-7." in new_portal("basic", clock=services.clock).get(path).text

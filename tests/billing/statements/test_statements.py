@@ -158,7 +158,7 @@ def test_what_became_of_each_credit_adds_up_and_nothing_held_is_promised(service
     for one in december:
         assert sum(parse_amount(part["amount"]) for part in one["parts"]) == parse_amount(one["total"])
     text = read(services.http, f"{STATEMENTS}/2026-12")
-    assert f"credit note {invoice.number}: CHF 10.00. Deducted in excess" in text
+    assert f"Deducted on invoice or credit note {invoice.number}: CHF 10.00. Deducted in excess" in text
     assert "to be offset against later credits: CHF 4.00 Originally CHF 10.00" in text
     assert "CHF 12,000.00 not yet approved Under review" in text
     assert "To be claimed by 30 January 2027" in text
