@@ -43,7 +43,7 @@ def address_of_cause(cause: BudgetCause) -> str:
 
 
 class BudgetWording:
-    """Budgets in the language of a page, whichever screen it belongs to. `names` are those of targets."""
+    """Describes error budgets in a page's language. `names` maps the ids of targets to their names."""
 
     def __init__(self, language: Language, names: Mapping[str, str] | None = None) -> None:
         self._locale, self._names = read_locale(language, "budgets"), names or {}

@@ -88,7 +88,8 @@ class Picker(ABC):
 
     @staticmethod
     def hidden_field(name: str) -> str:
-        """The field with the ids that were picked in the field `name`. `picked` is a released name."""
+        """Returns the name of the hidden field that holds the ids picked in the field `name`. For targets it
+        is `picked`, because released forms send that name."""
         return "picked" if name == "targets" else f"{name}_picked"
 
     def read_one(self, name: str, *, required: bool = True, unknown: Unknown = "refuse") -> str | None:

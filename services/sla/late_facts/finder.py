@@ -195,8 +195,11 @@ class _Finder:
                     )
 
     def _part_about(self, step: Step, month: date) -> Step:
-        """The candidates of a step, which can span years, that are about this month: those that state a time
-        in it, else corrections that reach into it, else the last one before it."""
+        """Returns the part of a step that concerns `month`, because a step can span years.
+
+        These are the candidates that state a time in the month. Without any, they are the corrections that
+        reach into the month, and without those, the last candidate before it.
+        """
         start, end = (calendar.day_start(day, self._zone) for day in (month, calendar.next_month(month)))
         earlier = [one for one in step if one.stated_at < end] or step[:1]
         within = [one for one in earlier if one.stated_at >= start] or [
