@@ -4,20 +4,17 @@ from __future__ import annotations
 
 import json
 import secrets
-import socket
-import threading
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
 import pytest
-import uvicorn
 from click.testing import CliRunner, Result
 from fastapi import FastAPI
 
 from cli.main import app
 from garant.errors import OperatorError
+from tests.api_server import serve_in_thread
 
 TOKEN = secrets.token_urlsafe()
 
@@ -25,21 +22,11 @@ TOKEN = secrets.token_urlsafe()
 @contextmanager
 def serve_api(api: FastAPI, name: str) -> Iterator[None]:
     """Serves the API of the service `name` ("billing"), and has commands find it."""
-    listener = socket.create_server(("127.0.0.1", 0))
-    server = uvicorn.Server(uvicorn.Config(api, log_config=None, lifespan="off"))
-    thread = threading.Thread(target=server.run, kwargs={"sockets": [listener]})
-    thread.start()
-    try:
-        while not server.started:
-            time.sleep(0.01)
-        with pytest.MonkeyPatch.context() as environment:
-            environment.setenv(f"GARANT_{name.upper()}_URL", f"http://127.0.0.1:{listener.getsockname()[1]}")
-            environment.setenv(f"GARANT_{name.upper()}_TOKEN", TOKEN)
-            environment.setenv("COLUMNS", "250")
-            yield
-    finally:
-        server.should_exit = True
-        thread.join()
+    with serve_in_thread(api) as url, pytest.MonkeyPatch.context() as environment:
+        environment.setenv(f"GARANT_{name.upper()}_URL", url)
+        environment.setenv(f"GARANT_{name.upper()}_TOKEN", TOKEN)
+        environment.setenv("COLUMNS", "250")
+        yield
 
 
 def run(command: str, *arguments: str, typed: str | None = None) -> Result:

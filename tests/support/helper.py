@@ -5,19 +5,15 @@ from __future__ import annotations
 
 import itertools
 import secrets
-import socket
-import threading
-import time
 import zlib
-from collections.abc import Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Sequence
+from contextlib import AbstractContextManager
 from datetime import date
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
 import httpx2 as httpx
-import uvicorn
 from sqlalchemy import Engine, Table, insert, select, update
 
 from garant.client.support.contacts import Contact
@@ -42,6 +38,7 @@ from services.support.tables import (
     tickets,
 )
 from shared.database import next_number, write_transaction
+from tests.api_server import serve_in_thread
 from tests.databases import KINDS, SetClock, migrated_database
 from tests.mail.servers import MailServer
 
@@ -187,21 +184,11 @@ def store_email(
     return number
 
 
-@contextmanager
-def serve_api(engine: Engine, clock: SetClock, settings: SupportSettings | None = None) -> Iterator[str]:
+def serve_api(
+    engine: Engine, clock: SetClock, settings: SupportSettings | None = None
+) -> AbstractContextManager[str]:
     """The API on a port of its own; yields its URL."""
-    api = build_api(engine, settings or SupportSettings(), TOKEN, clock, list, list)
-    listener = socket.create_server(("127.0.0.1", 0))
-    server = uvicorn.Server(uvicorn.Config(api, log_config=None, lifespan="off"))
-    thread = threading.Thread(target=server.run, kwargs={"sockets": [listener]})
-    thread.start()
-    try:
-        while not server.started:
-            time.sleep(0.01)
-        yield f"http://127.0.0.1:{listener.getsockname()[1]}"
-    finally:
-        server.should_exit = True
-        thread.join()
+    return serve_in_thread(build_api(engine, settings or SupportSettings(), TOKEN, clock, list, list))
 
 
 def api_client(url: str) -> httpx.Client:
