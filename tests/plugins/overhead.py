@@ -22,6 +22,8 @@ import pytest
 from fastapi._compat import ModelField
 from fastapi.dependencies.models import Dependant
 
+from tests.plugins.lazy_routes import build_routes_lazily
+
 _OBJECTS_PER_COLLECTION = 50_000
 """With Python's 700, the garbage collector takes a tenth of the time."""
 
@@ -34,6 +36,7 @@ def pytest_configure() -> None:
     skip_version_pause()
     _share_validators()
     _share_parameters()
+    build_routes_lazily()
 
 
 def skip_version_pause() -> None:
