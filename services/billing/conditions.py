@@ -40,9 +40,8 @@ _OWED_WITH_USAGE = (
 )
 _MONTHS_REVISED = select(func.sum(closed_months.c.revision)).where(HAS_USAGE)
 """The number of revisions of closed months, if the vendor has entered any usage fee. It is part of the
-key of `_usage_cases`, because `ChangeCache` does not notice when a month is revised."""
-_usage_cases: WeakKeyDictionary[Engine, ChangeCache[list[Finding]]] = WeakKeyDictionary()
-_waiting_claims: WeakKeyDictionary[Engine, ChangeCache[list[int]]] = WeakKeyDictionary()
+key of `_ledger_cases`, because `ChangeCache` does not notice when a month is revised."""
+_ledger_cases: WeakKeyDictionary[Engine, ChangeCache[list[Finding]]] = WeakKeyDictionary()
 
 
 def find_conditions(
@@ -65,15 +64,9 @@ def find_conditions(
             found.append(("invoicing_paused", ConditionCase()))
         if imported := read_summaries(connection, rules, clock()).imported.invoices:
             found.append(("imported_invoices", ConditionCase(value=imported)))
-        for credit, amount in list_wrongly_lapsed(connection, rules, today):
-            owed = f"{credit.currency} {format_amount(amount)}"
-            found.append(("credit_wrongly_lapsed", ConditionCase(subject=credit.credit, detail=owed)))
-        cache = _waiting_claims.setdefault(engine, ChangeCache())
-        if claims := cache.read(connection, clock(), None, lambda: list(connection.scalars(_CLAIMS))):
-            found.append(("claims_waiting", ConditionCase(value=len(claims), stage=max(claims))))
-        key = today, rules.credits_only, connection.scalar(_MONTHS_REVISED)
-        found += _usage_cases.setdefault(engine, ChangeCache()).read(
-            connection, clock(), key, lambda: list(_find_usage_cases(connection, rules, today))
+        key = today, rules, connection.scalar(_MONTHS_REVISED)
+        found += _ledger_cases.setdefault(engine, ChangeCache()).read(
+            connection, clock(), key, lambda: list(_find_ledger_cases(connection, rules, today))
         )
         outdated, latest_at = count_outdated(connection)
         if outdated:  # staff are told again when others join them, but once an hour at most
@@ -94,7 +87,12 @@ def find_conditions(
     return found
 
 
-def _find_usage_cases(connection: Connection, rules: InvoicingRules, today: date) -> Iterator[Finding]:
+def _find_ledger_cases(connection: Connection, rules: InvoicingRules, today: date) -> Iterator[Finding]:
+    for credit, amount in list_wrongly_lapsed(connection, rules, today):
+        owed = f"{credit.currency} {format_amount(amount)}"
+        yield "credit_wrongly_lapsed", ConditionCase(subject=credit.credit, detail=owed)
+    if claims := connection.scalars(_CLAIMS).all():
+        yield "claims_waiting", ConditionCase(value=len(claims), stage=max(claims))
     if missing := list_missing_usage(connection, today):  # staff are told again when a later month joins
         latest = max(one.month for one in missing)
         yield "usage_missing", ConditionCase(value=len(missing), stage=int(latest.replace("-", "")))

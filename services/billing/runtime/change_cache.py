@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from threading import Lock
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from sqlalchemy import Connection, bindparam, column, func, select, table, text
+from sqlalchemy import Connection, Select, bindparam, column, func, select, table, text
 
 from garant.events import SubscriptionCancelled
 from garant.time import HOUR, Instant
@@ -156,6 +156,16 @@ class ChangeCache(Generic[T]):
                 kept = self._kept = renew(self._kept)
         result: T = kept.result
         return result
+
+
+def read_changes(connection: Connection, seen: int | None) -> tuple[int | None, Select[str] | None]:
+    """Returns the number of the change log's last row, and a query for the subscriptions that have changed
+    after the row `seen`. The query is None if that row is not in the log, so that changes may be missing.
+
+    It is for work that keeps its position in the database, and so needs no `ChangeCache`.
+    """
+    last, _, seen_nonce, _ = connection.execute(_STATE, {"seen": seen}).one_or_none() or (None,) * 4
+    return last, None if seen_nonce is None else _CHANGED.params(seen=seen)
 
 
 def _read_state(connection: Connection, key: object, kept: _Kept) -> tuple[_Kept, bool]:

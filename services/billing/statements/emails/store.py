@@ -9,15 +9,12 @@ from typing import Any
 from sqlalchemy import Connection, Engine, Row, func, select, update
 
 from services.billing.customers.email_switches import STATEMENTS_CHECKED, lock_switches
-from services.billing.tables import change_log, counters, sent_statements, statement_checks, subscriptions
+from services.billing.runtime.change_cache import read_changes
+from services.billing.tables import counters, sent_statements, statement_checks, subscriptions
 from shared.database import insert_missing, read_transaction, upsert, upsert_all, write_transaction
 from shared.requests.billing.customer_emails import ChooseStatements
 
-_sent, _log = sent_statements.c, change_log.c
-_POSITIONS = select(
-    select(counters.c.last).filter_by(name=STATEMENTS_CHECKED).scalar_subquery(),
-    *(select(end(_log.sequence)).scalar_subquery() for end in (func.min, func.max)),
-)
+_sent = sent_statements.c
 _NEEDS_DECISION = (_sent.outdated_at > 0) & _sent.requested_at.is_(None)
 
 
@@ -34,14 +31,15 @@ def queue_changed_accounts(engine: Engine, now: int) -> None:
     """Queues a check of the sent statements of each account that the change log names. If the log is
     incomplete, as after an upgrade or a restore, every account is queued."""
     with read_transaction(engine) as connection:
-        seen, first, last = connection.execute(_POSITIONS).one()
+        seen = connection.scalar(select(counters.c.last).filter_by(name=STATEMENTS_CHECKED))
+        last, changes = read_changes(connection, seen)
     if seen == last:
         return
     accounts = select(subscriptions.c.account).distinct()
     with write_transaction(engine) as connection:
         lock_switches(connection)
-        if seen is not None and first - 1 <= seen < last:
-            changed = subscriptions.c.subscription.in_(select(_log.subscription).where(_log.sequence > seen))
+        if changes is not None:
+            changed = subscriptions.c.subscription.in_(changes)
             has_any = select(_sent.account).where(_sent.account == subscriptions.c.account).exists()
             _queue_checks(connection, connection.scalars(accounts.where(changed, has_any)), now)
         else:
