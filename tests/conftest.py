@@ -34,7 +34,16 @@ from tests.waiting import NO_QUIET_PERIOD
 
 pytest_plugins = [
     f"tests.plugins.{name}"
-    for name in ("selection", "shared_servers", "browser", "deadlines", "leftovers", "overhead", "scheduling")
+    for name in (
+        "selection",
+        "shared_servers",
+        "browser",
+        "deadlines",
+        "leftovers",
+        "overhead",
+        "patience",
+        "scheduling",
+    )
 ]
 
 for _client in (KafkaAdminClient, KafkaConsumer, KafkaProducer):  # two seconds are too few on a busy machine

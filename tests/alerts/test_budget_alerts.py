@@ -306,6 +306,7 @@ def test_a_customer_is_named_as_billing_knows_it_and_else_once_by_its_id(engine,
     assert "\nA-1: 21 min left" in words(unnamed)
 
 
+@pytest.mark.real_timeouts
 @pytest.mark.parametrize("error", [RequestRefused("not found", "billing", 404), ValueError("not JSON")])
 def test_a_failed_name_costs_no_other_and_a_slow_billing_is_not_waited_for(engine, monkeypatch, error):
     asked = []

@@ -36,7 +36,6 @@ def findings(monkeypatch):
     """The cases that the services report."""
     found = []
     monkeypatch.setattr(conditions, "collect_conditions", lambda **_: group_findings(KINDS, found))
-    monkeypatch.setattr(conditions, "_WAIT_S", 60)
     return found
 
 
@@ -105,6 +104,7 @@ def test_services_are_asked_again_after_a_while_and_after_a_form(console, findin
     assert "no_probe_results" not in console.get("/targets").text
 
 
+@pytest.mark.real_timeouts
 def test_a_page_does_not_wait_for_a_service_that_hangs_but_reloads(console, monkeypatch):
     answers = Event()
 

@@ -23,10 +23,13 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from cli.local.child_process import ForkedProcess, ends_with_starter
 from cli.local.ports import HOST
 from garant.client import send_request
 from tests.plugins.overhead import skip_version_pause
+from tests.plugins.patience import lengthen_timeouts
 from tests.plugins.shared_servers import until_the_end
 from tests.waiting import NO_QUIET_PERIOD
 
@@ -205,6 +208,7 @@ def main() -> None:
         importlib.import_module(name)
     importlib.import_module("services.console.staff.screen").find_screens()
     skip_version_pause()
+    lengthen_timeouts(pytest.MonkeyPatch())
     gc.freeze()
     os.environ.clear()  # a process has only the variables that it was started with
     running: list[ForkedProcess] = []

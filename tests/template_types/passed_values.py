@@ -1,6 +1,7 @@
 """Compares what handlers pass to pages with what the templates declare, so that declarations stay true.
 
-As a program this is `garant` with that comparison; the services of `garant up` are forked, and inherit it.
+As a program this is `garant` with that comparison and with the tests' long timeouts. The services of
+`garant up` are forked, and inherit both.
 """
 
 from __future__ import annotations
@@ -10,12 +11,14 @@ from functools import cache
 from types import UnionType
 from typing import Any, Union, get_args, get_origin, is_typeddict
 
+import pytest
 from jinja2 import Environment
 from jinja2.meta import find_referenced_templates
 
 from cli.main import run
 from services.console.pages import context as page_context
 from services.console.pages.renderer import PageRequest, render_page
+from tests.plugins.patience import lengthen_timeouts
 from tests.template_types.declarations import TEMPLATES, list_modules, read_declarations
 
 
@@ -61,4 +64,5 @@ def _read_types(template: str) -> dict[str, Any]:
 
 if __name__ == "__main__":
     page_context.render_page = render_checked_page
+    lengthen_timeouts(pytest.MonkeyPatch())
     run()

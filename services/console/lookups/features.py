@@ -20,7 +20,8 @@ class KnownFeatures:
         not asked for ten seconds."""
         if now >= self._ask_at:
             try:
-                self._last = self._service.call(LIST_FEATURES, timeout_s=2.0)
+                # Without any answer a page would offer every feature, so the first one is worth a wait.
+                self._last = self._service.call(LIST_FEATURES, timeout_s=10 if self._last is None else 2)
             except (RequestRefused, TokenMissing):
                 self._ask_at = now + 10 * SECOND
         return self._last
