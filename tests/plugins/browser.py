@@ -28,8 +28,10 @@ _BROWSER_OPTIONS = (
 
 
 @pytest.fixture(scope="module")
-def browser() -> Iterator[Browser]:
+def browser(request: pytest.FixtureRequest) -> Iterator[Browser]:
     """A real Chromium. Its driver keeps an event loop running: no longer than one module's tests."""
+    if any(one.path == request.path and "kafka_broker" in one.fixturenames for one in request.session.items):
+        request.getfixturevalue("kafka_broker")  # its start calls `asyncio.run`, which fails beside that loop
     with sync_playwright() as play:
         started = play.chromium.launch(executable_path=find_browser(), args=_BROWSER_OPTIONS)
         started.on("context", lambda context: context.set_default_timeout(WITHIN_S * 1_000))
