@@ -119,8 +119,8 @@ def _sections(lines: Sequence[str]) -> list[str]:
             sections[-1] += f"\n{line}"
         else:
             sections.append(line)
-    if len(sections) > _SECTIONS_MOST:
-        sections[_SECTIONS_MOST:] = ["…"]
+        if len(sections) > _SECTIONS_MOST:
+            return [*sections[:_SECTIONS_MOST], "…"]
     return sections
 
 
