@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from datetime import UTC, date, datetime, timedelta
 from random import Random
 
@@ -52,6 +53,11 @@ def ms(text: str) -> int:
 def same(text: str) -> Texts:
     """A text that is the same in each language."""
     return dict.fromkeys(LANGUAGES, text)
+
+
+def list_files(site: Site) -> dict[str, Callable[[], bytes]]:
+    """What renders each of the site's files, by path; in English where an address has no language."""
+    return {file.path: file.render for file in SiteFiles(site, "en", PageRenderer()).all()}
 
 
 def render(site: Site, path: str) -> str:

@@ -11,6 +11,7 @@ import msgspec
 import pytest
 
 from cli.local.java import java_command
+from tests.status import sites
 
 _GUESSES = "This document appears to be written in"
 """The checker guesses languages by the words, and takes names for it."""
@@ -37,12 +38,13 @@ def test_every_page_is_valid_html(written: Path, nu: list[Path]) -> None:
     assert len(pages) > 200
 
 
-def test_every_badge_is_well_formed_and_has_a_text(written: Path) -> None:
-    badges = [*written.rglob("badge/*.svg"), *written.rglob("favicon.svg")]
-    for badge in badges:
-        root = ElementTree.fromstring(badge.read_bytes())  # noqa: S314 - our own
+def test_every_badge_is_well_formed_and_has_a_text() -> None:
+    files = (file for make in sites.ALL.values() for file in sites.list_files(make()).items())
+    badges = [(path, render()) for path, render in files if path.endswith(".svg")]
+    for path, badge in badges:
+        root = ElementTree.fromstring(badge)  # noqa: S314 - our own
         assert root.tag == "{http://www.w3.org/2000/svg}svg"
-        if badge.parent.name == "badge":
+        if path.startswith("badge/"):
             title = root.find("{http://www.w3.org/2000/svg}title")
             assert title is not None
             assert title.text == root.get("aria-label")

@@ -14,7 +14,7 @@ from garant.time import parse_instant
 from services.status.pages.page_folder import FILES_AT_LEAST, PageFolder
 from services.status.site.model import Component, Site
 from shared.locales.locale import LANGUAGES
-from tests.status import sites
+from tests.status import helper, sites
 from tests.status.sites import NOW
 
 SECOND = 1_000
@@ -108,7 +108,7 @@ def test_no_page_is_older_than_a_minute_however_fast_things_change(tmp_path: Pat
 
 
 def test_while_many_components_flap_each_write_is_small_and_every_page_gets_its_turn(tmp_path: Path) -> None:
-    site = sites.site([sites.component(f"c{number}", sites.same("Shop")) for number in range(21)])
+    site = sites.site([helper.component(f"c{number}", "Shop", as_of=NOW) for number in range(21)])
     pages = PageFolder(tmp_path)
     waiting = {path for path in pages.write(site) if path.endswith(".html")}
     for now in range(NOW + 3 * SECOND, NOW + 60 * SECOND, 3 * SECOND):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gzip
+import os
 import re
 from html import unescape
 from pathlib import Path
@@ -56,10 +57,11 @@ def test_without_reports_the_page_says_that_the_current_state_is_unknown() -> No
     assert "This page shows the last known status" in text_of(sites.silent(), "en/history/2026-11")
 
 
-def test_every_page_shows_as_of_when_it_is_true(written: Path) -> None:
-    pages = list((written / "one-down/de").rglob("index.html"))
+def test_every_page_shows_as_of_when_it_is_true() -> None:
+    files = sites.list_files(sites.one_down())
+    pages = [path for path in files if path.startswith("de/") and path.endswith("index.html")]
     for one in pages:
-        html = one.read_text()
+        html = files[one]().decode()
         assert html.count('<time id="as-of" datetime="2026-11-28T17:30:10.000Z">') == 1, one
         assert html.count("<noscript>") == html.count('id="old" hidden') == 1
     assert len(pages) >= 20
@@ -226,15 +228,16 @@ def test_a_month_with_very_many_changes_has_a_page_for_each_day() -> None:
     assert "Saturday, 28 November 2026 : 56 changes" in text_of(site, "en/history/2026-11")
 
 
-def test_hostile_names_and_texts_stay_text(written: Path) -> None:
-    for one in (written / "hostile").rglob("*.html"):
-        html = one.read_text()
+def test_hostile_names_and_texts_stay_text() -> None:
+    files = sites.list_files(sites.hostile())
+    pages = {path: render_file().decode() for path, render_file in files.items() if path.endswith(".html")}
+    for one, html in pages.items():
         assert not re.search(r"<(script(?! src=\"[./]*refresh\.)|img)|onerror=\w+\(1\)>\s*<", html), one
         assert not re.search("[\x00-\x08\x0b\x0c\x0e-\x1f\u202a-\u202e\u2066-\u2069\ufffe\uffff]", html), one
-    front = (written / "hostile/en/index.html").read_text()
+    front = pages["en/index.html"]
     assert "&lt;script&gt;alert(1)&lt;/script&gt;" in front
     assert "A" * 701 not in front
-    assert "A" * 10_000 in (written / "hostile/en/components/h4/index.html").read_text()
+    assert "A" * 10_000 in pages["en/components/h4/index.html"]
     assert "{{ 7 * 7 }}" in unescape(front)
 
 
@@ -244,16 +247,19 @@ def test_forbidden_characters_are_replaced_and_direction_marks_dropped() -> None
     assert one_line("a\n\n b" + "c" * 300, 10) == "a bcccccc…"
 
 
-def test_links_lead_to_files_that_exist(written: Path) -> None:
+def test_links_lead_to_files_that_exist() -> None:
     checked = 0
-    for name in ("one-down/en", "maintenance/index.html", "many/en/index.html", "many/en/groups"):
-        for one in [written / name, *(written / name).rglob("index.html")]:
-            if one.is_dir():
-                continue
-            for link in re.findall(r'(?:href|src)="([^"#]+)', one.read_text()):
+    for site, beginnings in (
+        (sites.one_down(), "en/"),
+        (sites.maintenance(), "index.html"),
+        (sites.many(), ("en/index.html", "en/groups/")),
+    ):
+        files = sites.list_files(site)
+        for one in (path for path in files if path.startswith(beginnings) and path.endswith("index.html")):
+            for link in re.findall(r'(?:href|src)="([^"#]+)', files[one]().decode()):
                 if not re.match(r"https?:|mailto:", link):
-                    target = (one.parent / link).resolve()
-                    assert (target / "index.html" if link.endswith("/") else target).exists(), (one, link)
+                    target = Path(one).parent / link / ("index.html" if link.endswith("/") else "")
+                    assert os.path.normpath(target) in files, (one, link)
                     checked += 1
     assert checked > 500
 

@@ -136,8 +136,8 @@ def test_terms_without_any_promise_say_so(tmp_path):
     assert "no commitments" in files(tmp_path, shown)["en/sla/index.html"]
 
 
-def test_names_stay_text_and_every_link_leads_to_a_file(written):
-    pages = read(written / "sla")
+def test_names_stay_text_and_every_link_leads_to_a_file(tmp_path):
+    pages = files(tmp_path, sites.with_sla())
     assert f"sla/plans/{public_id(sites.HOSTILE_PLAN)}/2026-06-01/" in sla_pages(pages)
     assert "../&lt;b&gt;Gold" in pages["en/sla/index.html"]
     for path in (path for path in pages if "/sla/" in path):
