@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import cache
 from urllib.parse import urlsplit
 
 import pytest
@@ -40,10 +41,15 @@ def test_each_is_declared_once():
     assert len({one.name for _, one in DECLARED}) == len(DECLARED) > 40
 
 
+@cache
+def read_sources(folder):
+    return [path.read_text() for path in (ROOT / folder).rglob("*.py")]
+
+
 @each_condition
 def test_something_finds_it(folder, one):
     if one.when is None:
-        assert any(f'"{one.name}"' in path.read_text() for path in (ROOT / folder).rglob("*.py"))
+        assert any(f'"{one.name}"' in source for source in read_sources(folder))
         return
     assert bool(one.when.above) != bool(one.when.below)
     for service in ("billing", "support"):

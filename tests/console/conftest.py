@@ -5,21 +5,24 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Generator, Iterator
 from contextlib import ExitStack, contextmanager
+from hashlib import sha256
 from pathlib import Path
 from typing import Any
 from urllib.request import urlopen
 
+import jinja2
 import pytest
 from playwright.sync_api import Browser, ConsoleMessage, Page, expect
 
 from cli.local.ports import free_port
 from cli.local.programs import DEMO_SELLER
 from garant.client import send_request
+from services.console.pages import renderer
 from tests.accessibility import find_violations
 from tests.faults.garant_processes import GarantProcess, process_starter
 from tests.garant_up import new_environment, running
 from tests.template_types.passed_values import render_checked_page
-from tests.waiting import eventually
+from tests.waiting import WITHIN_S, eventually
 
 _ACCESSIBILITY_RULES = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"]
 
@@ -46,6 +49,15 @@ def pytest_runtest_makereport(item: pytest.Function) -> Generator[None, pytest.T
     return report
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _share_compiled_templates(pytestconfig: pytest.Config) -> None:
+    """Each worker would compile each template. Jinja notices a change of a template, but not of the
+    renderer's options or of its own version, so these name the folder."""
+    compiler = sha256(Path(renderer.__file__).read_bytes() + jinja2.__version__.encode()).hexdigest()
+    folder = pytestconfig.cache.mkdir(f"templates-{compiler[:10]}")
+    renderer._environment().bytecode_cache = jinja2.FileSystemBytecodeCache(str(folder))
+
+
 @pytest.fixture(autouse=True)
 def _check_declared_types(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("services.console.pages.context.render_page", render_checked_page)
@@ -54,7 +66,7 @@ def _check_declared_types(monkeypatch: pytest.MonkeyPatch) -> None:
 def is_ready(url: str) -> bool:
     """Whether a server answers at `url`."""
     try:
-        return send_request("GET", url, timeout_s=5).status == 200
+        return send_request("GET", url, timeout_s=WITHIN_S).status == 200
     except OSError:
         return False
 
@@ -80,7 +92,7 @@ def start_console(tmp_path: Path, clean_environment: pytest.MonkeyPatch) -> Iter
     yield start
     for process in started:
         process.terminate()
-        assert process.wait(30) == 0, log.read_text()
+        assert process.wait(WITHIN_S) == 0, log.read_text()
 
 
 @pytest.fixture(scope="session")

@@ -2,6 +2,7 @@
 
 import re
 import tomllib
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -31,6 +32,7 @@ WORDING = [
 ]
 
 
+@cache
 def read_texts(file):
     """What people read of a file: no keys or placeholders."""
     entries = tomllib.loads(file.read_text()).values()

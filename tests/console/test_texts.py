@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import cache
 from importlib.resources import files
 from pathlib import Path
 from string import Formatter
@@ -42,6 +43,15 @@ def test_no_screen_changes_the_texts_of_all_pages(folder: str) -> None:
     assert texts & common == set()
 
 
+@cache
+def find_keys(path: Path) -> tuple[list[str], list[str]]:
+    """The words that a source file quotes, and the beginnings of the keys that it puts together."""
+    source = path.read_text()
+    beginnings = re.findall(r"""["']([a-z][a-z_]*_)(?:\{|["'] ~)""", source)
+    beginnings += [f"{one}_" for one in re.findall(r'name_choices\([\w.]+, "([a-z_]+)"', source)]
+    return re.findall(r"""["']([a-z][a-z_-]*)["']""", source), beginnings
+
+
 @pytest.mark.parametrize("folder", FOLDERS)
 def test_every_text_is_used(folder: str) -> None:
     root = files("services.console")
@@ -52,11 +62,10 @@ def test_every_text_is_used(folder: str) -> None:
         paths += root.joinpath("templates", "credits").iterdir()
     if folder == "terms":
         paths += files("shared.terms.fields").iterdir()
-    source = "\n".join(path.read_text() for path in paths if path.name.endswith((".py", ".html")))
-    quoted = set(re.findall(r"""["']([a-z][a-z_-]*)["']""", source))
+    found = [find_keys(path) for path in paths if path.name.endswith((".py", ".html"))]
+    quoted = {word for words, _ in found for word in words}
     quoted |= {key for field in all_fields() for key in field.choices.values()}
-    beginnings = tuple(re.findall(r"""["']([a-z][a-z_]*_)(?:\{|["'] ~)""", source))
-    beginnings += tuple(f"{one}_" for one in re.findall(r'name_choices\([\w.]+, "([a-z_]+)"', source))
+    beginnings = tuple(one for _, some in found for one in some)
     unused = [
         key
         for key in read_translations("services.console", f"templates/{folder}", "en")

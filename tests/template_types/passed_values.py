@@ -6,20 +6,21 @@ As a program this is `garant` with that comparison and with the tests' long time
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Mapping
 from functools import cache
 from types import UnionType
 from typing import Any, Union, get_args, get_origin, is_typeddict
 
 import pytest
-from jinja2 import Environment
-from jinja2.meta import find_referenced_templates
 
 from cli.main import run
 from services.console.pages import context as page_context
 from services.console.pages.renderer import PageRequest, render_page
 from tests.plugins.patience import lengthen_timeouts
 from tests.template_types.declarations import TEMPLATES, list_modules, read_declarations
+
+_USED_TEMPLATE = re.compile(r"""\{%-? *(?:extends|include|import|from) +["']([^"']+)""")
 
 
 def render_checked_page(template: str, context: PageRequest, values: dict[str, Any]) -> str:
@@ -54,7 +55,7 @@ def fits(value: Any, kind: Any) -> bool:
 @cache
 def _read_types(template: str) -> dict[str, Any]:
     source, types = (TEMPLATES / template).read_text(), {}
-    for used in find_referenced_templates(Environment(autoescape=True).parse(source)):
+    for used in _USED_TEMPLATE.findall(source):
         types |= _read_types(used)
     for name, annotation in read_declarations(source).items():
         packages = {module.partition(".")[0]: __import__(module) for module in list_modules(annotation)}
