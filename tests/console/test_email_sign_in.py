@@ -35,6 +35,7 @@ from tests.console.console import OWN, form_token, new_console, sign_in
 from tests.console.portal import new_portal, read_link
 from tests.support.helper import STAFF, TOKEN, empty_tables, serve_api, support_database, support_settings
 from tests.support.installation.test_sign_in import do
+from tests.waiting import WITHIN_S
 
 PUBLIC, EVE, MAX = "https://console.acme.example", "eve@acme.example", "max@acme.example"
 SETTINGS = support_settings(console_url=PUBLIC, portal_url="https://my.acme.example")
@@ -166,10 +167,8 @@ def test_the_portal_and_the_outbox_give_no_staff_access(visit, engine, support, 
     assert use(new_portal(), link).status_code == 410
     portal_token = {"Authorization": f"Bearer {(tmp_path / 'portal.token').read_text().strip()}"}
     for path in ("", "/sessions", "/sign-in-links", f"/{id_of(EVE)}/link"):
-        assert (
-            requests.post(f"{support[1]}/staff{path}", json={}, headers=portal_token, timeout=10).status_code
-            == 401
-        )
+        answer = requests.post(f"{support[1]}/staff{path}", json={}, headers=portal_token, timeout=WITHIN_S)
+        assert answer.status_code == 401
     eve, asked = visit(link), ask(engine, now)
     [text] = emails(engine)
     with write_transaction(engine) as connection:

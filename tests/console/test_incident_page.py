@@ -90,7 +90,7 @@ def test_from_the_alert_to_told_customers_a_post_mortem_an_exclusion_and_goodwil
         assert find_accessibility_problems(phone) == []
         phone.get_by_role("button", name="Publish").tap()  # the third
 
-        expect(phone.locator("#summary div", has_text="Customers told")).to_contain_text("2", timeout=60_000)
+        expect(phone.locator("#summary div", has_text="Customers told")).to_contain_text("2")
         (english,) = read_emails("florist@customers.example", "Checkout outage")
         assert "We are investigating this incident" in english.get_body(("plain",)).get_content()
         assert read_emails("libraire@customers.example", "en panne")
@@ -136,7 +136,7 @@ def test_from_the_alert_to_told_customers_a_post_mortem_an_exclusion_and_goodwil
         phone.get_by_role("button", name="Exclude downtime").tap()
         phone.wait_for_url(page)
         expect(phone.get_by_text("Has an exclusion")).to_be_visible()
-        expect(cost).to_have_text("None", timeout=60_000)
+        expect(cost).to_have_text("None")
 
     with signed_in(browser, address, "Bruno", **PHONE) as phone:
         phone.goto(page)

@@ -18,7 +18,7 @@ from services.console.screens.system.connections import _try_part
 from services.console.settings import ConsoleSettings
 from tests.console.conftest import StartConsole, is_ready
 from tests.console.test_connections import NOTHING
-from tests.waiting import eventually
+from tests.waiting import WITHIN_S, eventually
 
 HERE = Path(__file__).parent
 UV = str(Path(sys.executable).with_name("uv"))
@@ -47,7 +47,7 @@ def ports() -> Iterator[tuple[int, int]]:
     eventually(lambda: is_ready(f"http://127.0.0.1:{provider}/.well-known/openid-configuration"))
     yield provider, console
     process.terminate()
-    process.wait(30)
+    process.wait(WITHIN_S)
 
 
 @pytest.fixture

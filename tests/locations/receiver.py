@@ -16,7 +16,7 @@ from shared.locations.protocol import PATH_PREFIX, digest_token
 from shared.topics import PROBE_RESULTS
 from tests.faults.garant_processes import is_ready, process_starter
 from tests.faults.service_environment import kafka_environment
-from tests.waiting import eventually
+from tests.waiting import WITHIN_S, eventually
 
 
 def token_of(location):
@@ -60,11 +60,11 @@ class Receiver:
 
     def as_agent(self, name, path, body):
         headers = {"Authorization": f"Bearer {token_of(name)}"}
-        return send_request("POST", f"{self.url}/agent/{path}", body, headers, timeout_s=30)
+        return send_request("POST", f"{self.url}/agent/{path}", body, headers, timeout_s=WITHIN_S)
 
     def as_monitor(self, name, body=None):
         url = f"{self.url}/monitor/{token_of(name)}"
-        return send_request("GET" if body is None else "POST", url, body, timeout_s=30)
+        return send_request("GET" if body is None else "POST", url, body, timeout_s=WITHIN_S)
 
     def published(self):
         return [decode_probe_event(one.value) for one in read_topic(self.kafka, PROBE_RESULTS)]

@@ -34,7 +34,7 @@ from tests.postgres_server import PostgresServer
 from tests.status.helper import ANNA, rows
 from tests.support.helper import TOKEN as SUPPORT_TOKEN
 from tests.support.helper import api_client, serve_api, support_database
-from tests.waiting import eventually
+from tests.waiting import WITHIN_S, eventually
 from tests.webhook_receiver import WebhookReceiver
 
 GARANT = str(Path(sys.executable).with_name("garant"))
@@ -159,7 +159,7 @@ def receiver(tmp_path: Path) -> Iterator[WebhookReceiver]:
 
     thread = threading.Thread(target=lambda: loop.run_until_complete(serve()))
     thread.start()
-    assert listening.wait(20)
+    assert listening.wait(WITHIN_S)
     yield server
     loop.call_soon_threadsafe(done.set)
     thread.join()

@@ -9,7 +9,6 @@ import signal
 import socket
 import subprocess
 import sys
-import threading
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -18,13 +17,13 @@ from pathlib import Path
 import httpx2 as httpx
 import psutil
 import pytest
-import uvicorn
 from starlette.types import Receive, Scope, Send
 
 from cli.local.ports import accepts, free_port
 from services.status.public.page_cache import PageCache
 from services.status.public.server import serve_pages
-from tests.waiting import eventually
+from tests.api_server import serve_in_thread
+from tests.waiting import WITHIN_S, eventually
 
 GARANT = str(Path(sys.executable).with_name("garant"))
 HOME = "<!doctype html><title>accueil</title>" + "<p>tout va bien</p>" * 200
@@ -77,20 +76,12 @@ async def forms(scope: Scope, _receive: Receive, send: Send) -> None:
 @pytest.fixture
 def http(folder: Path) -> Iterator[httpx.Client]:
     application = serve_pages(PageCache(folder), forms, ("/fr/confirm/",))
-    listener = socket.create_server(("127.0.0.1", 0))
-    config = uvicorn.Config(application, log_config=None, lifespan="off", server_header=False)
-    server = uvicorn.Server(config)
-    thread = threading.Thread(target=server.run, kwargs={"sockets": [listener]})
-    thread.start()
-    while not server.started:
-        time.sleep(0.01)
-    url = f"http://127.0.0.1:{listener.getsockname()[1]}"
-    with httpx.Client(
-        base_url=url, trust_env=False, timeout=60, headers={"Accept-Encoding": "identity"}
-    ) as client:
+    plain = {"Accept-Encoding": "identity"}
+    with (
+        serve_in_thread(application, server_header=False) as url,
+        httpx.Client(base_url=url, trust_env=False, timeout=WITHIN_S, headers=plain) as client,
+    ):
         yield client
-    server.should_exit = True
-    thread.join()
 
 
 def raw(http: httpx.Client, request: str) -> tuple[int, str, bytes]:
@@ -338,9 +329,11 @@ def test_half_sent_requests_do_not_keep_others_out(folder: Path, tmp_path: Path)
     command = f"ulimit -n 1024; exec {GARANT} run status-web"
     with status_web(folder, tmp_path, "/bin/sh", "-c", command) as (_, port), ExitStack() as held:
         for _ in range(1_100):
-            line = held.enter_context(socket.create_connection(("127.0.0.1", port), timeout=30))
+            line = held.enter_context(socket.create_connection(("127.0.0.1", port), timeout=WITHIN_S))
             line.sendall(b"GET /fr/ HTTP/1.1\r\nHost: x\r\n")
-        assert httpx.get(f"http://127.0.0.1:{port}/fr/", trust_env=False, timeout=30).text == HOME + "fr"
+        assert (
+            httpx.get(f"http://127.0.0.1:{port}/fr/", trust_env=False, timeout=WITHIN_S).text == HOME + "fr"
+        )
 
 
 @pytest.mark.slow

@@ -160,7 +160,7 @@ async def test_an_incident_does_not_wait_for_changes_to_gather(engine, monkeypat
     try:
         await until(lambda: beats)
         pages.append(site(changes=[change(DOWN)]))
-        await until(lambda: beats.count(2) > 2, within_s=5)
+        await until(lambda: beats.count(2) > 2)
         assert queued_emails(engine) == []
         pages.append(site(changes=[change(DOWN)], incidents=(incident(update()),)))
         await until(lambda: "incident" in [about["kind"] for _, about in queued_emails(engine)])

@@ -62,7 +62,8 @@ SECRET = "whsec_" + base64.b64encode(b"0" * 32).decode()
 
 @pytest.fixture(autouse=True)
 def patient_calls(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Receivers may take as long as the machine does."""
+    """Receivers may take as long as the machine does, and the delivery does not rest for long."""
+    monkeypatch.setattr(webhook_delivery, "_CHECK_EVERY_S", 0.05)
     monkeypatch.setattr(webhook_delivery, "TIMEOUT_S", 600.0)
 
 
@@ -99,13 +100,21 @@ def queue(engine: Engine, *urls: str, number: int = 1) -> str:
 
 
 @asynccontextmanager
-async def delivering(engine: Engine, rules: AddressRules, at: SetClock) -> AsyncIterator[None]:
-    task = asyncio.create_task(deliver_calls(engine, rules, at, lambda: None))
+async def delivering(engine: Engine, rules: AddressRules, at: SetClock) -> AsyncIterator[list[None]]:
+    """Yields a list that grows with each round of the delivery."""
+    rounds: list[None] = []
+    task = asyncio.create_task(deliver_calls(engine, rules, at, lambda: rounds.append(None)))
     try:
-        yield
+        yield rounds
     finally:
         task.cancel()
         await asyncio.wait({task})
+
+
+async def pass_rounds(rounds: list[None]) -> None:
+    """Waits until the delivery has looked for due calls three more times."""
+    rounds.clear()
+    await until(lambda: len(rounds) > 3)
 
 
 def states(engine: Engine) -> list[tuple[str, int, str]]:
@@ -268,9 +277,9 @@ async def test_plain_http_must_be_allowed(receiver: WebhookReceiver) -> None:
 
 async def test_each_announcement_is_posted_once(engine: Engine, receiver: WebhookReceiver) -> None:
     queue(engine, receiver.url, number=5)
-    async with delivering(engine, local(receiver), clock(NOW + 10)):
+    async with delivering(engine, local(receiver), clock(NOW + 10)) as rounds:
         await until(lambda: {state for state, _, _ in states(engine)} == {"delivered"})
-        await asyncio.sleep(1.2)
+        await pass_rounds(rounds)
     bodies = [json.loads(one.body) for one in receiver.received]
     assert len(bodies) == len({one.headers["webhook-id"] for one in receiver.received}) == 5
     assert {one["announcement"] for one in bodies} == {f"change/{n}" for n in range(5)}
@@ -354,8 +363,8 @@ async def test_a_webhook_removed_meanwhile_is_not_posted_to(
     hook = queue(engine, receiver.url, number=2)
     with write_transaction(engine) as connection:
         remove_webhook(connection, hook)
-    async with delivering(engine, local(receiver), clock(NOW + 10)):
-        await asyncio.sleep(1.5)
+    async with delivering(engine, local(receiver), clock(NOW + 10)) as rounds:
+        await pass_rounds(rounds)
     assert (receiver.connections, states(engine)) == (0, [])
 
 
