@@ -53,7 +53,6 @@ from garant.client import SUPPORT
 from garant.client.support.contacts import LIST_CONTACTS
 from garant.errors import OperatorError
 from garant.home import home_folder
-from services.console.pages.renderer import read_locale
 from shared.kafka.permissions import user
 from shared.kafka.topic_admin import ensure_topics
 from shared.kafka.wait import wait_for_broker
@@ -136,8 +135,10 @@ def up(empty: bool = False) -> None:
             write_atomically(home / _PROGRESS, STEPS[0].encode())
         programs = garant_programs(home, settings, demo, own_mail=own_mail, empty=is_empty)
         supervisor.start(programs, env, () if is_apart else SHARING_SERVICES)
-        heading = f"[b]{_word('preparing')}[/]  {_address('CONSOLE', settings.console_port)}/"
-        _wait_until_ready(supervisor, kafka, home, console, heading if is_new else "")
+        heading = (
+            f"[b]{_word('preparing')}[/]  {_address('CONSOLE', settings.console_port)}/" if is_new else ""
+        )
+        _wait_until_ready(supervisor, kafka, home, console, heading)
         if is_new:
             write_atomically(home / _PROGRESS, STEPS[0].encode())  # again, if the services were late
             supervisor.start([demo_history(home, demo)], env)
@@ -258,6 +259,8 @@ def _follow_history(supervisor: Supervisor, kafka: KafkaSettings, home: Path, co
 
 def _word(key: str) -> str:
     """A text of the page that shows the progress, in the terminal's language."""
+    from services.console.pages.renderer import read_locale  # the agent would inherit its libraries
+
     spoken = os.environ.get("LC_ALL") or os.environ.get("LANG", "")
     return read_locale(preferred_language(spoken[:2]) or "en", "preparing").text(key)
 

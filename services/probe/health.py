@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from typing import TYPE_CHECKING
 
 import uvicorn
 from prometheus_client import CONTENT_TYPE_LATEST, Counter, generate_latest
@@ -15,7 +16,6 @@ from garant.client.conditions import ConditionCase
 from services.probe.agent import Agent
 from services.probe.metrics import Metrics
 from services.probe.prometheus.request_feed import RequestFeed
-from services.probe.remote.client import ReceiverClient
 from services.probe.results.outbox import Outbox
 from shared.clock import wall_clock
 from shared.conditions.declarations import Finding
@@ -23,6 +23,9 @@ from shared.conditions.watch import ConditionWatch, describe_certificate
 from shared.security.proxies import refuse_public
 from shared.service.health import Server
 from shared.web.limits import limit_bodies
+
+if TYPE_CHECKING:  # an agent that is connected to Kafka has no use for that client's library
+    from services.probe.remote.client import ReceiverClient
 
 _STUCK_AFTER_S = 10.0
 

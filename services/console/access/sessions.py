@@ -15,9 +15,6 @@ from hashlib import sha256
 from typing import Any
 
 import msgspec
-from joserfc import jwt
-from joserfc.errors import JoseError
-from joserfc.jwk import OctKey
 from msgspec import Struct, structs
 
 from garant.decoding import decoded_in_threads
@@ -69,6 +66,8 @@ class Sessions:
     provider; a session that began without it, or at another one, is not accepted."""
 
     def __init__(self, key: str, secure: bool, clock: Clock, issuer: str = "") -> None:
+        from joserfc.jwk import OctKey  # the portal imports this module, and does without that library
+
         self._purpose = f"session {issuer}".strip()
         self._key, self._clock, self._secure = OctKey.import_key(key), clock, secure
         self._secret = sha256(f"csrf {key}".encode()).digest()
@@ -123,14 +122,18 @@ class Sessions:
 
     def seal(self, values: dict[str, Any], purpose: str, lasts_ms: int) -> str:
         """Signs `values`, so that a browser can keep them but not change them."""
+        from joserfc import jwt
+
         claims = {**values, "aud": purpose, "exp": (self._clock() + lasts_ms) // SECOND}
         return jwt.encode({"alg": "HS256"}, claims, self._key, algorithms=_ALGORITHMS)
 
     def unseal(self, sealed: str, purpose: str) -> dict[str, Any] | None:
         """What was sealed for this purpose; None where it was not, or too long ago."""
+        from joserfc import errors, jwt
+
         try:
             values = jwt.decode(sealed, self._key, algorithms=_ALGORITHMS).claims
-        except (JoseError, ValueError):
+        except (errors.JoseError, ValueError):
             return None
         expired = values.get("exp", 0) * SECOND <= self._clock()
         return None if expired or values.get("aud") != purpose else values

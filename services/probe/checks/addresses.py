@@ -24,8 +24,6 @@ from services.probe.checks.check_result import (
     lookup_reason,
 )
 from services.probe.checks.host_names import ascii_host
-from services.probe.checks.name_servers.control import ControlQueries
-from services.probe.checks.name_servers.direct_lookup import DirectLookup
 from shared.security.ip_addresses import address_kind
 
 Allowance = Literal["loopback", "private"]
@@ -87,6 +85,9 @@ class Resolver:
     """
 
     def __init__(self, allow: frozenset[str], threads: int = 500) -> None:
+        # Processes that only read the agents' file do without the DNS library.
+        from services.probe.checks.name_servers.control import ControlQueries
+
         self.allow = allow
         self.waiting: set[str] = set()
         """The names whose lookup has not begun yet, because every thread is busy."""
@@ -133,6 +134,8 @@ class Resolver:
         self, host: str, system: asyncio.Future[list[str] | str], deadline: float
     ) -> list[str]:
         """Returns the addresses that the name servers or, after all, the system find first."""
+        from services.probe.checks.name_servers.direct_lookup import DirectLookup
+
         direct = DirectLookup(host, self._controls, self._turns)
         asking = asyncio.create_task(direct.run())
         reason = _TOO_MANY_LOOKUPS if host in self.waiting else NO_DNS_ANSWER

@@ -33,6 +33,20 @@ def test_a_service_starts_without_the_packages_that_it_may_never_need(service):
     assert not {"rich", "pygments", "typst", "stripe", "pyarrow", "openpyxl", "requests"} & set(loaded)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("module", "needless"),
+    [
+        ("cli.local.up", {"dns", "jinja2"}),
+        ("services.probe.app", {"requests"}),
+        ("services.console.portal.app", {"joserfc", "cryptography"}),
+    ],
+)
+def test_a_program_leaves_out_the_libraries_that_only_others_use(module, needless):
+    code = f"import sys, {module}; print(*sys.modules)"
+    assert not needless & set(subprocess.check_output([sys.executable, "-c", code], text=True).split())
+
+
 def test_a_package_is_hidden_only_inside_the_block(monkeypatch):
     monkeypatch.delitem(sys.modules, "colorsys", raising=False)
     with hide_package("colorsys"), pytest.raises(ImportError):
