@@ -1,18 +1,19 @@
 """Many subscriptions on one server, from an outage's or a month's end to the last credit in the ledger:
-`python -m bench.mass_credits [SUBSCRIPTIONS] [KIND]`. KIND is sqlite (the default) or postgresql.
+`python -m bench.mass_credits [SUBSCRIPTIONS] [KIND] [TARGETS]`. KIND is sqlite (the default) or postgresql.
+The subscriptions share one target, or are spread over TARGETS that all fail together.
 
 `garant run sla` and `garant run billing` are processes with their usual settings, but for a daily limit that
 lets every credit pass, so that each is also approved and published. The subscriptions have different prices
 and start dates; they are imported into billing, which publishes them.
 
 A month cannot be waited for. So the journal is written here, by the service's own encoding, as it was at the
-end of a month in which the server was down for five hours. The SLA service reads it, and its first entry
-closes the month. Then the server is reported down since 30 hours, and up again. Each time counts from the
-append of the first journal entry that causes a credit, until billing's database has every credit and month.
+end of a month in which the server was down for five hours. The SLA service starts with its journal's clock
+stopped just before the month closes. Once the service is at rest, the clock is released. Then the server is
+reported down since 30 hours, and up again. Each time counts from the append of the first journal entry that
+causes a credit, until billing's database has every credit and month.
 
 Meanwhile /live of both services is asked ten times a second, and four times a second the deadline of a ticket
 passes: its ResponseMissed is late by the time from the end of its grace until the record is published.
-The month's figures include the end of the SLA service's start, and its processor time all of that start.
 """
 
 from __future__ import annotations
@@ -79,11 +80,24 @@ from shared.topics import CREDITS, DEADLINES, JOURNAL
 from tests.broker import running_broker
 from tests.databases import migrated_database
 
-TARGET, ZONE = "app", BUILT_IN.zone
+ZONE = BUILT_IN.zone
 _GRACE = BUILT_IN.support.news_grace_minutes * MINUTE
 _DEADLINE_EVERY_MS, _DEADLINES = 250, 1_200
 _LIVE_EVERY_S, _LIVE_WITHIN_S = 0.1, 5.0
 _GIVE_UP_S = 600.0
+_AT_REST_S = 6.0
+"""Longer than the SLA service waits before it starts its writer of checkpoints."""
+_TICKETS_RECORDED_MS = 3_000
+_WITH_STOPPED_CLOCK = """
+import os, sys
+from garant.__main__ import main
+from services.sla.runtime import journal_writer
+stopped_at, release, now_ms = int(sys.argv.pop(1)), sys.argv.pop(1), journal_writer.now_ms
+journal_writer.now_ms = lambda: now_ms() if os.path.exists(release) else stopped_at
+sys.exit(main())
+"""
+"""The command `garant`, with two more arguments in front: the instant (ms) at which the journal's clock
+stands, and the file whose creation releases it."""
 
 
 class Customer(NamedTuple):
@@ -92,6 +106,7 @@ class Customer(NamedTuple):
     id: str
     price: int
     starts_on: date
+    target: str
 
     def credit_for(self, *days: date) -> int:
         """The daily rates of `days` together, in hundredths."""
@@ -127,12 +142,24 @@ class Service:
         assert self.process.poll() is None, "a service has ended; run it by hand to see why"
         return float(sum(psutil.Process(self.process.pid).cpu_times()[:2]))
 
+    def wait_until_at_rest(self) -> None:
+        """Returns once the service has been ready, and without a child process, for `_AT_REST_S`."""
+        busy_at = time.monotonic()
+
+        def is_at_rest() -> bool:
+            nonlocal busy_at
+            if not self.answers_ok("/ready") or psutil.Process(self.process.pid).children():
+                busy_at = time.monotonic()
+            return time.monotonic() - busy_at >= _AT_REST_S
+
+        _wait({"": self}, is_at_rest)
+
 
 @contextmanager
-def _running(name: str, environment: dict[str, str], home: Path) -> Iterator[Service]:
+def _running(garant: list[str], name: str, environment: dict[str, str], home: Path) -> Iterator[Service]:
     port = free_port()
     with (home / f"{name}.log").open("wb") as log:
-        command = [GARANT, "run", name, "--port", str(port)]
+        command = [*garant, "run", name, "--port", str(port)]
         service = Service(subprocess.Popen(command, env=environment, stdout=log, stderr=log), port)
     polling = threading.Thread(target=service.poll_live)
     polling.start()
@@ -145,14 +172,18 @@ def _running(name: str, environment: dict[str, str], home: Path) -> Iterator[Ser
 
 
 def measure(
-    settings: KafkaSettings, kind: str = "sqlite", subscriptions: int = 10_000
+    settings: KafkaSettings, kind: str = "sqlite", subscriptions: int = 10_000, targets: int = 1
 ) -> Iterator[dict[str, Any]]:
     """A line for the month's close and one for the outage's end, with billing's database of `kind`.
     `settings` name topics that do not exist yet."""
     logs.configure(level=40)
     ensure_topics(settings)
     month = add_months(month_of(local_date(wall_clock() - 2 * DAY, ZONE)), -1)
-    customers = [Customer(f"c{n}", 1_200 + n, month + timedelta(n % 20)) for n in range(subscriptions)]
+    names = [f"app-{n}" for n in range(targets)]
+    customers = [
+        Customer(f"c{n}", 1_200 + n, month + timedelta(n % 20), names[n % targets])
+        for n in range(subscriptions)
+    ]
     with ExitStack() as stack:
         home = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="garant-bench-")))
         engine = stack.enter_context(migrated_database(kind, home, BILLING_DATABASE))
@@ -164,12 +195,22 @@ def measure(
             "GARANT_BILLING_CREDIT_LIMIT_PER_DAY": f"{1_000 * subscriptions}.00",
         }
         _import(engine, customers, settings.account_partitions)
-        services = {"billing": stack.enter_context(_running("billing", environment, home))}
+        services = {"billing": stack.enter_context(_running([GARANT], "billing", environment, home))}
         _wait(services, lambda: _count(engine, outbox, outbox.c.sent_at.is_not(None)) == subscriptions)
-        _publish(settings, _month_with_outage(month))
-        asyncio.run(_write_journal(settings, day_start(next_month(month), ZONE)))
-        missed_at = _open_tickets(settings, customers)
-        services["sla"] = stack.enter_context(_running("sla", environment, home))
+        # The month became due to close within the last hour: so no other one is, whatever the date.
+        end = day_start(next_month(month), ZONE)
+        close_after_hours = (wall_clock() - end) // HOUR
+        _publish(settings, _month_with_outage(month, close_after_hours, names))
+        asyncio.run(_write_journal(settings, end))
+        stopped_at, release = end + close_after_hours * HOUR - 1, home / "release"
+        garant = [sys.executable, "-P", "-c", _WITH_STOPPED_CLOCK, str(stopped_at), str(release)]
+        services["sla"] = stack.enter_context(_running(garant, "sla", environment, home))
+        services["sla"].wait_until_at_rest()
+        released_at = wall_clock() + _TICKETS_RECORDED_MS
+        missed_at = _open_tickets(settings, customers, released_at)
+        _wait(services, lambda: wall_clock() >= released_at)
+        assert not _count(engine, ledger_entries), "the month has closed before the clock was released"
+        release.touch()
         about = {"part": "mass credits", "database": kind, "subscriptions": subscriptions}
 
         total = sum(one.credit_for(one.starts_on) for one in customers)
@@ -178,7 +219,7 @@ def measure(
         yield about | {"what": "month"} | figures
 
         down_at = wall_clock() - 30 * HOUR
-        _publish(settings, [_state("down", down_at), _state("up", wall_clock())])
+        _publish(settings, [*_states(names, "down", down_at), *_states(names, "up", wall_clock())])
         days = local_date(down_at, ZONE), local_date(down_at + DAY, ZONE)
         total = sum(one.credit_for(*days) for one in customers)
         figures = _follow(settings, engine, services, "outage", subscriptions, total, missed_at)
@@ -190,7 +231,7 @@ def _import(engine: Engine, customers: list[Customer], partitions: int) -> None:
     rows = [
         ImportRow.model_validate(
             {"subscription": one.id, "account": one.id, "price": f"{one.price}.00", "currency": "CHF"}
-            | {"term": "year", "deployment": "cloud", "targets": [TARGET], "language": "fr"}
+            | {"term": "year", "deployment": "cloud", "targets": [one.target], "language": "fr"}
             | {"starts_on": str(one.starts_on), "invoice_from": str(add_months(one.starts_on, 12))}
         )
         for one in customers
@@ -201,22 +242,26 @@ def _import(engine: Engine, customers: list[Customer], partitions: int) -> None:
             import_rows(connection, rows[start : start + MAX_IN_QUERY], today, wall_clock, partitions)
 
 
-def _state(state: State, at: int) -> TargetStateChanged:
-    return TargetStateChanged(TARGET, Instant(at), state, Instant(at), ())
+def _states(targets: list[str], state: State, at: int) -> list[Event]:
+    return [TargetStateChanged(target, Instant(at), state, Instant(at), ()) for target in targets]
 
 
-def _month_with_outage(month: date) -> list[Event]:
-    """The terms are the built-in ones, except that support is always open, and that the month became due to
-    close within the last hour: so no other one is, whatever the date."""
+def _month_with_outage(month: date, close_after_hours: int, targets: list[str]) -> list[Event]:
+    """The terms are the built-in ones, except for `close_after_hours`, and that support is always open."""
     start, end = day_start(month, ZONE), day_start(next_month(month), ZONE)
     terms = replace(
         BUILT_IN,
-        uptime=replace(BUILT_IN.uptime, close_after_hours=(wall_clock() - end) // HOUR),
+        uptime=replace(BUILT_IN.uptime, close_after_hours=close_after_hours),
         support=replace(BUILT_IN.support, week=Week(**dict.fromkeys(WEEKDAYS, (("00:00", "24:00"),)))),
     )
     down_at = start + 25 * DAY
-    states = [_state("up", start), _state("down", down_at), _state("up", down_at + 5 * HOUR)]
-    return [TermsPublished("bench", month, False, terms), *states, TargetsObserved((TARGET,), Instant(end))]
+    return [
+        TermsPublished("bench", month, False, terms),
+        *_states(targets, "up", start),
+        *_states(targets, "down", down_at),
+        *_states(targets, "up", down_at + 5 * HOUR),
+        TargetsObserved(tuple(targets), Instant(end)),
+    ]
 
 
 async def _write_journal(settings: KafkaSettings, at: int) -> None:
@@ -237,10 +282,10 @@ async def _write_journal(settings: KafkaSettings, at: int) -> None:
         await append_to_partitions(broker, settings.topic(JOURNAL), entries)
 
 
-def _open_tickets(settings: KafkaSettings, customers: list[Customer]) -> dict[str, int]:
-    """Opens tickets with an hour for their first response. Returns when each will be missed (ms)."""
-    now = wall_clock()
-    missed_at = {f"T-{number}": now + number * _DEADLINE_EVERY_MS for number in range(_DEADLINES)}
+def _open_tickets(settings: KafkaSettings, customers: list[Customer], first: int) -> dict[str, int]:
+    """Opens tickets with an hour for their first response. Returns when each will be missed (ms), from
+    `first` on."""
+    missed_at = {f"T-{number}": first + number * _DEADLINE_EVERY_MS for number in range(_DEADLINES)}
     tickets: list[Event] = []
     for number, (ticket, at) in enumerate(missed_at.items()):
         id = customers[number % len(customers)].id
@@ -275,7 +320,7 @@ def _follow(
     assert _count(engine, credit_outbox) == _count(engine, ledger_entries)
     credits = [one for one in read_topic(settings, CREDITS) if decode_credit(one.value or b"").cause == cause]
     began = min(parse_instant(one.headers["ce_time"]) for one in credits)  # of the journal entry's append
-    meanwhile = {ticket: at for ticket, at in missed_at.items() if began <= at <= ended}
+    meanwhile = {ticket: at for ticket, at in missed_at.items() if began - _DEADLINE_EVERY_MS < at <= ended}
     _wait(services, lambda: meanwhile.keys() <= _read_missed(settings).keys())
     missed = _read_missed(settings)
     answers = [one for service in services.values() for one in service.answers if began <= one[0] <= ended]
@@ -329,14 +374,15 @@ def rows(line: dict[str, Any]) -> list[Row]:
     return [Row(f"{what} for {line['subscriptions']:,} subscriptions, on {database}", measured)]
 
 
-def main(subscriptions: str = "10000", kind: str = "sqlite") -> None:
+def main(subscriptions: str = "10000", kind: str = "sqlite", targets: str = "1") -> None:
     prefix = f"bench-{uuid.uuid4().hex[:8]}-"
     with (
         tempfile.TemporaryDirectory() as home,
         running_broker(Path(home) / "kafka", Console(stderr=True)) as bootstrap,
     ):
         try:
-            for line in measure(KafkaSettings(bootstrap=bootstrap, prefix=prefix), kind, int(subscriptions)):
+            settings = KafkaSettings(bootstrap=bootstrap, prefix=prefix)
+            for line in measure(settings, kind, int(subscriptions), int(targets)):
                 print(line, flush=True)
         finally:
             with closing(KafkaAdminClient(bootstrap_servers=bootstrap)) as admin:
