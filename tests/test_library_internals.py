@@ -83,7 +83,10 @@ USES = {
         "tests/shared/web/test_http_limits.py",
     ),
     "shared/kafka/publish.py": Use(
-        "stop", ("faststream.kafka.broker.broker",), "ebd25ac0585c", "tests/shared/kafka/test_cancellation.py"
+        "DefaultRecordBatchBuilder gzip_encode stop",
+        ("faststream.kafka.broker.broker", "aiokafka.codec:gzip_encode", "aiokafka.record.default_records"),
+        "56a8f901c7e6",
+        "tests/shared/kafka",
     ),
     "shared/kafka/subscribe.py": Use(
         "get_log_context get_msg",

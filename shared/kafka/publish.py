@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 import time
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
+from aiokafka.codec import gzip_encode
+from aiokafka.record.default_records import DefaultRecordBatchBuilder
 from aiokafka.structs import RecordMetadata
 
 from garant.client.author import current_author
@@ -31,6 +35,9 @@ MAX_EVENT_BYTES = MAX_RECORD_BYTES - 1024 * 1024
 """The longest event that fits into an entry of the journal, which also says where the event came from."""
 _BATCH_BYTES = 256 * 1024
 """How much a producer sends at once. A longer record is sent alone."""
+_GZIP_LEVEL = 6
+"""The default of Kafka's own clients. aiokafka has no setting for it, and its 9 takes twice the time for
+batches that are 3 % smaller."""
 _MAX_UNACKNOWLEDGED = 2_000
 Publishable = Event | TargetConfigured | LocationEvent
 
@@ -42,6 +49,8 @@ def service_broker(
     and compresses with gzip, which every client can read."""
     from faststream.kafka import KafkaBroker
 
+    batches = sys.modules[DefaultRecordBatchBuilder.__module__]  # the compiled one, where there is one
+    cast("Any", batches).gzip_encode = partial(gzip_encode, compresslevel=_GZIP_LEVEL)
     broker = (kind or KafkaBroker)(
         settings.bootstrap,
         security=faststream_security(settings),

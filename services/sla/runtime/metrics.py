@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import cache
 from typing import get_args
 
 from prometheus_client import REGISTRY, Counter, Gauge, Histogram
@@ -103,12 +104,16 @@ for _met in ("true", "false", "unmeasured"):
     MONTHS.labels(_met)
 
 
+_events_counter, _months_counter = cache(EVENTS.labels), cache(MONTHS.labels)
+"""Finding the counter of a label takes longer than counting, and a month's close counts many events."""
+
+
 def count_event(event: EmittedEvent) -> None:
     """Counts an event that is about to be published."""
-    EVENTS.labels(type(event).__name__).inc()
+    _events_counter(type(event).__name__).inc()
     if isinstance(event, MonthClosed):
         judged = event.longer or event
         if judged.met is not None:
-            MONTHS.labels(str(judged.met).lower()).inc()
+            _months_counter(str(judged.met).lower()).inc()
         elif judged.uptime_percent is None:  # else it is a month of a longer period that is judged later
-            MONTHS.labels("unmeasured").inc()
+            _months_counter("unmeasured").inc()

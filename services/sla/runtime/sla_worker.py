@@ -7,6 +7,7 @@ Once an instance has caught up with a journal partition, it also writes it.
 from __future__ import annotations
 
 import asyncio
+import gc
 import time
 from collections import deque
 from collections.abc import Callable
@@ -152,7 +153,12 @@ class SlaWorker:
     async def apply(self, waiting: deque[Any]) -> bool:
         """Applies some of the waiting records and publishes their events. Returns whether more wait."""
         failpoint("sla.projection.read")
-        applied = await self.ownership.run_in_thread(lambda: self._apply_entries(waiting))
+        # A close makes many objects and no cycles. Collections would walk the whole state again and again.
+        gc.disable()
+        try:
+            applied = await self.ownership.run_in_thread(lambda: self._apply_entries(waiting))
+        finally:
+            gc.enable()
         if applied.outgoing:
             await self.ownership.check_membership()
             # Months come after their credits: billing issues an invoice once the months before it are closed.

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import gzip
 from random import Random
+from unittest.mock import Mock
 
 import pytest
 from aiokafka.errors import KafkaError
+from aiokafka.producer.message_accumulator import BatchBuilder
 
 from garant.events import MAX_RESULTS, CheckOutcome, ProbeResult, ProbeResults, TargetsObserved
 from garant.events.codec import decode_probe_event
@@ -83,3 +86,12 @@ def test_no_record_holds_more_targets_than_allowed() -> None:
     parts = list(split_by_partition(TargetsObserved(targets, Instant(0)), 1))
     assert [len(part.targets) for _, part in parts] == [MAX_RESULTS, MAX_RESULTS, 1]  # type: ignore[union-attr]
     assert tuple(target for _, part in parts for target in part.targets) == targets  # type: ignore[union-attr]
+
+
+def test_batches_are_compressed_at_the_level_of_other_clients(topics, monkeypatch):
+    monkeypatch.setattr(gzip, "GzipFile", opened := Mock(wraps=gzip.GzipFile))
+    service_broker(topics, "test")
+    batch = BatchBuilder(1_000, 1)
+    batch.append(timestamp=None, key=None, value=b"value")
+    batch._build()
+    assert opened.call_args.kwargs["compresslevel"] == 6

@@ -149,10 +149,15 @@ class SubscriptionView(Struct, frozen=True):
     @property
     def coverage(self) -> Hashable:
         """A key that is equal for subscriptions with the same window, targets, plans and exclusions."""
+        return self.service_key, self.own_exclusions, *self.subscription.targets.values
+
+    @property
+    def service_key(self) -> Hashable:
+        """A key that is equal for subscriptions with the same window and plans that have targets on the same
+        days, whichever targets these are."""
         subscription, targets = self.subscription, self.subscription.targets
         plans = subscription.plans and self._plans
-        window = subscription.starts_on, subscription.ends_on
-        return (*window, plans, self.own_exclusions, *targets.days, *targets.values)
+        return subscription.starts_on, subscription.ends_on, plans, *targets.days, *map(bool, targets.values)
 
     @property
     def own_exclusions(self) -> tuple[tuple[str, str], ...]:
@@ -176,12 +181,12 @@ class SubscriptionView(Struct, frozen=True):
         plans = self.subscription.plans
         return plans and (*plans.values, *plans.days[1:])
 
-    def cache_key(self, start: int, end: int) -> Hashable:
+    def cache_key(self, start: int, end: int) -> tuple[Hashable, ...]:
         """Returns the key under which the subscription's availability in [start, end) is cached.
 
         Two subscriptions get the same key only if they have the same targets and terms throughout that time.
         The key ignores the limit on maintenance, so only availability without that limit may be cached under
-        it.
+        it. The key's first item stands for the terms and plans alone.
         """
         start, end = max(start, self.window_start), min(end, self.window_end)
         # The terms of the first month, quarter and year depend on the subscription's first day.
@@ -189,7 +194,7 @@ class SubscriptionView(Struct, frozen=True):
         for length in ("month", *self.uses.longer_periods):
             version = self.terms_on(self.first_day(calendar.period_containing(day, length).first))
             terms += version.number, version.plan
-        return (start, end, terms, self._plans, self.own_exclusions, *target_periods(self, start, end))
+        return ((terms, self._plans), start, end, self.own_exclusions, *target_periods(self, start, end))
 
     def timeline(self, target: str) -> Timeline:
         """Returns the target's timeline, which is empty for an unknown target. Callers must not change it."""
@@ -329,7 +334,9 @@ def availability_without_limit(view: SubscriptionView, start: int, end: int) -> 
         spans = []
         for begins, ends, names in target_periods(view, start, end):
             spans += _measure_targets(view, begins, ends, names)
-        view.cache[key] = spans = join_equal(spans)
+        spans = join_equal(spans)
+        # Equal spans of other targets become one list, so that they share what is cached under its id.
+        view.cache[key] = spans = view.cache.setdefault(("spans", key[0], *spans), spans)
     return spans
 
 

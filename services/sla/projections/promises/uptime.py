@@ -264,7 +264,7 @@ def next_close(view: SubscriptionView) -> tuple[int, date] | None:
 
     A month in which the subscription has no service window, no target or no uptime promise is never closed.
     """
-    key = "next close", view.coverage, tuple(view.subscription.months)
+    key = "next close", view.service_key, tuple(view.subscription.months)
     if (found := view.cache.get(key)) is None:
         view.cache[key] = found = _find_next_close(view)
     return found

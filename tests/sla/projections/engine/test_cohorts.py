@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from unittest.mock import Mock
+
 import pytest
 
 from garant import events
 from garant.events.codec import encode_state
 from garant.time import HOUR
-from services.sla.projections.engine import sla_projection
+from services.sla.projections.engine import findings, sla_projection
 from services.sla.projections.engine.findings import findings_since
 from services.sla.projections.measures.availability import SubscriptionView, availability_between
+from services.sla.projections.promises import uptime
 from services.sla.projections.promises.uptime import uptime_credit
 from services.sla.runtime.sla_snapshots import Snapshot, decode_snapshot
 from tests.sla.story import (
@@ -56,6 +59,18 @@ def test_each_subscription_is_credited_at_its_own_price_from_its_own_first_day(r
         "S-2/outage/2026-11-09T23:00:00.000Z": 600,
         "S-3/outage/2026-11-10T23:00:00.000Z": 200,
     }
+
+
+def test_a_month_is_judged_once_for_all_servers_that_fared_alike(monkeypatch):
+    hours_down = {"a": 5, "b": 5, "c": 5, "d": 1}
+    story = watched_since_november(*[started(name, targets=(name,)) for name in hours_down])
+    for name, hours in hours_down.items():
+        outage = lasting("2026-11-10 00:00", hours * HOUR)
+        story.observe("2026-11-01 00:00", "2026-12-01 00:00", outage, target=name)
+    monkeypatch.setattr(findings, "month_figures", judged := Mock(wraps=findings.month_figures))
+    monkeypatch.setattr(uptime, "_find_next_close", searched := Mock(wraps=uptime._find_next_close))
+    assert totals(close_month(story)) == {f"{name}/uptime/2026-11": 329 for name in "abc"}
+    assert (judged.call_count, searched.call_count) == (2, 2)
 
 
 def test_a_credit_is_withdrawn_when_a_correction_makes_its_outage_short():
