@@ -16,9 +16,10 @@ from playwright.sync_api import Browser, ConsoleMessage, Page, expect
 
 from cli.local.ports import free_port
 from cli.local.programs import DEMO_SELLER
-from garant.client import send_request
+from garant.client import BILLING, SLA, STATUS, SUPPORT, send_request
 from services.console.pages import renderer
 from tests.accessibility import find_violations
+from tests.console.console import CLOSED_PORT
 from tests.faults.garant_processes import GarantProcess, process_starter
 from tests.garant_up import new_environment, running
 from tests.template_types.passed_values import render_checked_page
@@ -61,6 +62,26 @@ def _share_compiled_templates(pytestconfig: pytest.Config) -> None:
 @pytest.fixture(autouse=True)
 def _check_declared_types(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("services.console.pages.context.render_page", render_checked_page)
+
+
+def _avoid_default_ports(environment: pytest.MonkeyPatch) -> None:
+    """Has a service that the test does not start refuse at once. At its default port, a developer's own
+    installation might answer."""
+    for client in (BILLING, SLA, STATUS, SUPPORT):
+        if client.port_setting not in os.environ:
+            environment.setenv(client.port_setting, str(CLOSED_PORT))
+
+
+@pytest.fixture(autouse=True)
+def _closed_ports(monkeypatch: pytest.MonkeyPatch) -> None:
+    _avoid_default_ports(monkeypatch)
+
+
+@pytest.fixture
+def clean_environment(clean_environment: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
+    """The fixture of all folders, but with closed ports for the services."""
+    _avoid_default_ports(clean_environment)
+    return clean_environment
 
 
 def is_ready(url: str) -> bool:

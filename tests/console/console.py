@@ -20,15 +20,16 @@ OWN = {"Sec-Fetch-Site": "same-origin", "Accept": "text/html"}
 """What browsers send with the console's own forms."""
 
 
-_NO_BROKER = socket.socket()  # it does not listen, so calls are refused at once
-_NO_BROKER.bind(("127.0.0.1", 0))
-atexit.register(_NO_BROKER.close)
+_CLOSED = socket.socket()  # it does not listen, so calls are refused at once
+_CLOSED.bind(("127.0.0.1", 0))
+atexit.register(_CLOSED.close)
+CLOSED_PORT = _CLOSED.getsockname()[1]
 
 
 def own_kafka() -> KafkaSettings:
     """Kafka settings with the broker in GARANT_KAFKA_BOOTSTRAP, or else with a port that refuses connections.
     The default address is avoided, because a developer's own installation may be listening there."""
-    closed = f"127.0.0.1:{_NO_BROKER.getsockname()[1]}"
+    closed = f"127.0.0.1:{CLOSED_PORT}"
     return KafkaSettings(bootstrap=os.environ.get("GARANT_KAFKA_BOOTSTRAP", closed))
 
 
