@@ -37,13 +37,20 @@ class Pages:
         projection = PageProjection(load(None), wall_clock(), HOUR)
         self.consumer = EventConsumer(KafkaSettings(), projection, home / "snapshot", 60.0, wall_clock)
         self.writer = PageWriter(projection, self.consumer, self.written, self.folder, wall_clock)
-        self.site_on_disk = None
+        self.site_on_disk, self.beats = None, []
 
     def catch_up(self) -> None:
         """All events and incidents are read."""
         self.consumer.caught_up = True
         self.written.replace(self.written.texts)
         self.writer.request_write()
+
+    async def request_writes(self) -> None:
+        """Asks three times, and waits each time until the writer has considered it."""
+        for _ in range(3):
+            self.beats.clear()
+            self.writer.request_write()
+            await until(lambda: self.beats)
 
     def front(self) -> str:
         return (self.folder / "index.html").read_text()
@@ -53,7 +60,7 @@ class Pages:
         def note_written() -> None:
             self.site_on_disk = self.writer.complete_site
 
-        task = asyncio.create_task(self.writer.run(lambda: None, note_written))
+        task = asyncio.create_task(self.writer.run(lambda: self.beats.append(None), note_written))
         yield
         task.cancel()
         await asyncio.wait({task})
@@ -67,8 +74,7 @@ def pages(tmp_path: Path) -> Pages:
 async def test_earlier_pages_stay_until_all_events_are_read(pages: Pages) -> None:
     (pages.folder / "index.html").write_text("earlier")
     async with pages.writing():
-        pages.writer.request_write()
-        await asyncio.sleep(0.7)
+        await pages.request_writes()
         assert (pages.front(), pages.writer.complete_site) == ("earlier", None)
         pages.catch_up()
         await until(lambda: pages.site_on_disk)
@@ -81,8 +87,7 @@ async def test_only_a_first_page_is_written_while_the_demonstration_is_prepared(
         pages.catch_up()
         await until(lambda: pages.site_on_disk)
         first = pages.site_on_disk
-        pages.writer.request_write()
-        await asyncio.sleep(0.7)
+        await pages.request_writes()
         assert pages.writer.site is first
         monkeypatch.setattr(page_writer, "read_step", lambda: "")
         await until(lambda: pages.writer.site is not first)
@@ -121,7 +126,7 @@ async def test_a_page_without_events_does_not_count_as_one_also_after_a_restart(
     restarted, front = Pages(pages.folder.parent), pages.front()
     async with restarted.writing():
         restarted.written.replace(WrittenTexts((incident(update(at=int(wall_clock())), components=()),)))
-        await asyncio.sleep(0.1)
+        await restarted.request_writes()
         assert (restarted.writer.has_page, restarted.writer.site, pages.front()) == (True, None, front)
 
 
