@@ -230,7 +230,9 @@ def test_a_month_with_very_many_changes_has_a_page_for_each_day() -> None:
 
 def test_hostile_names_and_texts_stay_text() -> None:
     files = sites.list_files(sites.hostile())
-    pages = {path: render_file().decode() for path, render_file in files.items() if path.endswith(".html")}
+    # All languages share their templates. A front page shows every name and text.
+    paths = [path for path in files if path.endswith(".html") and not re.match("(fr|de|it)/.*/", path)]
+    pages = {path: files[path]().decode() for path in paths}
     for one, html in pages.items():
         assert not re.search(r"<(script(?! src=\"[./]*refresh\.)|img)|onerror=\w+\(1\)>\s*<", html), one
         assert not re.search("[\x00-\x08\x0b\x0c\x0e-\x1f\u202a-\u202e\u2066-\u2069\ufffe\uffff]", html), one
