@@ -76,9 +76,9 @@ STORIES = {
 }
 
 
-@pytest.mark.parametrize("settled_events", [0, 1, 9], ids=["none on Kafka", "one", "all"])
 @pytest.mark.parametrize("story", STORIES)
-def test_after_the_lost_invoices_are_entered_the_next_one_is_as_without_a_restore(it, story, settled_events):
+def test_after_the_lost_invoices_are_entered_the_next_one_is_as_without_a_restore(it, story):
+    """Whether Kafka has none, one or all of the events that say what those invoices deducted."""
     sent = []
     for step in STORIES[story]:
         if not isinstance(step, str):
@@ -89,13 +89,18 @@ def test_after_the_lost_invoices_are_entered_the_next_one_is_as_without_a_restor
             sent += it.issue(f"{step}-01-01", it.rules)
     before = it.open_amounts()
     expected = [(lines(one), one.total) for one in issue_and_forget(it)]
-    restore(it, settled_events)
-    for invoice in sent:
-        assert [enter(it, invoice), enter(it, invoice)] == [True, False]
-        assert it.read(read_invoice, invoice.number).lines == invoice.lines
-    assert (it.open_amounts(), unexplained(it)) == (before, [])
-    set_invoice_from(it.engine, "S-1", sent[0].term_start, it.clock)
-    assert [(lines(one), one.total) for one in it.issue("2028-01-01", it.rules)] == expected
+    after_story = Restorable(it.engine, it.clock, it.rules)
+    after_story.dump()
+    settled = sum(hasattr(one.event, "document") for one in it.published())
+    for settled_events in sorted({0, min(1, settled), settled}):
+        after_story.load_dump()
+        restore(it, settled_events)
+        for invoice in sent:
+            assert [enter(it, invoice), enter(it, invoice)] == [True, False]
+            assert it.read(read_invoice, invoice.number).lines == invoice.lines
+        assert (it.open_amounts(), unexplained(it)) == (before, [])
+        set_invoice_from(it.engine, "S-1", sent[0].term_start, it.clock)
+        assert [(lines(one), one.total) for one in it.issue("2028-01-01", it.rules)] == expected
 
 
 def issue_and_forget(it):
