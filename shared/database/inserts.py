@@ -28,11 +28,15 @@ def insert_missing(
     """
     if not rows:
         return []
+    statement = _build_insert_missing(connection.dialect.name, table, tuple(unique or ()))
+    return list(connection.execute(statement, [dict(row) for row in rows]).scalars())
+
+
+@cache  # building it takes longer than running it
+def _build_insert_missing(dialect: str, table: Table, unique: tuple[str, ...]) -> Executable:
     key = list(table.primary_key.columns)
-    statement = _insert(connection.dialect.name, table).on_conflict_do_nothing(
-        index_elements=unique or [column.name for column in key]
-    )
-    return list(connection.execute(statement.returning(key[0]), [dict(row) for row in rows]).scalars())
+    names = unique or [column.name for column in key]
+    return _insert(dialect, table).on_conflict_do_nothing(index_elements=names).returning(key[0])
 
 
 def upsert(
