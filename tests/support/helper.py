@@ -57,6 +57,7 @@ TICKET = {"account": "A-1", "subscription": "S-1", "severity": "serious"}
 """The body of a request that opens a ticket."""
 TOKEN = secrets.token_urlsafe()
 _UIDS = itertools.count(1)
+_CHILDREN_FIRST = metadata.sorted_tables[::-1]
 
 
 def support_settings(**more: Any) -> SupportSettings:
@@ -88,8 +89,9 @@ def support_database(kind: str, directory: Path) -> AbstractContextManager[Engin
 def empty_tables(engine: Engine) -> None:
     """Empty the database: a new one for each test takes a second where the machine is busy."""
     with write_transaction(engine) as connection:
-        for table in reversed(metadata.sorted_tables):
-            connection.execute(table.delete())
+        driver = connection.connection.driver_connection  # SQLAlchemy would take longer than the database
+        for table in _CHILDREN_FIRST:
+            driver.execute(f'DELETE FROM "{table.name}"')  # noqa: S608
 
 
 def add_customers(engine: Engine, clock: SetClock) -> None:
