@@ -36,6 +36,7 @@ pytest_plugins = [
     f"tests.plugins.{name}"
     for name in (
         "selection",
+        "shared_caches",
         "shared_servers",
         "browser",
         "deadlines",
