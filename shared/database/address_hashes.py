@@ -21,7 +21,8 @@ def hash_key_table(metadata: MetaData) -> Table:
 
 def load_hasher(connection: Connection, keys: Table) -> Callable[[str], str]:
     """A function that gives the HMAC-SHA256 of an address, whatever its case."""
-    if connection.scalar(select(keys.c.secret)) is None:
+    if (secret := connection.scalar(select(keys.c.secret))) is None:
         insert_missing(connection, keys, [{"purpose": "subscribers", "secret": secrets.token_hex(32)}])
-    key = bytes.fromhex(connection.execute(select(keys.c.secret)).scalar_one())
+        secret = connection.execute(select(keys.c.secret)).scalar_one()
+    key = bytes.fromhex(secret)
     return lambda address: hmac.new(key, address.lower().encode(), sha256).hexdigest()

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable
+from functools import cache
 
 import structlog
 from sqlalchemy import JSON, Column, Connection, Engine, String, Table, Text, cast, func, or_, select
+from sqlalchemy.sql import Executable, bindparam
 
 from shared.database.transactions import read_transaction
 
@@ -47,15 +49,19 @@ def list_addresses(connection: Connection, columns: Iterable[Column[str]]) -> se
 
 def count_mentions(engine: Engine, tables: Iterable[Table], addresses: Collection[str]) -> dict[str, int]:
     """How many rows of each table have one of the addresses in a text; without the tables that have none."""
-    counts = {}
+    counts, values = {}, {"pattern": address_pattern(addresses)}
     with read_transaction(engine) as connection:
         for table in tables:
-            texts = [cast(column, Text) for column in table.c if isinstance(column.type, String | JSON)]
-            if texts and addresses:
-                pattern = address_pattern(addresses)
-                naming = or_(*(text.contains("@") & text.regexp_match(pattern) for text in texts))
-                counts[table.name] = connection.scalar(select(func.count()).select_from(table).where(naming))
+            if addresses and (count := _build_count(table)) is not None:
+                counts[table.name] = connection.scalar(count, values)
     return {name: count for name, count in counts.items() if count}
+
+
+@cache  # building it takes longer than running it on a small table
+def _build_count(table: Table) -> Executable | None:
+    texts = [cast(column, Text) for column in table.c if isinstance(column.type, String | JSON)]
+    naming = [text.contains("@") & text.regexp_match(bindparam("pattern")) for text in texts]
+    return select(func.count()).select_from(table).where(or_(*naming)) if texts else None
 
 
 def overwrite_free_pages(engine: Engine, *first: str) -> bool:

@@ -203,7 +203,7 @@ def read_entries(connection: Connection, *subscriptions: str) -> list[LedgerEntr
     entries: list[LedgerEntry] = []
     for start in range(0, len(subscriptions), MAX_IN_QUERY):
         rows = connection.execute(_ENTRIES, {"ids": subscriptions[start : start + MAX_IN_QUERY]})
-        entries += [LedgerEntry(**row._mapping) for row in rows]
+        entries += [LedgerEntry(*row) for row in rows]
     return entries
 
 
