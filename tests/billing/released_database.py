@@ -6,14 +6,14 @@ from services.billing.tables import BILLING_DATABASE
 from shared.database import migrate, open_engine
 from tests.billing.helper import Billing
 from tests.databases import SetClock, empty_url
-from tests.upgrade.releases import load_dump, unpack
+from tests.upgrade.releases import load_dump, unpack_database
 
 
 @contextmanager
 def upgraded_billing(kind, folder):
     with empty_url(kind, folder) as url:
         if kind == "sqlite":
-            url = f"sqlite:///{unpack('0.1.0', 'home', folder) / 'billing.db'}"
+            url = unpack_database("0.1.0", "billing", folder)
         else:
             load_dump("0.1.0", "billing", url)
         billing = Billing(open_engine(url, BILLING_DATABASE), SetClock("2030-01-01T12:00:00.000Z"))

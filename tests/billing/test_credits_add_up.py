@@ -102,13 +102,14 @@ class History:
         chance, start = random.Random(len(documents)), self.first_day - timedelta(days=10)
         days = [start + timedelta(days=n) for n in range((self.today() - start).days + 4)]
         ranges = [sorted(chance.choices(days, k=2)) for _ in range(15)]
+        read_figures = cache(self.figures)  # many ranges end on the same day
         for first, last in (*ranges, *{(day, day) for day, _ in documents}):
-            figures = self.figures(first, last)
+            figures = read_figures(first, last)
             dated = -sum(amount for day, amount in documents if first <= day <= last)
             explained = figures["deducted"] + sum(figures[name] for name in DIFFERENCES)
             assert (figures["documents"], explained) == (dated, dated)
             ever, until_last = (
-                self.figures(start, last),
+                read_figures(start, last),
                 sum(amount for day, amount in documents if day <= last),
             )
             assert figures["closing_by_documents"] == figures["closing"] - ever["deducted"] - until_last
@@ -130,15 +131,16 @@ class History:
 
     def check_roll_forward(self):
         self.close_day()
-        assert {day: self.roll_forward(day, day) for day in self.reports} == self.reports
+        days = [self.first_day + timedelta(days=n) for n in range((self.today() - self.first_day).days)]
+        by_day = {day: self.roll_forward(day, day) for day in days}
+        assert {day: by_day[day] for day in self.reports} == self.reports
         closing, whole = 0, Counter()
-        for day in (self.first_day + timedelta(days=n) for n in range((self.today() - self.first_day).days)):
-            figures = Counter(self.roll_forward(day, day))
+        for figures in map(Counter, by_day.values()):
             assert figures["opening"] == closing
             closing = figures["closing"]
             assert figures["opening"] + sum(figures[name] for name in MOVEMENTS) == closing
             whole.update({name: figures[name] for name in MOVEMENTS})
-        at_once = Counter(self.roll_forward(self.first_day, day))
+        at_once = Counter(self.roll_forward(days[0], days[-1]))
         assert {name: at_once[name] for name in MOVEMENTS} == dict(whole)
         return whole
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from copy import deepcopy
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -46,7 +47,12 @@ def written(cluster: str = "garant", **changed: Any) -> Documents:
 
 def deployed() -> Documents:
     """The files in deploy/, of which only topics and users are generated."""
-    return {path.name: list(yaml.safe_load_all(path.read_text())) for path in STRIMZI.glob("*.yaml")}
+    return {path.name: list(deepcopy(_read_documents(path))) for path in STRIMZI.glob("*.yaml")}
+
+
+@cache
+def _read_documents(path: Path) -> tuple[dict[str, Any], ...]:
+    return tuple(yaml.safe_load_all(path.read_text()))
 
 
 def resources(found: Documents, kind: str) -> list[dict[str, Any]]:

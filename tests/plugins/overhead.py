@@ -21,6 +21,7 @@ import kafka.conn
 import pytest
 from fastapi._compat import ModelField
 from fastapi.dependencies.models import Dependant
+from pydantic_settings import DotEnvSettingsSource
 
 from tests.plugins.lazy_routes import build_routes_lazily
 
@@ -36,6 +37,7 @@ def pytest_configure() -> None:
     skip_version_pause()
     _share_validators()
     _share_parameters()
+    _skip_absent_env_files()
     build_routes_lazily()
 
 
@@ -85,6 +87,12 @@ def _share_parameters() -> None:
         return replace(found, call=call, dependencies=list(found.dependencies))
 
     fastapi.dependencies.utils.get_dependant = fastapi.routing.get_dependant = read_once
+
+
+def _skip_absent_env_files() -> None:
+    """Keeps pydantic-settings from looking up every field in a `.env` file where there is none."""
+    read = DotEnvSettingsSource.__call__
+    DotEnvSettingsSource.__call__ = lambda source: read(source) if source.env_vars else {}
 
 
 def pytest_collection_finish() -> None:

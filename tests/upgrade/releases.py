@@ -16,6 +16,7 @@ import lzma
 import tarfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from functools import cache
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
@@ -36,6 +37,21 @@ def unpack(release: str, name: str, folder: Path) -> Path:
     with tarfile.open(FIXTURES / release / f"{name}.tar.xz") as archive:
         archive.extractall(folder, filter="data")
     return folder / name
+
+
+def unpack_database(release: str, service: str, folder: Path) -> str:
+    """Writes the SQLite database of a service, as the release has left it, into `folder`. Returns its URL."""
+    (folder / "home").mkdir(parents=True, exist_ok=True)
+    for name, data in _read_databases(release).items():
+        if name.startswith(f"home/{service}.db"):
+            (folder / name).write_bytes(data)
+    return f"sqlite:///{folder}/home/{service}.db"
+
+
+@cache  # most of the archive is Kafka's disk, which takes half a second to unpack
+def _read_databases(release: str) -> dict[str, bytes]:
+    with tarfile.open(FIXTURES / release / "home.tar.xz") as archive:
+        return {one.name: archive.extractfile(one).read() for one in archive if ".db" in one.name}
 
 
 def recorded_answers(release: str) -> dict[str, Any]:

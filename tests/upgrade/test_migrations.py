@@ -17,7 +17,7 @@ from services.support.email.sending.packed_emails import pack_next_email, read_e
 from services.support.tables import SUPPORT_DATABASE, outgoing_emails
 from shared.database import DatabaseConfig, migrate, open_engine, wanted_schema
 from tests.databases import KINDS, empty_url
-from tests.upgrade.releases import FIXTURES, RELEASES, ROOT, checksum_migrations, load_dump, unpack
+from tests.upgrade.releases import FIXTURES, RELEASES, ROOT, checksum_migrations, load_dump, unpack_database
 
 each_database = pytest.mark.parametrize(
     "config", [BILLING_DATABASE, SUPPORT_DATABASE, STATUS_DATABASE], ids=lambda config: config.name
@@ -57,7 +57,7 @@ def test_migrations_keep_every_row_of_a_release(
 ) -> None:
     with empty_url(kind, tmp_path) as url:
         if kind == "sqlite":
-            url = f"sqlite:///{unpack(release, 'home', tmp_path) / config.name}.db"
+            url = unpack_database(release, config.name, tmp_path)
         else:
             load_dump(release, config.name, url)
         engine = open_engine(url, config)
@@ -78,7 +78,7 @@ def test_migrations_keep_every_row_of_a_release(
 @pytest.mark.parametrize("release", ["0.1.0", "0.2.0"])  # later ones have packed their own
 @pytest.mark.slow  # `make check` runs it, too
 def test_the_emails_of_a_release_are_packed_and_read_as_before(release: str, tmp_path: Path) -> None:
-    engine = open_engine(f"sqlite:///{unpack(release, 'home', tmp_path)}/support.db", SUPPORT_DATABASE)
+    engine = open_engine(unpack_database(release, "support", tmp_path), SUPPORT_DATABASE)
     try:
         with engine.connect() as connection:
             before = dict(connection.execute(select(outgoing_emails.c.id, outgoing_emails.c.data)).all())

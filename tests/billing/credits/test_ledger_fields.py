@@ -20,7 +20,7 @@ from shared.database.schema import apply_migrations
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, credit
 from tests.billing.test_credits_add_up import SUBSCRIPTIONS, History
 from tests.databases import empty_url
-from tests.upgrade.releases import load_dump, unpack
+from tests.upgrade.releases import load_dump, unpack_database
 
 FIELDS = ("purpose", "credit_note", "declined_revision", "document_date")
 EVER = date(2020, 1, 1), date(2030, 1, 1), RULES.zone, 1_900_000_000_000
@@ -62,7 +62,7 @@ def from_texts(entry):
 def test_the_ledger_of_each_release_keeps_its_balances_and_figures(release, kind, tmp_path):
     with empty_url(kind, tmp_path) as url:
         if kind == "sqlite":
-            url = f"sqlite:///{unpack(release, 'home', tmp_path)}/billing.db"
+            url = unpack_database(release, "billing", tmp_path)
         else:
             load_dump(release, "billing", url)
         with opened(url) as engine:

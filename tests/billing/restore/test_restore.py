@@ -31,7 +31,7 @@ from shared.kafka.blocking_reader import Record
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, Billing, billing_database, credit, lines
 from tests.billing.restores import Restorable
 from tests.billing.seller import close_month, move_to, rules_with_seller
-from tests.upgrade.releases import unpack
+from tests.upgrade.releases import unpack_database
 
 LOW = CreditLimits(parse_amount("50.00"), None, RULES.zone)
 CREDITS_ONLY = structs.replace(RULES, credits_only=True)
@@ -403,9 +403,7 @@ def test_an_entered_void_knows_whether_the_subscription_had_ended_then(
 def test_the_ledger_of_the_first_release_comes_back_from_its_own_events(
     billing: Billing, tmp_path: Path
 ) -> None:
-    engine = open_engine(
-        f"sqlite:///{unpack('0.1.0', 'home', tmp_path / 'old') / 'billing.db'}", BILLING_DATABASE
-    )
+    engine = open_engine(unpack_database("0.1.0", "billing", tmp_path / "old"), BILLING_DATABASE)
     migrate(engine, BILLING_DATABASE)
     old, restored = Restorable(engine, billing.clock), Restorable(billing.engine, billing.clock)
     c = ledger_entries.c

@@ -28,7 +28,7 @@ from tests.commands.helper import TOKEN, run, serve_api
 from tests.databases import SetClock, empty_url
 from tests.plans import NO_UPTIME, QUARTERLY, with_plans
 from tests.stored_terms import store_terms
-from tests.upgrade.releases import load_dump, unpack
+from tests.upgrade.releases import load_dump, unpack_database
 
 AS_UP = Plan(uptime=replace(QUARTERLY.uptime, maintenance=Maintenance(True, 48, counts_as_up=True)))
 LEFT_OUT = Plan(uptime=replace(QUARTERLY.uptime, maintenance=Maintenance(True, 48)))
@@ -307,7 +307,7 @@ def test_months_and_quarters_have_the_measured_time_of_their_terms(http, billing
 def test_the_closed_months_of_a_released_database_keep_their_figures(kind, tmp_path):
     with empty_url(kind, tmp_path) as url:
         if kind == "sqlite":
-            url = f"sqlite:///{unpack('0.1.0', 'home', tmp_path) / 'billing.db'}"
+            url = unpack_database("0.1.0", "billing", tmp_path)
         else:
             load_dump("0.1.0", "billing", url)
         billing = Billing(open_engine(url, BILLING_DATABASE), SetClock("2030-01-01T12:00:00.000Z"))
