@@ -136,7 +136,7 @@ class StoreWithoutChecksums(BaseHTTPRequestHandler):
 @pytest.mark.slow
 def test_a_store_that_refuses_checksum_headers_works(aws_settings: pytest.MonkeyPatch) -> None:
     with ThreadingHTTPServer(("127.0.0.1", 0), StoreWithoutChecksums) as server:
-        Thread(target=server.serve_forever, daemon=True).start()
+        Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         aws_settings.setenv("AWS_ENDPOINT_URL", f"http://127.0.0.1:{server.server_port}")
         storage = Storage("s3://archive/prefix")
         storage.write("a", b"data")
