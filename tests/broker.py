@@ -98,7 +98,7 @@ def refuse_open_clients(bootstrap: str) -> Iterator[None]:
     before = list_connections()
     yield
     try:
-        eventually(are_closed, 10)
+        eventually(are_closed)
     except AssertionError:
         raise AssertionError("a test of this file has not closed its Kafka client") from None
 

@@ -64,7 +64,7 @@ class BrokerProxy:
         self._loop.call_soon_threadsafe(self._server.close)
         self._run(self._drop_connections())
         self._loop.call_soon_threadsafe(self._loop.stop)
-        self._thread.join(5)
+        self._thread.join(WITHIN_S)
 
     def _run(self, work: Coroutine[Any, Any, None]) -> None:
         asyncio.run_coroutine_threadsafe(work, self._loop).result(WITHIN_S)

@@ -110,7 +110,7 @@ class Publisher:
         if self._producer is not None:
             asyncio.run_coroutine_threadsafe(self._producer.stop(), self._loop).result(WITHIN_S)
         self._loop.call_soon_threadsafe(self._loop.stop)
-        self._thread.join(5)
+        self._thread.join(WITHIN_S)
 
     async def _publish(
         self,

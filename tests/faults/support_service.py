@@ -97,7 +97,7 @@ class SlaService:
 
     def close(self) -> None:
         self._is_over.set()
-        self._thread.join(20)
+        self._thread.join(WITHIN_S)
         self._producer.close()
 
     def _send(self, event: events.EmittedEvent) -> None:
@@ -146,7 +146,7 @@ class Retries:
 
     def close(self) -> None:
         self._is_over.set()
-        self._thread.join(30)
+        self._thread.join(WITHIN_S)
 
     def _run(self) -> None:
         while not self._is_over.wait(0.05):

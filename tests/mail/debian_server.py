@@ -34,6 +34,7 @@ from imapclient import IMAPClient
 from cli.local.child_process import ends_with_starter
 from cli.local.ports import HOST, accepts, free_port
 from tests.mail.servers import AUTHSERV_ID, BOUNCING_DOMAIN, MailServer
+from tests.waiting import WITHIN_S
 
 DOVECOT = Path("/usr/sbin/dovecot")
 POSTFIX = Path("/usr/sbin/postfix")
@@ -110,7 +111,7 @@ class DebianServer(MailServer):
                 os.killpg(process.pid, signal.SIGTERM)
         for process in self._processes:
             try:
-                process.wait(10)
+                process.wait(WITHIN_S)
             except subprocess.TimeoutExpired:
                 process.kill()
                 process.wait()
@@ -148,7 +149,7 @@ class DebianServer(MailServer):
 
     def _doveadm(self, *arguments: str, fails: bool = False) -> None:
         command = ["/usr/bin/doveadm", "-c", str(self.root / "dovecot.conf"), *arguments]
-        subprocess.run(command, check=not fails, capture_output=True, timeout=20)
+        subprocess.run(command, check=not fails, capture_output=True, timeout=WITHIN_S)
 
     def set_verdict(self, sender: str, verdict: str) -> None:
         super().set_verdict(sender, verdict)

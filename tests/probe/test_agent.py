@@ -20,7 +20,7 @@ from services.probe.agent import Agent
 from services.probe.checks.check_result import SlotResults
 from services.probe.configuration.agents_file import Configuration
 from services.probe.metrics import Metrics
-from tests.waiting import until
+from tests.waiting import WITHIN_S, until
 
 
 def configuration(*ports: int, **more: Any) -> Configuration:
@@ -60,10 +60,17 @@ class Published:
         found = generate_latest(self.metrics.registry).decode().splitlines()
         return next(float(one.removeprefix(line)) for one in found if one.startswith(line + " "))
 
-    async def until(self, count: int, within_s: float = 60) -> None:
-        async with asyncio.timeout(within_s):
-            while len(self.results) < count:  # noqa: ASYNC110
-                await asyncio.sleep(0.01)
+    async def until(self, count: int) -> None:
+        await until(lambda: len(self.results) >= count)
+
+
+def with_timeout(wanted: Configuration, timeout_s: float = WITHIN_S) -> Configuration:
+    """Gives every check a timeout, which may be longer than its interval. No file may say that."""
+    targets = []
+    for target in wanted.targets:
+        checks = tuple(check.model_copy(update={"timeout_s": timeout_s}) for check in target.checks)
+        targets.append(target.model_copy(update={"checks": checks}))
+    return wanted.model_copy(update={"targets": tuple(targets)})
 
 
 @asynccontextmanager
@@ -103,15 +110,15 @@ def bound() -> socket.socket:
 async def test_results_have_aligned_slots_in_order_and_follow_the_server() -> None:
     server = await asyncio.start_server(close_at_once, "127.0.0.1", 0)
     port = server.sockets[0].getsockname()[1]
-    async with running(configuration(port)) as (_, published):
+    async with running(with_timeout(configuration(port))) as (_, published):
         await published.until(2)
         server.close()
-        await published.until(4)
+        await until(lambda: any(result.outcome == "down" for result in published.results))
     slots = [result.slot for result in published.results]
     assert slots == sorted(set(slots))  # a machine that stands still for a second leaves one out
     assert [slot % 1_000 for slot in slots] == [0] * len(slots)
     assert [result.outcome for result in published.results[:2]] == ["up", "up"]
-    last = published.results[-1]
+    last = [result for result in published.results if result.error != "agent: stalled"][-1]
     assert (last.target, last.check, last.location) == ("app-0", f"tcp:{port}", "geneva")
     assert (last.outcome, last.rtt_us, last.error) == ("down", None, "refused")
 
@@ -122,6 +129,7 @@ async def test_results_of_a_slot_are_published_together_in_a_fixed_order() -> No
     checks = [{"kind": "tcp", "port": port} for port in ports]
     async with running(configuration(1, 2, 3, 4, checks=checks)) as (_, published):
         await published.until(36)
+        await until(lambda: any(len(record.results) == 12 for record in published.records))
     for server in servers:
         server.close()
     every = [
@@ -151,18 +159,17 @@ async def test_a_slow_check_does_not_hold_the_others_back_until_it_ends() -> Non
 async def test_a_check_never_runs_twice_at_once_and_the_lost_slot_is_counted() -> None:
     async with serving(say_nothing) as port:
         wanted = configuration(port, checks=[{"kind": "http", "port": port, "timeout_s": 0.9}])
-        # Longer than any file may say, so that runs do overlap their next slot.
-        check = wanted.targets[0].checks[0].model_copy(update={"timeout_s": 1.5})
-        target = wanted.targets[0].model_copy(update={"checks": (check,)})
-        async with running(wanted.model_copy(update={"targets": (target,)})) as (_, published):
+        async with running(with_timeout(wanted, 1.5)) as (_, published):  # runs overlap their next slot
             await published.until(2)
     assert published.results[1].slot - published.results[0].slot >= 2_000
     assert published.metric('garant_probe_slots_missed_total{reason="busy"}') >= 1
 
 
 async def test_beyond_the_concurrency_checks_wait_their_turn() -> None:
-    async with serving() as port, running(configuration(*[port] * 40, concurrency=5)) as (_, published):
-        await published.until(80)
+    async with serving() as port:
+        wanted = with_timeout(configuration(*[port] * 40, concurrency=5))
+        async with running(wanted) as (_, published):
+            await published.until(80)
     assert {result.outcome for result in published.results} == {"up"}
     assert len({(result.target, result.slot) for result in published.results}) == len(published.results)
 
@@ -197,9 +204,11 @@ async def test_a_failure_elsewhere_is_unknown_while_the_references_are_silent(na
         endpoint = {"kind": "tcp", "host": "127.0.0.1", "port": reference.getsockname()[1]}
         references = {"endpoints": [endpoint], "interval_s": 0.2}
         wanted = configuration(80, references=references, target={"host": "nowhere.invalid"})
-        async with running(wanted) as (_, published):
-            await published.until(1)
-    assert (published.results[0].outcome, published.results[0].error) == ("unknown", "agent: no network")
+        async with running(with_timeout(wanted)) as (_, published):
+            first = await until(
+                lambda: next((one for one in published.results if one.error != "agent: stalled"), None)
+            )
+    assert (first.outcome, first.error) == ("unknown", "agent: no network")
 
 
 async def test_a_new_configuration_is_used_from_the_next_slot_on() -> None:
@@ -207,6 +216,7 @@ async def test_a_new_configuration_is_used_from_the_next_slot_on() -> None:
         await published.until(1)
         agent.configure(configuration(port, port))
         await published.until(4)
+        await until(lambda: any(result.target == "app-1" for result in published.results))
     assert {result.target for result in published.results} == {"app-0", "app-1"}
     assert len({(result.target, result.slot) for result in published.results}) == len(published.results)
 
@@ -223,7 +233,7 @@ async def test_the_certificate_of_a_removed_target_is_no_longer_reported(tmp_pat
     server = await asyncio.start_server(answer, "127.0.0.1", 0, ssl=tls)
     port = server.sockets[0].getsockname()[1]
     checks = [{"kind": "https", "port": port, "ca_file": str(tmp_path / "ca.pem")}]
-    wanted = configuration(port, port, target={"host": "localhost"}, checks=checks)
+    wanted = with_timeout(configuration(port, port, target={"host": "localhost"}, checks=checks))
     async with running(wanted) as (agent, published):
 
         def reported() -> set[str]:

@@ -9,6 +9,7 @@ import socket
 import ssl
 import struct
 import threading
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime, timedelta
@@ -24,6 +25,7 @@ from services.probe.checks.check_result import CheckResult, failure
 from services.probe.checks.icmp import Icmp, PingNotPermitted, open_socket
 from services.probe.checks.tcp import Tcp
 from services.probe.checks.web.config import Http
+from tests.waiting import WITHIN_S
 
 Handler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
@@ -53,7 +55,7 @@ async def check(
     port: int = 0,
     host: str = "127.0.0.1",
     allow: str = "loopback",
-    timeout_s: float = 5,
+    timeout_s: float = WITHIN_S,
 ) -> CheckResult:
     runner = CheckRunner([allow])
     try:
@@ -74,10 +76,12 @@ def unused_port() -> int:
 
 async def test_a_tcp_connect_that_is_accepted_is_up_with_its_round_trip() -> None:
     async with server(answer(b"")) as port:
+        began_ns = time.monotonic_ns()
         result = await check(TCP, port)
+        took_us = (time.monotonic_ns() - began_ns) / 1_000
     assert (result.outcome, result.error, result.local) == ("up", None, True)
     assert result.rtt_us is not None
-    assert 1 <= result.rtt_us < 1_000_000
+    assert 1 <= result.rtt_us <= took_us
 
 
 async def test_a_connection_reset_after_it_was_accepted_is_up() -> None:
@@ -127,7 +131,7 @@ async def test_no_open_file_left_is_the_agents_fault_and_unknown() -> None:
         async with server(answer(b"")) as port:
             await asyncio.sleep(0)
             resource.setrlimit(resource.RLIMIT_NOFILE, (3, limits[1]))
-            probe = Probe("app", "tcp:1", "127.0.0.1", port, TCP, 10_000, 1.0)
+            probe = Probe("app", "tcp:1", "127.0.0.1", port, TCP, 10_000, WITHIN_S)
             result = await runner.check(probe)
     finally:
         resource.setrlimit(resource.RLIMIT_NOFILE, limits)
@@ -349,7 +353,7 @@ async def test_many_connects_at_once_each_get_their_own_answer() -> None:
         runner = CheckRunner(["loopback"])
         ports = [open_port, closed, deaf] * 100
         result = await asyncio.gather(
-            *(runner.check(Probe("app", "tcp:1", "127.0.0.1", port, TCP, 10_000, 1.0)) for port in ports)
+            *(runner.check(Probe("app", "tcp:1", "127.0.0.1", port, TCP, 10_000, WITHIN_S)) for port in ports)
         )
         runner.close()
     assert [one.error for one in result] == [None, "refused", "timeout"] * 100

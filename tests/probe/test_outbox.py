@@ -64,9 +64,7 @@ async def test_results_of_an_outage_arrive_in_order_before_later_ones(tmp_path: 
     broker = Broker(there=False)
     async with delivering(Outbox(broker.send, spool(tmp_path), group=10, retry_s=0.05)) as outbox:
         put(outbox, records(0, 15))
-        await asyncio.sleep(0.3)
-        assert outbox.away
-        assert len(outbox.spool) == 15
+        await until(lambda: outbox.away and len(outbox.spool) == 15)
         put(outbox, records(15, 40))
         broker.there = True
         await until(lambda: outbox.delivered == 40)

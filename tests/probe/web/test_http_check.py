@@ -38,6 +38,7 @@ from tests.probe.web.loopback import (
     speaks_http2,
     verdict,
 )
+from tests.waiting import WITHIN_S
 
 ROOT = issue("Root")
 LEAF = issue("app", ROOT, hosts=["app.test"])
@@ -404,7 +405,7 @@ async def test_cookies_go_without_the_huffman_code_whose_time_is_quadratic(net):
 async def test_other_checks_go_on_while_a_long_body_is_searched(net, monkeypatch):
     def search(_body, _text):
         loop.call_soon_threadsafe(has_run.set)
-        return has_run.wait(10)
+        return has_run.wait(WITHIN_S)
 
     loop, has_run = asyncio.get_running_loop(), threading.Event()
     monkeypatch.setattr(BodyText, "__contains__", search)

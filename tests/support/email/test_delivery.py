@@ -43,7 +43,7 @@ async def delivering(
     engine: Engine, relay: Relay, options: DeliveryOptions = SHARED_ADDRESS
 ) -> AsyncIterator[None]:
     """Deliver emails for as long as the block lasts."""
-    server = SmtpRelay(relay.host, relay.port, local_name="test.example", timeout_s=5)
+    server = SmtpRelay(relay.host, relay.port, local_name="test.example", timeout_s=WITHIN_S)
     task = asyncio.create_task(deliver_emails(engine, server, options, wall_clock))
     try:
         yield

@@ -17,6 +17,7 @@ from services.support.mail_servers.options import SmtpRelay
 from tests.mail.relay import Relay
 from tests.support.helper import ANNA, OUR_ADDRESS
 from tests.support.outgoing_emails import make_certificate, outgoing_email
+from tests.waiting import WITHIN_S, until
 
 DATA = compose_email(outgoing_email("one"))
 BOB = "bob@demo.example"
@@ -24,7 +25,9 @@ PASSWORD, WRONG = "a-secret", "a-wrong-one"
 
 
 def connect(relay: Relay, **more: Any) -> SmtpConnection:
-    return SmtpConnection(SmtpRelay(relay.host, relay.port, local_name="test.example", timeout_s=5, **more))
+    return SmtpConnection(
+        SmtpRelay(relay.host, relay.port, local_name="test.example", timeout_s=WITHIN_S, **more)
+    )
 
 
 async def send(relay: Relay, to: str = ANNA, data: bytes = DATA, **more: Any) -> SmtpResult:
@@ -81,6 +84,7 @@ async def test_a_connection_whose_answer_took_too_long_is_not_used_again(relay: 
     relay.plan_next(delay_s=600)
     connection = connect(relay, accept_timeout_s=3)
     assert isinstance(await connection.send(OUR_ADDRESS, ANNA, DATA), Deferred)
+    connection._relay = connect(relay)._relay  # the next answer may take its time
     assert isinstance(await connection.send(OUR_ADDRESS, BOB, DATA), Accepted)
     await connection.close()
 
@@ -101,10 +105,10 @@ async def test_a_connection_that_the_relay_closed_is_opened_again(relay: Relay) 
 
 
 async def test_a_connection_on_which_sending_was_cancelled_is_not_used_again(relay: Relay) -> None:
-    relay.plan_next(delay_s=1)
+    relay.plan_next(delay_s=600)
     connection = connect(relay)
     task = asyncio.create_task(connection.send(OUR_ADDRESS, ANNA, DATA))
-    await asyncio.sleep(0.2)
+    await until(relay.has_no_plan)
     task.cancel()
     await asyncio.wait({task})
     assert isinstance(await connection.send(OUR_ADDRESS, BOB, DATA), Accepted)
@@ -164,7 +168,7 @@ async def test_tls_needs_a_certificate_that_can_be_verified(tmp_path: Path, tls:
     certificate = tmp_path / "certificate.pem"
     async with relay_with_tls(certificate, starttls=tls == "starttls") as port:
         for ca_file, expected in ((str(certificate), Accepted), (None, Deferred)):
-            relay = SmtpRelay("localhost", port, tls=tls, timeout_s=5, ca_file=ca_file)
+            relay = SmtpRelay("localhost", port, tls=tls, timeout_s=WITHIN_S, ca_file=ca_file)
             result = await SmtpConnection(relay).send(OUR_ADDRESS, ANNA, DATA)
             assert isinstance(result, expected), result
         assert "certificate verify failed" in result.text

@@ -31,7 +31,7 @@ from tests.support.helper import (
     support_database,
     support_settings,
 )
-from tests.waiting import until
+from tests.waiting import WITHIN_S, until
 
 
 @pytest.fixture(scope="module")
@@ -57,7 +57,7 @@ async def watching(engine: Engine, settings: SupportSettings) -> AsyncIterator[M
         assert not task.done(), task.exception()
     finally:
         task.cancel()
-        await asyncio.wait({task}, timeout=10)
+        await asyncio.wait({task}, timeout=WITHIN_S)
 
 
 def email(name: str, *headers: str, body: str = "Please look.") -> bytes:
