@@ -210,7 +210,7 @@ def copy_originals(file: Path, engine: Engine, copies: int) -> None:
         driver: Any = connection.connection.driver_connection
         connection.execute(delete(email_switches))  # a new database has them
         for table in metadata.sorted_tables:
-            if table.name == "change_log":  # triggers fill it
+            if table.name in ("change_log", "hash_keys"):  # triggers fill the one, and a migration the other
                 continue
             names = ", ".join(f'"{one.name}"' for one in table.c)
             found = originals.execute(f"SELECT {names} FROM {table.name} ORDER BY rowid").fetchall()  # noqa: S608
