@@ -10,8 +10,11 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from functools import cache
+from typing import Any
 
-from sqlalchemy import ColumnElement, or_
+from sqlalchemy import Boolean, ColumnElement, LargeBinary, and_, func, or_
+from sqlalchemy.ext.compiler import compiles
+from sqlalchemy.sql.functions import FunctionElement
 
 from shared.user_input.words import spellings
 
@@ -32,11 +35,31 @@ def is_storable(text: str) -> bool:
 
 def contains_text(query: str, *columns: ColumnElement[str]) -> ColumnElement[bool]:
     """The condition that one of the columns contains `query`: "backerei" and "BAECKEREI" find "Bäckerei"."""
-    conditions = [column.icontains(query, autoescape=True) for column in columns]
-    pattern = "|".join(_build_pattern(one) for one in sorted(spellings(query)) if 0 < len(one) <= _LONGEST)
-    if pattern:
-        conditions += [column.regexp_match(pattern) for column in columns]
-    return or_(*conditions)
+    typed = [one for one in sorted(spellings(query)) if 0 < len(one) <= _LONGEST]
+    pattern = "|".join(map(_build_pattern, typed))
+    others = [one.split() for one in typed if " " in one or one != query.lower() or not query.isascii()]
+    on_sqlite = [column.contains(query, autoescape=True) for column in columns]  # its LIKE ignores case
+    elsewhere = [column.icontains(query, autoescape=True) for column in columns]
+    for column in columns if pattern else ():
+        # SQLite calls Python for each match, so LIKE first rules out the ASCII texts that lack a word.
+        is_not_ascii = func.length(column) < func.length(column.cast(LargeBinary))
+        has_words = (and_(*(column.contains(word, autoescape=True) for word in one)) for one in others)
+        on_sqlite.append(or_(is_not_ascii, *has_words) & column.regexp_match(pattern))
+        elsewhere.append(column.regexp_match(pattern))
+    # Without `as_comparison`, SQLAlchemy adds "= 1", and SQLite then evaluates every part for every row.
+    return _ByDialect(or_(*on_sqlite), or_(*elsewhere)).as_comparison(1, 2)
+
+
+class _ByDialect(FunctionElement[bool]):
+    """Its first argument on SQLite, and its second on other databases."""
+
+    type, inherit_cache = Boolean(), True
+
+
+@compiles(_ByDialect)
+def _choose_condition(element: _ByDialect, compiler: Any, **options: Any) -> str:
+    on_sqlite, elsewhere = element.clauses
+    return f"({compiler.process(on_sqlite if compiler.dialect.name == 'sqlite' else elsewhere, **options)})"
 
 
 def _build_pattern(folded: str) -> str:
