@@ -21,6 +21,7 @@ from sqlalchemy import Engine
 from structlog.testing import capture_logs
 
 from bench import tickets
+from bench.billing_history import ORIGINALS
 from bench.figures_services import Services, fill_billing, give_each_a_server
 from bench.row import Row
 from garant.time import SECOND
@@ -44,7 +45,14 @@ _OUTAGE_MINUTES, _DOWN_ONE_IN = 200, 10
 
 
 def measure(customers: int = 10_000) -> list[dict[str, Any]]:
-    """Returns a line for customers who share one target, and a line for customers with a target each."""
+    """Returns a line for customers who share one target, and a line for customers with a target each. Each
+    also has the list's figures for a tenth of the customers."""
+    tenths = _measure_vendor(max(customers // 10, ORIGINALS), only="Customers")
+    return [line | {"tenth": tenth} for line, tenth in zip(_measure_vendor(customers), tenths, strict=True)]
+
+
+def _measure_vendor(customers: int, only: str = "") -> list[dict[str, Any]]:
+    """Measures the pages whose names begin with `only`."""
     logs.configure(level=40)
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="garant-bench-")))
@@ -67,25 +75,31 @@ def measure(customers: int = 10_000) -> list[dict[str, Any]]:
                 services = Services(running, home, clock, billing)
                 if not lines:
                     tickets.fill(support, customers, clock(), [one.account for one in services.started])
-                lines.append(line | _measure_services(services, home, support))
+                lines.append(line | _measure_services(services, home, support, only))
         return lines
 
 
-def _measure_services(services: Services, home: Path, support: Engine) -> dict[str, Any]:
+def _measure_services(services: Services, home: Path, support: Engine, only: str) -> dict[str, Any]:
     clock, visitor = services.clock, services.started[_VISITOR]
     staff, customer = console.new_console(home, clock), portal.new_portal(clock=clock)  # type: ignore[no-untyped-call]
     console.sign_in(staff)
     portal.sign_in(customer, support, f"anna@{visitor.account.lower()}.example")  # type: ignore[no-untyped-call]
     month = month_of(local_date(clock(), "UTC"))
     earlier, last = (f"{add_months(month, -back):%Y-%m}" for back in (8, 2))
+    middle = services.started[len(services.started) // 2 + _VISITOR].account
+    lists = {
+        **{f"by {one}": f"sort={one}" for one in ("name", "plan", "price", "uptime")},
+        **{f"by -{one}, later": f"sort=-{one}&after={middle}" for one in ("name", "plan", "price", "uptime")},
+        "a search for accounts": "q=K000",
+        "a search that finds nothing": "q=Zürcher",
+        "a search that finds all, by uptime": "q=muster&sort=uptime",
+    }
     pages = {
         "Today": (staff, "/today"),
         "Error budgets": (staff, "/budgets"),
         "budgets of a cause": (staff, f"/budgets?cause={visitor.targets[0]}"),
         "unused budgets": (staff, "/budgets?cause="),
-        "Customers": (staff, "/customers"),
-        "Customers, by price": (staff, "/customers?sort=-price"),
-        "Customers, a search": (staff, "/customers?q=K000"),
+        **{f"Customers, {name}": (staff, f"/customers?{query}") for name, query in lists.items()},
         "a customer": (staff, f"/customers/{visitor.account}"),
         "a target": (staff, f"/targets/{visitor.targets[0]}"),
         "Reports": (staff, "/reports"),
@@ -100,6 +114,7 @@ def _measure_services(services: Services, home: Path, support: Engine) -> dict[s
             for one in ("tickets", "invoices", "statements", "credits")
         },
     }
+    pages = {name: page for name, page in pages.items() if name.startswith(only)}
 
     services.report.refresh(clock(), 3_600)
     services.budgets.update(clock())
@@ -132,15 +147,22 @@ def rows(line: dict[str, Any]) -> list[Row]:
     """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != PART:
         return []
-    worst = {page: max(ms, line["in_outage_ms"][page]) for page, ms in line["at_rest_ms"].items()}
+    worst, tenth = _find_worst(line), _find_worst(line["tenth"])
+    growth = max(worst[page] / ms for page, ms in tenth.items())
     portal_ms = max(ms for page, ms in worst.items() if page.startswith("portal"))
     list_ms = max(ms for page, ms in worst.items() if page.startswith("Customers"))
     other_ms = max(ms for page, ms in worst.items() if not page.startswith(("portal", "Customers")))
     measured = (
-        f"the list of customers takes up to {list_ms} ms, the console's other pages up to {other_ms} ms, "
+        f"the list of customers takes up to {list_ms} ms (at most {growth:.1f} times as long as with "
+        f"{line['tenth']['customers']:,} customers), the console's other pages up to {other_ms} ms, "
         f"the portal's pages up to {portal_ms} ms, and the report as CSV {line['csv_s']} s"
     )
     return [Row(f"{line['customers']:,} customers with {line['servers']}", measured)]
+
+
+def _find_worst(line: dict[str, Any]) -> dict[str, int]:
+    """Returns each page's time (ms) at rest or in the outage, whichever is longer."""
+    return {page: max(ms, line["in_outage_ms"][page]) for page, ms in line["at_rest_ms"].items()}
 
 
 if __name__ == "__main__":

@@ -80,7 +80,7 @@ def build_api(
     add_health(api, live, ready, metrics.REGISTRY)
     find = partial(asyncio.to_thread, find_conditions, engine, rules, connector, clock, why_unchecked)
     add_conditions(api, ConditionWatch("billing", metrics.REGISTRY, ready, find, clock))
-    guard_bodies(api, TOKEN, token)
+    guard_bodies(api, TOKEN, token, larger={"/customers/search": 50_000_000})  # it names every account
     needs_token = guarded(TOKEN, token)
     has_stripe = getattr(connector, "name", None) == "stripe"
     for routes in (

@@ -15,13 +15,15 @@ from weakref import WeakKeyDictionary
 from msgspec import Struct, json
 from sqlalchemy import Connection, Engine
 
+from garant.client.billing.customers import CustomerPage
 from garant.client.billing.overview import Dependents, ImportedInvoices, Reason
 from garant.client.billing.seller import Seller
-from garant.client.billing.subscriptions import DependentResponse, TargetDependentsResponse
+from garant.client.billing.subscriptions import LIST_SUMMARIES, DependentResponse, TargetDependentsResponse
 from garant.money import Amount, format_amount
 from garant.time import Instant
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.store import current_seller
+from services.billing.customers.store import list_names
 from services.billing.invoices.schedule import scan_pending_invoices
 from services.billing.invoices.waiting_terms import list_waiting_terms, sum_waiting
 from services.billing.runtime.change_cache import ChangeCache
@@ -33,6 +35,9 @@ from services.billing.subscriptions.target_dependents import list_targets
 from services.billing.tables import MAX_IN_QUERY, Among
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
+from shared.figures.customer_rows import CustomerRow, build_rows, cut_page, sort_accounts
+from shared.requests.billing.customers import CustomerSearch
+from shared.user_input.words import fold_text
 
 Promises = dict[str | None, tuple[int, str]]
 """By target, to how many subscriptions its uptime is promised, and the account of the first."""
@@ -66,6 +71,8 @@ class Summary(Struct, frozen=True, gc=False):
     starts_on: date = date.max
     listed: str = ""
     """Its `SubscriptionSummary` as JSON."""
+    name: str = ""
+    """The customer's name, or its account if it has none."""
 
 
 @lru_cache(maxsize=20_000)  # after a change nearly all are as before, and building them takes longest
@@ -77,8 +84,39 @@ class Summaries:
     """The summaries by id, and what follows from them, each worked out when it is first needed. Callers must
     change none of it."""
 
-    def __init__(self, by_id: Mapping[str, Summary]) -> None:
-        self.by_id = by_id
+    def __init__(self, by_id: Mapping[str, Summary], today: date = date.min) -> None:
+        self.by_id, self._today = by_id, today
+        self._ranks: dict[str, list[list[str]]] = {}
+
+    @cached_property
+    def names(self) -> dict[str, str]:
+        """The customers' names by account."""
+        return {one.account: one.name for one in self.by_id.values()}
+
+    def find_page(self, query: CustomerSearch, others: dict[str, str]) -> CustomerPage:
+        """A page in the order of `sort_accounts`. `others` names the accounts that have no subscription."""
+        wanted, keys = set(query.accounts), [(fold_text(name), account) for account, name in others.items()]
+        keys = sorted([key for key in self._by_name if key[1] in wanted] + keys)
+        if query.sort == "-name":
+            keys.sort(key=lambda key: key[0], reverse=True)
+        ranks = query.ranks if query.sort.endswith("name") else self._rank(query.sort)
+        return cut_page([key[1] for key in keys], self.names | others, ranks, query.after, query.limit)
+
+    @cached_property
+    def _by_name(self) -> list[tuple[str, str]]:
+        return sorted((fold_text(name), account) for account, name in self.names.items())
+
+    def _rank(self, sort: str) -> list[list[str]]:
+        """The accounts that have a plan and price, sorted by one of these, each in a group of its own."""
+        if sort not in self._ranks:
+            ordered = sort_accounts(self.names, self._rows, sort.removeprefix("-"), sort.startswith("-"))
+            self._ranks[sort] = [[one] for one in ordered if self._rows[one].prices]
+        return self._ranks[sort]
+
+    @cached_property
+    def _rows(self) -> dict[str, CustomerRow]:
+        sold = LIST_SUMMARIES.read([json.decode(one.listed) for one in self.by_id.values()])
+        return {row.account: row for row in build_rows(self.names, sold, [], self._today)}
 
     @cached_property
     def next_invoices(self) -> list[NextInvoice]:
@@ -151,7 +189,7 @@ def read_summaries(
         connection,
         lambda: (local_date(now, rules.zone), rules, _find_seller(connection, rules)),
         partial(_summarize, connection, rules, now),
-        Summaries,
+        partial(Summaries, today=local_date(now, rules.zone)),
         now if is_periodic else None,
     )
 
@@ -174,6 +212,7 @@ def _summarize(
     for page in read_subscription_pages(
         connection, list_subscription_ids(connection) if among is None else among
     ):
+        names = dict(list_names(connection, {one.started.account for one in page.values()}, limit=None))
         for id, one in page.items():
             targets, promised = list_targets(one, today), tuple[str | None, ...]()
             if one.runs_on(today) and (all_count or needs_monitoring(one, today, versions)):
@@ -182,9 +221,8 @@ def _summarize(
             or_later = list_targets(one, today, or_later=True)
             account, starts_on = one.started.account, one.started.starts_on
             listed = summarize_subscription(one, today).model_dump_json()
-            summaries[id] = Summary(
-                account, targets, or_later, promised, invoices.get(id), waiting.get(id), starts_on, listed
-            )
+            billed, name = (invoices.get(id), waiting.get(id)), names.get(account, account)
+            summaries[id] = Summary(account, targets, or_later, promised, *billed, starts_on, listed, name)
     return summaries
 
 

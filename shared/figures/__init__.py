@@ -1,1 +1,1 @@
-"""What several services derive from customers' figures: gaps in the monitoring, and the report as CSV."""
+"""What several services derive from customers' figures: monitoring gaps, list rows and the report as CSV."""

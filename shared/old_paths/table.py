@@ -149,6 +149,7 @@ MODULES = {
     "services.console.rejections": "services.console.screens.today.rejections",
     "services.console.roles": "services.console.access.roles",
     "services.console.screen": "services.console.staff.screen",
+    "services.console.screens.customers.customer_rows": "shared.figures.customer_rows",
     "services.console.seller_page": "services.console.screens.system.seller_page",
     "services.console.service_health": "services.console.lookups.service_health",
     "services.console.sessions": "services.console.access.sessions",

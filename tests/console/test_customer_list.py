@@ -1,5 +1,7 @@
 """The list of customers: what a row says, how rows are sorted, and the page with its three services."""
 
+import random
+import re
 from datetime import date
 from types import SimpleNamespace
 from unittest.mock import patch
@@ -8,14 +10,17 @@ import pytest
 from fastapi import FastAPI, Response
 from playwright.sync_api import expect
 
-from garant.client import BILLING, SUPPORT, RequestRefused
+from garant.client import BILLING, STATUS, SUPPORT, RequestRefused
+from garant.client.billing.subscriptions import LIST_SUMMARIES
+from garant.client.status.budgets import LIST_UPTIMES
 from services.billing.api import build_api as build_billing
 from services.billing.subscriptions.store import record_event
 from services.console.lookups.customers import Customers
-from services.console.screens.customers import customer_rows
-from services.console.screens.customers.customer_rows import build_rows, sort_rows
+from services.console.screens.customers import customer_list
 from services.support.api import build_api as build_support
 from services.support.settings import SupportSettings
+from shared.figures import customer_rows
+from shared.figures.customer_rows import build_rows, sort_rows
 from tests.billing.helper import RULES, billing_database, started
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import find_accessibility_problems, signed_in
@@ -134,9 +139,11 @@ def test_the_list_shows_while_a_service_is_older_or_down(tmp_path, customers, se
     failing.get("/{path:path}")(lambda: Response(status_code=status))
     with serve_api(ServedBudgets(tight_november()).api, "status"), serve_api(failing, service):
         sign_in(visitor)
-        page = visitor.get("/customers?sort=uptime").text
+        page, by_price = (visitor.get(f"/customers?sort={one}").text for one in ("uptime", "price"))
+    assert ("sorted by name" in by_price) == (service == "billing")
     assert "Anna Rossi" in page
     assert '<p class="note' in page
+    assert ("sorted by name" in page, "sort=name&amp;after=" in page) == (service == "status",) * 2
     assert ("per quarter" in page, "99.277" in page) == (service == "status", service == "billing")
 
 
@@ -146,12 +153,50 @@ def test_a_page_builds_only_its_own_rows_and_shows_a_new_subscription_at_once(tm
     with serve_api(ServedBudgets(tight_november()).api, "status"):
         sign_in(visitor)
         assert 'id="account-A-1"' not in visitor.get("/customers?sort=-price").text
-        for sort in "name", "plan", "price":
+        for sort in "name", "plan", "price", "uptime":
             with patch.object(customer_rows, "CustomerRow", wraps=customer_rows.CustomerRow) as built:
                 visitor.get(f"/customers?sort={sort}")
             assert built.call_count == 50
         record_event(customers, started("Q-53", account="A-1", price="99000"), SetClock(FRIDAY))
         assert 'id="account-A-1"' in visitor.get("/customers?sort=-price").text
+
+
+def read_pages(visitor, query):
+    """The accounts on all pages of a list, and those that are told apart by their ids."""
+    accounts, namesakes = [], []
+    while True:
+        page = visitor.get("/customers", params=query | {"after": "".join(accounts[-1:])}).text
+        accounts += re.findall('<tr id="account-(.+?)"', page)
+        namesakes += re.findall('<span class="id">(.+?)<', page)
+        if "after=" not in page.partition('id="results"')[2]:
+            return accounts, namesakes
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("customers", KINDS, indirect=True)
+def test_the_pages_together_have_the_order_of_all_rows(tmp_path, customers, monkeypatch):
+    chance, clock = random.Random(1), SetClock(FRIDAY)
+    monkeypatch.setattr(customer_list, "_SHOWN_MOST", 20)
+    for n, account in enumerate(["B-1", "unknown-to-support", *chance.sample(range(1, 53), 20)]):
+        account = account if n < 2 else f"A-{account}"
+        name = chance.choice(["Älpli", "alpli", "A-3", "Müller 1", "Mueller", "Zeta"])
+        BILLING.put(f"/customers/{account}", {"name": name})
+        if n % 2:
+            currency, price = chance.choice(["CHF", "EUR"]), chance.choice(["1200", "2400"])
+            record_event(customers, started(f"R-{n}", account=account, price=price, currency=currency), clock)
+    visitor = new_console(tmp_path, clock)
+    with serve_api(ServedBudgets(tight_november()).api, "status"):
+        sign_in(visitor)
+        figures = BILLING.call(LIST_SUMMARIES), STATUS.call(LIST_UPTIMES)
+        for search, column in ("", "name"), ("", "plan"), ("", "price"), ("", "uptime"), ("Müller", "price"):
+            names = Customers(BILLING, SUPPORT).find_all(search)
+            for sign in "", "-":
+                rows = sort_rows(build_rows(names, *figures, TODAY), column, bool(sign))
+                twins = [one for one in rows if [*names.values()].count(one.name) > 1]
+                assert read_pages(visitor, {"q": search, "sort": sign + column}) == (
+                    [one.account for one in rows],
+                    [one.account for one in twins if one.name != one.account],
+                ), (search, sign + column)
 
 
 @pytest.mark.slow

@@ -159,6 +159,15 @@ class CustomerNameResponse(Answer):
     name: str = Field(description="The company or person who is invoiced")
 
 
+class CustomerPage(Answer):
+    names: dict[str, str] = Field(
+        description="By account, in order. The account stands in for a missing name"
+    )
+    namesakes: list[str] = Field(description="The accounts whose name is found twice, on whichever page")
+    is_first: bool
+    has_more: bool
+
+
 class VatRateResponse(Answer):
     percent: str | None = Field(
         description="The VAT rate in percent, or null if invoices have no VAT for customers in any country"
@@ -167,6 +176,7 @@ class VatRateResponse(Answer):
 
 LIST_CUSTOMERS = Endpoint("GET", "/customers", list[CustomerNameResponse])
 GET_CUSTOMER_NAMES = Endpoint("GET", "/customer-names", dict[str, str])
+SEARCH_CUSTOMERS = Endpoint("POST", "/customers/search", CustomerPage)
 GET_CUSTOMER = Endpoint("GET", "/customers/{account}", Customer)
 PUT_CUSTOMER = Endpoint("PUT", "/customers/{account}", StoredCustomer)
 DELETE_CUSTOMER = Endpoint("DELETE", "/customers/{account}", NoneType)

@@ -211,6 +211,7 @@ class CurrentUptime(Figures):
 
 
 LIST_UPTIMES = Endpoint("GET", "/uptimes", list[CurrentUptime])
+LIST_UPTIME_RANKS = Endpoint("GET", "/uptime-ranks", list[list[str]])
 LIST_BUDGETS = Endpoint("GET", "/budgets", list[Budget])
 LIST_BUDGET_CAUSES = Endpoint("GET", "/budget-causes", list[BudgetCause])
 LIST_ACCOUNT_BUDGETS = Endpoint("GET", "/accounts/{account}/budgets", list[Budget])

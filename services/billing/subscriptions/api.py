@@ -11,6 +11,7 @@ from fastapi.exceptions import RequestValidationError
 from msgspec import UNSET, json
 from sqlalchemy import Engine, Row, func, select, union
 
+from garant.client.billing.customers import CustomerPage
 from garant.client.billing.subscriptions import (
     DependentResponse,
     MonthResponse,
@@ -53,6 +54,8 @@ from services.billing.summaries import read_summaries
 from services.billing.tables import customers, subscriptions
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction, write_transaction
+from shared.database.long_lists import select_in
+from shared.requests.billing.customers import CustomerSearch
 from shared.requests.billing.fields import Day, PlanName
 from shared.requests.billing.subscriptions import (
     CancelSubscription,
@@ -219,6 +222,15 @@ def subscription_routes(
                 return Response(f"[{','.join(one.listed for one in kept)}]", media_type="application/json")
             ids = connection.scalars(select(c.subscription).where(c.account.in_(account))).all()
             return [summarize_subscription(one, day) for one in read_subscriptions(connection, ids).values()]
+
+    @routes.post("/customers/search")
+    def search_customers(body: CustomerSearch) -> CustomerPage:
+        """Shows a page of customers by name, plan or price; "-" reverses the order. Ties go by name."""
+        with read_transaction(engine) as connection:
+            kept, c = read_summaries(connection, rules, clock()), customers.c
+            others = {account: account for account in set(body.accounts).difference(kept.names)}
+            others |= dict(select_in(connection, select(c.account, c.name), c.account, others))
+        return kept.find_page(body, others)
 
     @routes.get("/subscription-names")
     def names(

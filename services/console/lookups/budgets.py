@@ -25,12 +25,12 @@ NO_BUDGETS = (404, 503)
 _NEARLY_GONE_PERCENT = 90
 
 Shape = TypeVar("Shape", Budget, BudgetCause)
-_Row = TypeVar("_Row")
+_Found = TypeVar("_Found")
 
 
 def fetch_budgets(
-    status: ServiceClient, endpoint: Endpoint[list[_Row]], *ids: str, **query: Any
-) -> list[_Row] | None:
+    status: ServiceClient, endpoint: Endpoint[_Found], *ids: str, **query: Any
+) -> _Found | None:
     """None where the status service has none to give."""
     with ignore_refusal(*NO_BUDGETS):
         return status.call(endpoint, *ids, **query)

@@ -3,12 +3,14 @@ whom support knows."""
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable
+from contextlib import suppress
 from threading import Lock
 from typing import Any
 
 from garant.client import RequestRefused, ServiceClient
-from garant.client.billing.customers import GET_CUSTOMER_NAMES, LIST_CUSTOMERS
+from garant.client.billing.customers import GET_CUSTOMER_NAMES, LIST_CUSTOMERS, SEARCH_CUSTOMERS, CustomerPage
 from garant.client.support.contacts import LIST_ACCOUNT_IDS, LIST_ACCOUNTS, NO_CUSTOMER, Account
 from garant.client.tokens import TokenMissing
 from shared.web.refusals import ignore_refusal
@@ -29,6 +31,7 @@ class Customers:
     ) -> None:
         self._billing, self._support = billing, support
         self._names = {NO_CUSTOMER: no_customer}
+        self._accounts_by_name: dict[str, set[str]] = defaultdict(set)
         self._reads = Lock()  # the command palette searches several screens at once
 
     def name(self, account: str) -> str:
@@ -42,7 +45,7 @@ class Customers:
     def has_namesake(self, account: str) -> bool:
         """Whether another customer whose name was read has the same name."""
         name = self.name(account)
-        return name != account and list(self._names.values()).count(name) > 1
+        return name != account and len(self._accounts_by_name[name]) > 1
 
     def read_names(self, accounts: Iterable[str]) -> None:
         """Reads the names of several accounts at once."""
@@ -57,6 +60,7 @@ class Customers:
         """Saves reading a name that the page has already."""
         with self._reads:
             self._names[account] = name
+            self._accounts_by_name[name].add(account)
 
     def search(self, text: str, after: str = "", limit: int = 8) -> list[Account]:
         """The first `limit` customers after the account `after` that have `text` in their name, account,
@@ -68,17 +72,28 @@ class Customers:
 
     def find_all(self, text: str) -> dict[str, str]:
         """The names, by account, of all customers that `text` finds as in `search`."""
-        accounts, names = self._list_ids(""), self._read_all_names("")
-        if text:
-            found = {*self._list_ids(text), *self._read_all_names(text)}
-            accounts = [account for account in accounts if account in found]
-        return {account: names.get(account, account) for account in accounts}
+        accounts, names = self._find_ids(text), self._read_all_names("")
+        return {account: names.get(account, account) for account in sorted(accounts)}
+
+    def find_page(self, text: str, **query: Any) -> CustomerPage | None:
+        """One page of the customers that `text` finds as in `search`; None if billing is away or older.
+        `query` has the other fields of billing's `CustomerSearch`."""
+        accounts = self._find_ids(text)
+        with suppress(RequestRefused, TokenMissing):
+            return self._billing.call(SEARCH_CUSTOMERS, body={"accounts": accounts, **query})
+        return None
 
     def read_accounts(self, accounts: list[str]) -> dict[str, Account]:
         """The contacts and open tickets of up to 100 accounts."""
         with ignore_refusal(422):  # an older support has no such filter
             return {row.account: row for row in self._support.call(LIST_ACCOUNTS, account=accounts)}
         return {row.account: row for row in self._support.read_all(LIST_ACCOUNTS)}
+
+    def _find_ids(self, text: str) -> list[str]:
+        accounts = self._list_ids(text)
+        if text and (named := self._read_all_names(text).keys() - accounts):
+            accounts += [one for one in self._list_ids("") if one in named]  # support says who is a customer
+        return accounts
 
     def _list_ids(self, text: str) -> list[str]:
         with ignore_refusal(404):  # an older support has no such route
@@ -108,4 +123,6 @@ class Customers:
         except (RequestRefused, TokenMissing):
             found = {}  # a page with ids is better than none
         self._names |= found
+        for account, name in found.items():
+            self._accounts_by_name[name].add(account)
         return list(found)

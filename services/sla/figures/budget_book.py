@@ -81,6 +81,15 @@ class SortedGroups(list[BudgetGroup]):
         """`group_by_cause` of all."""
         return group_by_cause(self)
 
+    @cached_property
+    def accounts(self) -> dict[TimeBudget, set[str]]:
+        """The accounts that share each time budget."""
+        sharing = defaultdict(set)
+        for group in self:
+            for payer in group.payers:
+                sharing[group.time_budget].add(payer.account)
+        return sharing
+
     def list_tight(self, used_percent: int, *, or_down: bool) -> list[BudgetGroup]:
         """Those that have used so much, then with `or_down` the others whose target is down. It is quick
         however many are left out."""

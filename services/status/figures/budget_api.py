@@ -20,6 +20,7 @@ from services.sla.figures.budget_causes import group_by_cause, sum_up
 from services.sla.figures.budgets import BudgetGroup, read_account_budgets
 from services.sla.figures.replica import JournalReplica
 from shared.clock import Clock
+from shared.figures.customer_rows import find_worst_uptimes
 from shared.requests.status.budgets import AccountBudgetPage, BudgetPage
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage
@@ -75,13 +76,19 @@ def budget_routes(book: BudgetBook, name_of: Callable[[str], str] = lambda _: ""
     @routes.get("/uptimes")
     def list_uptimes(account: Annotated[list[AnyId] | None, Query()] = None) -> list[CurrentUptime]:
         """The uptime so far in the open periods of all customers, or of some, in one answer."""
-        wanted, sharing = set(account or ()), defaultdict(set)
-        for group in book.groups():
-            for payer in group.payers:
-                if not wanted or payer.account in wanted:
-                    sharing[group.time_budget].add(payer.account)
+        wanted, sharing = set(account or ()), book.groups().accounts
+        if wanted:
+            sharing = {one: some for one, accounts in sharing.items() if (some := accounts & wanted)}
         found = (one.uptime_until(book.as_of, sorted(accounts)) for one, accounts in sharing.items())
         return [one for one in found if one]
+
+    @routes.get("/uptime-ranks")
+    def rank_uptimes() -> list[list[str]]:
+        """The accounts, grouped by their worst uptime so far, the lowest first."""
+        ranks = defaultdict(list)
+        for account, uptime in find_worst_uptimes(list_uptimes()).items():
+            ranks[uptime.uptime_percent].append(account)
+        return [ranks[percent] for percent in sorted(ranks, key=float)]
 
     return routes
 

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from pydantic import Field, field_validator
 
 from garant.client.billing.customers import Customer
+from shared.requests.request_body import RequestBody
 from shared.user_input.countries import check_real_country
 from shared.web.api import AnyId, Text
 from shared.web.paging import PageById
@@ -15,6 +18,16 @@ class CustomerQuery(PageById):
 
     account: list[AnyId] = Field(default=[], max_length=1_000, description="May be repeated; all if left out")
     search: Text = Field(default="", description="A part of the name")
+
+
+class CustomerSearch(RequestBody):
+    """The customers to sort, and the page to show."""
+
+    accounts: list[AnyId] = Field(description="All that are listed, including any that billing does not know")
+    sort: Literal["name", "-name", "plan", "-plan", "price", "-price"] = "name"
+    ranks: list[list[str]] = Field(default=[], description="Groups that come first in a sort by name")
+    after: str = Field(default="", description="The last account of the previous page")
+    limit: int = Field(default=100, ge=1, le=1_000)
 
 
 class PutCustomer(Customer):

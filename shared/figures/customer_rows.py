@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from datetime import date
 from decimal import Decimal
 from fractions import Fraction
+from itertools import filterfalse
 from typing import Any
 
 from msgspec import Struct
 
 from garant.choices import TERM_MONTHS
+from garant.client.billing.customers import CustomerPage
 from garant.client.billing.subscriptions import SubscriptionSummary
 from garant.client.status.budgets import CurrentUptime
 from garant.money import format_amount, parse_amount, round_half_up
@@ -53,18 +55,23 @@ def build_rows(
     uptimes: Iterable[CurrentUptime],
     today: date,
 ) -> list[CustomerRow]:
-    """A row for each account in `names`. Of several uptimes it has the worst: a broken promise must not hide
-    behind a lower figure that keeps a weaker one."""
+    """A row for each account in `names`."""
     sold = defaultdict(list)
     for one in subscriptions:
         sold[one.account].append(one)
-    best_first = sorted(uptimes, key=lambda one: (one.is_missed, one.is_below, -Decimal(one.uptime_percent)))
-    worst = {account: one for one in best_first for account in one.accounts}
+    worst = find_worst_uptimes(uptimes)
     rows = [CustomerRow(account, name, uptime=worst.get(account)) for account, name in names.items()]
     for row in rows:
         if row.account in sold:
             _add_subscriptions(row, sold[row.account], today)
     return rows
+
+
+def find_worst_uptimes(uptimes: Iterable[CurrentUptime]) -> dict[str, CurrentUptime]:
+    """Each account's worst uptime. A broken promise must not hide behind a lower figure that keeps a weaker
+    one."""
+    best_first = sorted(uptimes, key=lambda one: (one.is_missed, one.is_below, -Decimal(one.uptime_percent)))
+    return {account: one for one in best_first for account in one.accounts}
 
 
 def _add_subscriptions(row: CustomerRow, sold: list[SubscriptionSummary], today: date) -> None:
@@ -107,6 +114,24 @@ def sort_accounts(
     if column == "price":
         ordered.sort(key=lambda one: rows[one].prices[0].currency)
     return ordered + [one for one in by_name if one not in keys]
+
+
+def cut_page(
+    accounts: list[str], names: Mapping[str, str], ranks: Iterable[list[str]], after: str, limit: int
+) -> CustomerPage:
+    """The page of `accounts` after the account `after`, or else the first page. The groups in `ranks` come
+    first, one after the other. Within a group, and among the rest, accounts keep their order."""
+    rank_of = {account: rank for rank, group in enumerate(ranks) for account in group}
+    ordered = sorted(filter(rank_of.__contains__, accounts), key=rank_of.__getitem__)
+    ordered += filterfalse(rank_of.__contains__, accounts)
+    start = ordered.index(after) + 1 if after and after in ordered else 0
+    shown, counts = ordered[start : start + limit], Counter(map(names.__getitem__, accounts))
+    return CustomerPage(
+        names={account: names[account] for account in shown},
+        namesakes=[account for account in shown if counts[names[account]] > 1],
+        is_first=not start,
+        has_more=start + limit < len(ordered),
+    )
 
 
 def sort_rows(rows: Iterable[CustomerRow], column: str, is_descending: bool) -> list[CustomerRow]:
