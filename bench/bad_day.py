@@ -12,7 +12,7 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from itertools import count
+from itertools import count, cycle
 from pathlib import Path
 from statistics import median
 from unittest.mock import patch
@@ -37,6 +37,7 @@ from shared.kafka.blocking_reader import read_topic
 from shared.kafka.ordered_producer import partition_of
 from shared.kafka.publish import publish_events
 from shared.kafka.security import aiokafka_arguments
+from shared.locales.locale import LANGUAGES
 from shared.runtime.shared_process import SHARING_SERVICES
 from shared.settings import KafkaSettings
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES
@@ -47,6 +48,7 @@ _GROUPS = [f"group{number}" for number in range(10)]
 _WATCHED = [f"Shop{number}" for number in range(0, _INTERVAL_S * _SLOTS_PER_STATE, 2)]
 """A large front page shows only groups, so each of these targets has a group of its own name."""
 _SHOWN = re.compile(r'>shop(\d+)</bdi></a></h3><span class="state (\w+)', re.IGNORECASE)
+_OWN_PAGES, _OWN_STATE = 40, re.compile(r'<p class="lead (\w+)')
 _LIVE_PORTS = ("SLA", "BILLING", "SUPPORT", "STATUS_API", "STATUS_HEALTH", "CONSOLE", "PORTAL")
 _INCIDENT = "Blackout"
 
@@ -80,6 +82,35 @@ def _subscribe(home: Path, addresses: Iterable[str]) -> None:
     engine.dispose()
 
 
+class _Lag:
+    """Measures how long one kind of page takes to show the changes of the targets with these `numbers`."""
+
+    def __init__(self, numbers: Iterable[int]) -> None:
+        self._confirmed = dict.fromkeys(numbers, "up")
+        self.unseen: dict[int, list[tuple[str, float]]] = {number: [] for number in self._confirmed}
+        """For each target, the changes that the page has not shown yet, with their times."""
+        self._behind: list[float] = []
+
+    def note_confirmed(self, number: int, state: str) -> None:
+        if self._confirmed.get(number, state) != state:
+            self._confirmed[number] = state
+            self.unseen[number].append((state, time.time()))
+
+    def note_shown(self, number: int, state: str) -> None:
+        changes = self.unseen.get(number)
+        if changes and changes[0][0] == state:  # the page may have skipped an outage since
+            while state in dict(changes):
+                self._behind.append(time.time() - changes.pop(0)[1])
+
+    def count_unseen(self) -> int:
+        return sum(map(len, self.unseen.values()))
+
+    def summarize(self) -> dict[str, float]:
+        """A change that was never shown counts with its age."""
+        behind = self._behind + [time.time() - at for changes in self.unseen.values() for _, at in changes]
+        return {"median": median(behind), "worst": max(behind)}
+
+
 class _Day:
     """The load and its observers. Slots from 0 confirm the flapping, and from `slots` every probe fails."""
 
@@ -90,9 +121,9 @@ class _Day:
         limits = httpx.Limits(keepalive_expiry=2)  # sooner than the servers close an idle connection
         self.client = httpx.AsyncClient(trust_env=False, limits=limits, timeout=_PATIENCE_S)
         self.all_failed = asyncio.Event()
-        self.unseen: dict[int, list[tuple[str, float]]] = defaultdict(list)
-        """For each watched target, the changes that the front page has not shown yet, with their times."""
-        self.behind: list[float] = []
+        self.front = _Lag(number for number in range(size) if f"Shop{number}" in _WATCHED)
+        # An odd step spreads the sample over the seconds in which targets change.
+        self.own = _Lag(range(size - 1, -1, -(size // _OWN_PAGES + 2 | 1)))
         self.slowest_live = dict.fromkeys(_LIVE_PORTS, 0.0)
         self.not_live = Counter[str]()
 
@@ -102,7 +133,8 @@ class _Day:
             await asyncio.sleep(self.start - 1 - time.time())
             _subscribe(self.server.folder / "home", self.readers)
             self.server.relay.accepted.clear()
-            tasks += map(group.create_task, (self._read_page(), *map(self._ask_live, _LIVE_PORTS)))
+            observers = self._read_front_page(), self._read_own_pages(), *map(self._ask_live, _LIVE_PORTS)
+            tasks += map(group.create_task, observers)
             cores = await _count_cores(self.server, self.slots * _INTERVAL_S)
             await self.all_failed.wait()
             aftermath = group.create_task(_count_cores(self.server, _AFTERMATH_S))
@@ -110,15 +142,17 @@ class _Day:
             await aftermath
             for task in tasks:
                 task.cancel()
-        unseen = [time.time() - at for changes in self.unseen.values() for _, at in changes]
+        behind, own_behind = self.front.summarize(), self.own.summarize()
         emails = Counter(to for one in self.server.relay.accepted for to in one.recipients)
         return {
             "seconds": self.slots * _INTERVAL_S,
             "changes": self._count_changes(),
             "cores": cores,
             "cores_after": aftermath.result(),
-            "behind_s": {"median": median(self.behind + unseen), "worst": max(self.behind + unseen)},
-            "never_shown": len(unseen),
+            "behind_s": behind,
+            "never_shown": self.front.count_unseen(),
+            "own_behind_s": own_behind,
+            "own_never_shown": self.own.count_unseen(),
             "incident_emails": len(arrivals),
             "incident_s": arrivals[:1] + arrivals[-1:],
             "slowest_live_s": self.slowest_live,
@@ -134,7 +168,6 @@ class _Day:
 
     async def _probe(self) -> None:
         """Publishes a tenth of a slot's results each second, and all at once when everything has failed."""
-        confirmed = {number: "up" for number in range(self.size) if f"Shop{number}" in _WATCHED}
         login = aiokafka_arguments(self.kafka)
         async with AIOKafkaProducer(bootstrap_servers=self.kafka.bootstrap, acks="all", **login) as producer:
             for second in count(-_WARM_UP_SLOTS * _INTERVAL_S):
@@ -143,10 +176,10 @@ class _Day:
                 if slot >= self.slots and turn:
                     continue
                 numbers = range(turn, self.size, _INTERVAL_S if slot < self.slots else 1)
-                for number in confirmed.keys() & numbers:
-                    if confirmed[number] != self._outcome(number, slot) == self._outcome(number, slot - 1):
-                        confirmed[number] = self._outcome(number, slot)
-                        self.unseen[number].append((confirmed[number], time.time()))
+                for number in numbers:
+                    if (state := self._outcome(number, slot)) == self._outcome(number, slot - 1):
+                        self.front.note_confirmed(number, state)
+                        self.own.note_confirmed(number, state)
                 await self._publish(producer, numbers, slot)
                 if slot > self.slots:
                     self.all_failed.set()
@@ -170,15 +203,25 @@ class _Day:
         changes = (one for one in published if isinstance(one, events.TargetStateChanged))
         return sum(0 <= one.confirmed_at / 1_000 - self.start < self.slots * _INTERVAL_S for one in changes)
 
-    async def _read_page(self) -> None:
+    async def _fetch_page(self, path: str) -> str:
+        return (await self.client.get(f"{address(self.server.env, 'STATUS')}/{path}")).raise_for_status().text
+
+    async def _read_front_page(self) -> None:
         while True:
-            page = (await self.client.get(f"{address(self.server.env, 'STATUS')}/en/")).raise_for_status()
-            for number, shown in _SHOWN.findall(page.text):
-                changes = self.unseen[int(number)]
-                if changes and changes[0][0] == shown:  # the page may have skipped an outage since
-                    while shown in dict(changes):
-                        self.behind.append(time.time() - changes.pop(0)[1])
+            for number, shown in _SHOWN.findall(await self._fetch_page("en/")):
+                self.front.note_shown(int(number), shown)
             await asyncio.sleep(0.2)
+
+    async def _read_own_pages(self) -> None:
+        """Fetches the pages that have a change to show. The sample has pages in every language."""
+        while True:
+            for (number, changes), language in zip(self.own.unseen.items(), cycle(LANGUAGES)):
+                if changes:
+                    (shown,) = _OWN_STATE.findall(
+                        await self._fetch_page(f"{language}/components/shop{number}/")
+                    )
+                    self.own.note_shown(number, shown)
+            await asyncio.sleep(0.5)
 
     async def _ask_live(self, port: str) -> None:
         while True:
@@ -191,7 +234,7 @@ class _Day:
             await asyncio.sleep(1)
 
     async def _post_incident(self) -> list[float]:
-        """Returns how long each of its emails took, once all have arrived and the page is up to date."""
+        """Returns how long each of its emails took, once all have arrived and the pages are up to date."""
         began, arrivals, accepted = time.monotonic(), list[float](), self.server.relay.accepted
         posted = await self.client.post(
             f"{address(self.server.env, 'STATUS_API')}/incidents",
@@ -202,7 +245,9 @@ class _Day:
         while (waited := time.monotonic() - began) < _PATIENCE_S:
             told = {one.recipients[0] for one in accepted if _INCIDENT.encode() in one.raw}
             arrivals += [waited] * (len(told.intersection(self.readers)) - len(arrivals))
-            if len(arrivals) == len(self.readers) and not any(self.unseen.values()):
+            if len(arrivals) == len(self.readers) and not (
+                self.front.count_unseen() or self.own.count_unseen()
+            ):
                 break
             await asyncio.sleep(0.2)
         return arrivals
@@ -243,9 +288,11 @@ def rows(line: Line) -> list[Row]:
         each = ", ".join(f"{name} {used[name]:.2f}" for name in (*SHARING_SERVICES, "public page", "others"))
         return f"{used['sum']:.2f} ({each}), and {used['kafka']:.2f} for Kafka"
 
+    def behind(lag: dict[str, float], unseen: int) -> str:
+        never = f"; {unseen} changes were never shown" if unseen else ""
+        return f"median {lag['median']:.1f} s, at worst {lag['worst']:.1f} s{never}"
+
     changes = f"{line['changes']:,} in {line['seconds']} s"
-    behind = "median {median:.1f} s, at worst {worst:.1f} s".format(**line["behind_s"])
-    behind += f"; {line['never_shown']} changes were never shown" if line["never_shown"] else ""
     incident = f"{line['incident_emails']} of {line['subscribers']} arrived"
     if line["incident_s"]:
         incident += ", the first after {:.1f} s and the last after {:.1f} s".format(*line["incident_s"])
@@ -255,7 +302,10 @@ def rows(line: Line) -> list[Row]:
         Row(f"Confirmed changes of {line['size']:,} public targets with as many customers", changes),
         Row("Cores used meanwhile", cores(line["cores"])),
         Row(f"Cores used in the {_AFTERMATH_S} s after all targets have failed", cores(line["cores_after"])),
-        Row("How far the front page is behind", behind),
+        Row("How far the front page is behind", behind(line["behind_s"], line["never_shown"])),
+        Row(
+            "How far a component's own page is behind", behind(line["own_behind_s"], line["own_never_shown"])
+        ),
         Row("The incident's emails to subscribers", incident),
         Row("The slowest answer to `/live`", live),
         Row("Emails in the whole run", emails),
