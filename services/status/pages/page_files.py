@@ -15,6 +15,7 @@ from heapq import nsmallest
 from typing import Any, TypeVar
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from garant.time import DAY, MINUTE
 from services.status.pages.badges import component_badge, favicon, overall_badge
@@ -51,13 +52,15 @@ _Dated = TypeVar("_Dated", ConditionChange, TimelineEntry)
 
 class PageFile(Struct, frozen=True):
     """`shows`: equal to last time's, the file has the same content. `language`: of an HTML page that says
-    as of when it is true; None for other files. `urgent`: what people and programs look at first."""
+    as of when it is true; None for other files. `urgent`: what people and programs look at first.
+    `component`: the id of the component whose own page this is."""
 
     path: str
     shows: tuple[object, ...]
     render: Callable[[], bytes]
     language: Language | None = None
     urgent: bool = True
+    component: str | None = None
 
 
 class SiteFiles:
@@ -158,7 +161,7 @@ class SiteFiles:
         incidents = [one for one in site.incidents if id in one.all_components or not one.all_components]
         works = [one for one in _current_maintenance(site) if id in one.components]
         group = next((one for one in site.groups if id in one.components), None)
-        yield from self._pages(
+        pages = self._pages(
             f"components/{id}/",
             "component.html",
             (self._renderer.shown_values(component), group, *incidents, *works),
@@ -168,6 +171,7 @@ class SiteFiles:
             incidents=incidents,
             works=works,
         )
+        yield from (replace(page, component=id) for page in pages)
         state = (component.name, component.condition, component.maintenance_now, component.impact)
         badge = partial(component_badge, component, LOCALES[self._default])
         yield PageFile(f"badge/{id}.svg", (self._frame, self._default, *state), badge)

@@ -27,9 +27,12 @@ FILES_AT_LEAST = 25
 change."""
 _FORGOTTEN_PER_S, _BUSY_OVER, _RECENT_MOST = 3, 20, 50
 """Changes of components are counted up to 50, and three are forgotten each second. The page is busy while
-the count is over 20, which is for at most ten seconds after the last change."""
-_BUSY_TURNS, _TURN_S = 20, 1.0
-"""While the page is busy, each write takes on a twentieth of the files, but only for a second."""
+the count is over 20, which is for at most ten seconds after their pages have shown the last change."""
+_TURN_S = 1.2
+"""While the page is busy, a write goes on for so long before the front page gets its turn again."""
+_OVERVIEW_WAITS_MS, _OTHER_WAITS_MS = 15_000, 60_000
+"""While the page is busy, a feed or the page of a group or day is written at most every 15 s. Any other page
+that is not urgent and has no new condition to show is written once a minute."""
 
 _REMOVABLE = (
     *("??/components/*/index.html", "??/groups/*/index.html", "??/incidents/*/index.html"),
@@ -56,6 +59,8 @@ class PageFolder:
         self._renderer = PageRenderer()
         self._written: dict[str, _Written] = {}
         self._components: dict[str, Component] = {}
+        self._waiting: dict[str, int] = {}
+        """The paths of components' own pages that do not show a new condition yet, and since when (ms)."""
         self._is_cleaned = False
         self._recent_changes, self._counted_at = 0.0, 0
 
@@ -71,33 +76,40 @@ class PageFolder:
         progress: Callable[[list[str]], None] = lambda _: None,
     ) -> list[str]:
         """Brings the folder up to date with `site`: first the urgent files that show something new, then the
-        others and the pages whose time is old, the longest waiting first. Once `is_outdated` says so, the
-        rest is left to the next call. Returns the paths that were written or removed; `progress` gets those
-        so far after each file. Raises OSError."""
+        own pages of components with a new condition, then the others and the pages whose time is old, each
+        the longest waiting first. Once `is_outdated` says so, the rest is left to the next call. Returns the
+        paths that were written or removed; `progress` gets those so far after each file. Raises OSError."""
         turn_ends = time.monotonic() + _TURN_S
-        changed = [one.id for one in site.components.values() if self._has_new_condition(one)]
-        forgotten = _FORGOTTEN_PER_S * abs(site.written_at - self._counted_at) / 1_000
+        changed = {one.id for one in site.components.values() if self._has_new_condition(one)}
+        forgotten = 0 if self._waiting else _FORGOTTEN_PER_S * abs(site.written_at - self._counted_at) / 1_000
         self._recent_changes = min(max(self._recent_changes - forgotten, 0) + len(changed), _RECENT_MOST)
         self._counted_at = site.written_at
-        language = site.brand.default_language(self._default)
-        files = list(SiteFiles(site, language, self._renderer, () if self.is_busy else changed).all())
-        urgent, later = list[PageFile](), list[PageFile]()
+        language, is_busy = site.brand.default_language(self._default), self.is_busy
+        files = list(SiteFiles(site, language, self._renderer, () if is_busy else changed).all())
+        urgent, own, later = list[PageFile](), list[PageFile](), list[PageFile]()
         for file in files:
             is_current = self._is_current(file)
             if file.urgent and not is_current:
                 urgent.append(file)
+            elif not is_current and (file.component in changed or file.path in self._waiting):
+                own.append(file)
             elif not is_current or self._is_old(file, site):
                 later.append(file)
+        self._waiting = {file.path: self._waiting.get(file.path, site.written_at) for file in own}
+        own.sort(key=lambda file: self._waiting[file.path])
+        if is_busy and is_outdated():
+            later = [file for file in later if self._has_waited(file, site)]
         later.sort(key=lambda file: self._as_of(file) + (OLD_AFTER_MS if self._is_current(file) else 0))
         paths = list[str]()
-        files_in_turn = len(files) // _BUSY_TURNS if self.is_busy else 0
-        for number, file in enumerate([*urgent, *later], -len(urgent)):
-            is_due = number < FILES_AT_LEAST or (number < files_in_turn and time.monotonic() < turn_ends)
-            if not is_due and is_outdated():
-                break
-            self._write_file(file, site)
-            paths.append(file.path)
-            progress(paths)
+        for queue, at_least in ((urgent, len(urgent)), (own, FILES_AT_LEAST), (later, FILES_AT_LEAST)):
+            for number, file in enumerate(queue):
+                is_due = number < at_least or (is_busy and time.monotonic() < turn_ends)
+                if not is_due and is_outdated():
+                    break
+                self._write_file(file, site)
+                self._waiting.pop(file.path, None)
+                paths.append(file.path)
+                progress(paths)
         self._components = dict(site.components)
         return paths + self._remove_others({file.path for file in files})
 
@@ -144,6 +156,10 @@ class PageFolder:
 
     def _is_old(self, file: PageFile, site: Site) -> bool:
         return file.language is not None and site.as_of - self._as_of(file) >= OLD_AFTER_MS
+
+    def _has_waited(self, file: PageFile, site: Site) -> bool:
+        is_overview = file.component is None and not self._is_current(file)
+        return site.as_of - self._as_of(file) >= (_OVERVIEW_WAITS_MS if is_overview else _OTHER_WAITS_MS)
 
     def _write_file(self, file: PageFile, site: Site) -> None:
         data = None

@@ -39,6 +39,7 @@ class PageRenderer:
     def __init__(self) -> None:
         self._fragments: dict[tuple[object, ...], tuple[object, Markup]] = {}
         self._shown: dict[str, tuple[Component, tuple[object, ...]]] = {}
+        self._common: tuple[Site | None, dict[tuple[str, ...], dict[str, Any]]] = (None, {})
 
     def shown_values(self, component: Component) -> tuple[object, ...]:
         """All that pages show of a component; the same object as before where it is equal."""
@@ -54,30 +55,13 @@ class PageRenderer:
     ) -> bytes:
         """The page at `path` ("en/components/web/index.html"); None: it may be served at any address, and
         search engines are to leave it out. `content` is what the template shows beside what all pages do."""
-        locale = LOCALES[language]
         root, way, rest = _links(site, language, path)
-        product = locale.label(site.product, one_line(site.vendor))
-        context: dict[str, Any] = {
-            "site": site,
-            "locale": locale,
-            "locales": [LOCALES[one] for one in site.brand.offered_languages()],
-            "t": locale.text,
-            "root": root,
-            "way": way,
-            "rest": rest,
-            "brand": brand_files(site.brand),
-            "product": product,
-            "title": locale.text("title", product=product),
-            "section": "",
-            "heading": "",
-            "description": "",
-            "has_times": True,
-            "history_link": f"{way}history/{site.month_at(site.written_at):%Y-%m}/",
-            "silence": _silence(site, locale),
-            **content,
-        }
-        parts: Any = _environment().get_template("parts.html").make_module(context)
-        formats = locale.formats
+        formats = LOCALES[language].formats
+        known = self._common = self._common if self._common[0] is site else (site, {})
+        if (key := (language, root, way, formats)) not in known[1]:
+            known[1][key] = _common_context(site, language, root, way)
+        context = {**known[1][key], "rest": rest, **content}
+        parts = context["parts"]
 
         def component_line(component: Component, with_bars: bool) -> Markup:
             key = ("component", component.id, language, way, with_bars)
@@ -119,6 +103,36 @@ class PageRenderer:
                 self._fragments.clear()
             known = self._fragments[key] = (depends, render())
         return known[1]
+
+
+def _common_context(site: Site, language: Language, root: str, way: str) -> dict[str, Any]:
+    """The template variables that are the same for all pages of `site` with this language and depth."""
+    locale, rendered = LOCALES[language], dict[tuple[str, ...], Markup]()
+    product = locale.label(site.product, one_line(site.vendor))
+
+    def shared(*key: str, caller: Callable[[], Markup]) -> Markup:
+        """Renders the body of a `call` block only for the first page that has this `key`."""
+        return rendered.get(key) or rendered.setdefault(key, caller())
+
+    context = {
+        "site": site,
+        "locale": locale,
+        "locales": [LOCALES[one] for one in site.brand.offered_languages()],
+        "t": locale.text,
+        "root": root,
+        "way": way,
+        "brand": brand_files(site.brand),
+        "product": product,
+        "title": locale.text("title", product=product),
+        "section": "",
+        "heading": "",
+        "description": "",
+        "has_times": True,
+        "history_link": f"{way}history/{site.month_at(site.written_at):%Y-%m}/",
+        "silence": _silence(site, locale),
+        "shared": shared,
+    }
+    return {**context, "parts": _environment().get_template("parts.html").make_module(context)}
 
 
 def _links(site: Site, language: Language, path: str | None) -> tuple[str, str, str | None]:

@@ -26,7 +26,7 @@ from services.status.pages.page_folder import PageFolder
 from services.status.runtime.pauses import with_pauses
 from services.status.site.config import public_id
 from services.status.site.model import Site
-from services.status.writing.text_watcher import SHOWN_MS, TextWatcher
+from services.status.writing.text_watcher import SHOWN_MS, TextWatcher, WrittenTexts
 from shared.clock import Clock
 from shared.locales.locale import Language
 from shared.runtime.demonstration import read_step
@@ -35,8 +35,9 @@ log = structlog.get_logger()
 
 GATHER_S = 0.02
 """How long a change waits for those that come with it."""
-BUSY_EVERY_S = 3.0
-"""How often the pages are written while many components change. Without a rest they would take a core."""
+BUSY_EVERY_S, _BUSY_SHARE = 1.5, 4
+"""While many components change, the writer rests so that it works a quarter of the time, or it would take a
+core. It does not rest beyond 1.5 s after the last write began."""
 WRITE_EVERY_S = 30.0
 """Half of what the page promises, so that writing may take its time."""
 _QUICK_S, _RESTING = 1.0, 1.8
@@ -126,9 +127,13 @@ class PageWriter:
                 metrics.WRITING_SECONDS.observe(time.monotonic() - changed_at)
             if self._pages.is_busy:
                 self._wake.set()  # files may be left over
-                # What staff write, such as an incident, ends the rest.
-                while time.monotonic() < began + BUSY_EVERY_S and self._written.texts == texts:  # noqa: ASYNC110
-                    await asyncio.sleep(0.1)
+                await self._rest(began, texts)
+
+    async def _rest(self, began: float, texts: WrittenTexts) -> None:
+        """Rests after a write that `began` with these `texts`, unless staff write new ones."""
+        share_s = _BUSY_SHARE * (time.monotonic() - began)
+        while time.monotonic() < began + min(share_s, BUSY_EVERY_S) and self._written.texts == texts:  # noqa: ASYNC110
+            await asyncio.sleep(0.1)
 
     async def _withdraw_sla(self) -> None:
         """What is no longer public goes at once, even while Kafka is away and the other pages stay."""

@@ -107,21 +107,47 @@ def test_no_page_is_older_than_a_minute_however_fast_things_change(tmp_path: Pat
         assert as_of is None or parse_instant(as_of[1]) > now - 60 * SECOND, page
 
 
-def test_while_many_components_flap_each_write_is_small_and_every_page_gets_its_turn(tmp_path: Path) -> None:
+def test_while_many_components_change_their_pages_come_first_in_the_order_of_the_changes(
+    tmp_path, monkeypatch
+):
+    monkeypatch.setattr("services.status.pages.page_folder._TURN_S", 0)
+    site = sites.site([helper.component(f"c{number}", "Shop", as_of=NOW) for number in range(23)])
+    pages = PageFolder(tmp_path)
+    pages.write(site)
+
+    def write_at(second, *failing):
+        nonlocal site
+        site = msgspec.structs.replace(site, written_at=NOW + second * SECOND)
+        for name in failing:
+            site = with_component(site, gone_down(site, name), site.written_at)
+        return pages.write(site, lambda: True)
+
+    def components_in(paths):
+        return [path.split("/")[2] for path in paths if "/components/" in path]
+
+    failing = [f"c{number}" for number in range(2, 23)]
+    site = with_component(site, msgspec.structs.replace(site.components["c1"], description=sites.same("New")))
+    writes = [write_at(1, *failing), write_at(2, "c0"), write_at(3), write_at(59)]
+    assert all("index.html" in paths for paths in writes[:2])
+    assert max(len(components_in(paths)) for paths in writes) == FILES_AT_LEAST
+    in_order = [name for name in (*failing, "c0") for _ in LANGUAGES]
+    assert [name for paths in writes for name in components_in(paths)] == in_order
+
+    assert components_in(write_at(60)) == ["c1"] * len(LANGUAGES)  # it has had no new condition
+    calm = write_at(71, "c1")
+    assert calm.index("it/components/c1/index.html") < calm.index("badge/c1.svg")
+
+
+def test_while_many_components_flap_every_other_page_gets_its_turn(tmp_path, monkeypatch):
+    monkeypatch.setattr("services.status.pages.page_folder._TURN_S", 0)
     site = sites.site([helper.component(f"c{number}", "Shop", as_of=NOW) for number in range(21)])
     pages = PageFolder(tmp_path)
     waiting = {path for path in pages.write(site) if path.endswith(".html")}
-    for now in range(NOW + 3 * SECOND, NOW + 60 * SECOND, 3 * SECOND):
+    for now in range(NOW + 60 * SECOND, NOW + 64 * SECOND, SECOND):
         for component in site.components.values():
             site = with_component(site, msgspec.structs.replace(component, since=now), now)
-        paths = pages.write(site, lambda: True)
-        assert "index.html" in paths
-        assert sum("/components/" in path for path in paths) <= FILES_AT_LEAST
-        waiting -= set(paths)
+        waiting -= set(pages.write(site, lambda: True))
     assert not waiting
-
-    calm = with_component(site, gone_down(site, "c7"), now + 11 * SECOND)
-    assert "it/components/c7/index.html" in pages.write(calm, lambda: True)[:-FILES_AT_LEAST]
 
 
 def test_a_deleted_page_is_written_again(tmp_path: Path) -> None:

@@ -148,6 +148,8 @@ async def test_pages_are_renewed_without_a_change_and_show_a_new_incident_at_onc
 async def test_a_busy_writer_rests_until_staff_write_and_then_finishes_unasked(pages, monkeypatch):
     monkeypatch.setattr(PageFolder, "is_busy", True)
     monkeypatch.setattr("services.status.pages.page_folder.FILES_AT_LEAST", 1)
+    monkeypatch.setattr("services.status.pages.page_folder._TURN_S", 0)
+    monkeypatch.setattr(page_writer, "_BUSY_SHARE", 1e9)
     monkeypatch.setattr(page_writer, "BUSY_EVERY_S", 3_600.0)
     monkeypatch.setattr(page_writer, "WRITE_EVERY_S", 3_600.0)
     pages.catch_up()
