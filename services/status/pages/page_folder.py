@@ -28,7 +28,7 @@ change."""
 _FORGOTTEN_PER_S, _BUSY_OVER, _RECENT_MOST = 3, 20, 50
 """Changes of components are counted up to 50, and three are forgotten each second. The page is busy while
 the count is over 20, which is for at most ten seconds after their pages have shown the last change."""
-_TURN_S = 1.2
+_TURN_S = 1.4
 """While the page is busy, a write goes on for so long before the front page gets its turn again."""
 _OVERVIEW_WAITS_MS, _OTHER_WAITS_MS = 15_000, 60_000
 """While the page is busy, a feed or the page of a group or day is written at most every 15 s. Any other page

@@ -33,7 +33,7 @@ def day_bars(component: Component, locale: Locale) -> Markup:
 
 def missing_days(component: Component) -> str:
     """An SVG path with a bar for each day before the component's first."""
-    return _whole_bars(DAYS - len(component.days))
+    return "".join(_whole_bar(index * _STEP + 1) for index in range(DAYS - len(component.days)))
 
 
 def summary(component: Component, locale: Locale) -> str:
@@ -145,11 +145,6 @@ def _shapes(day: Day, x: int) -> list[tuple[str, str]]:
     if day.corrected:
         shapes.append(("c", f"M{x} {_HEIGHT + 2}h3v3h-3z"))
     return shapes
-
-
-@lru_cache(maxsize=DAYS)
-def _whole_bars(count: int) -> str:
-    return "".join(_whole_bar(index * _STEP + 1) for index in range(count))
 
 
 def _whole_bar(x: int) -> str:

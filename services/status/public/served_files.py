@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable
-from contextlib import suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, suppress
 from pathlib import Path
+from threading import Semaphore
 
 from services.status.public.page_cache import SAFE_PATH, file_version
+
+_CLOSERS, _OPEN_FILES = ThreadPoolExecutor(4), Semaphore(32)
 
 
 def list_files(folder: Path, among: Iterable[str] | None = None) -> dict[str, tuple[int, int, int]]:
@@ -28,4 +32,16 @@ def write_whole(path: Path, data: bytes) -> None:
     except FileNotFoundError:
         path.parent.mkdir(parents=True, exist_ok=True)
         new.write_bytes(data)
-    new.replace(path)
+    with ExitStack() as afterwards:
+        # Whoever lets go of the old file last frees its blocks, and that can wait for the disk for longer
+        # than it takes to render a page. So the file is kept open, and another thread closes it.
+        with suppress(OSError):
+            afterwards.callback(_close_in_background, os.open(path, os.O_RDONLY))
+        new.replace(path)
+
+
+def _close_in_background(descriptor: int) -> None:
+    if _OPEN_FILES.acquire(blocking=False):
+        _CLOSERS.submit(os.close, descriptor).add_done_callback(lambda _: _OPEN_FILES.release())
+    else:
+        os.close(descriptor)

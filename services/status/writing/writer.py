@@ -26,7 +26,7 @@ from services.status.pages.page_folder import PageFolder
 from services.status.runtime.pauses import with_pauses
 from services.status.site.config import public_id
 from services.status.site.model import Site
-from services.status.writing.text_watcher import SHOWN_MS, TextWatcher, WrittenTexts
+from services.status.writing.text_watcher import SHOWN_MS, TextWatcher
 from shared.clock import Clock
 from shared.locales.locale import Language
 from shared.runtime.demonstration import read_step
@@ -127,13 +127,10 @@ class PageWriter:
                 metrics.WRITING_SECONDS.observe(time.monotonic() - changed_at)
             if self._pages.is_busy:
                 self._wake.set()  # files may be left over
-                await self._rest(began, texts)
-
-    async def _rest(self, began: float, texts: WrittenTexts) -> None:
-        """Rests after a write that `began` with these `texts`, unless staff write new ones."""
-        share_s = _BUSY_SHARE * (time.monotonic() - began)
-        while time.monotonic() < began + min(share_s, BUSY_EVERY_S) and self._written.texts == texts:  # noqa: ASYNC110
-            await asyncio.sleep(0.1)
+                rest_ends = began + min(_BUSY_SHARE * (time.monotonic() - began), BUSY_EVERY_S)
+                # What staff write, such as an incident, ends the rest.
+                while time.monotonic() < rest_ends and self._written.texts == texts:  # noqa: ASYNC110
+                    await asyncio.sleep(0.1)
 
     async def _withdraw_sla(self) -> None:
         """What is no longer public goes at once, even while Kafka is away and the other pages stay."""

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import re
 import threading
 from pathlib import Path
+from types import SimpleNamespace
 
 import msgspec
 import pytest
@@ -12,10 +14,12 @@ import pytest
 from garant.client.status.targets import Condition
 from garant.time import parse_instant
 from services.status.pages.page_folder import FILES_AT_LEAST, PageFolder
+from services.status.public import served_files
 from services.status.site.model import Component, Site
 from shared.locales.locale import LANGUAGES
 from tests.status import helper, sites
 from tests.status.sites import NOW
+from tests.waiting import until
 
 SECOND = 1_000
 
@@ -111,7 +115,7 @@ def test_while_many_components_change_their_pages_come_first_in_the_order_of_the
     tmp_path, monkeypatch
 ):
     monkeypatch.setattr("services.status.pages.page_folder._TURN_S", 0)
-    site = sites.site([helper.component(f"c{number}", "Shop", as_of=NOW) for number in range(23)])
+    site = sites.site([helper.component(f"c{number}", "Shop", as_of=NOW) for number in range(26)])
     pages = PageFolder(tmp_path)
     pages.write(site)
 
@@ -125,7 +129,7 @@ def test_while_many_components_change_their_pages_come_first_in_the_order_of_the
     def components_in(paths):
         return [path.split("/")[2] for path in paths if "/components/" in path]
 
-    failing = [f"c{number}" for number in range(2, 23)]
+    failing = [f"c{number}" for number in range(2, 26)]
     site = with_component(site, msgspec.structs.replace(site.components["c1"], description=sites.same("New")))
     writes = [write_at(1, *failing), write_at(2, "c0"), write_at(3), write_at(59)]
     assert all("index.html" in paths for paths in writes[:2])
@@ -220,3 +224,25 @@ def test_readers_never_see_half_a_page(tmp_path: Path) -> None:
     assert torn == []
     assert reads[0] > 0
     assert [path for path in tmp_path.rglob("*") if path.name.startswith(".")] == []
+
+
+async def test_replaced_files_are_closed_also_when_the_disk_falls_behind(tmp_path, monkeypatch):
+    closed, disk, close = [], threading.Event(), os.close
+    test_thread = threading.current_thread()
+
+    def close_slowly(descriptor):
+        if threading.current_thread() is not test_thread:
+            disk.wait()
+        closed.append(os.read(descriptor, 10))
+        close(descriptor)
+
+    monkeypatch.setattr(served_files, "os", SimpleNamespace(open=os.open, O_RDONLY=0, close=close_slowly))
+    try:
+        for number in range(41):
+            served_files.write_whole(tmp_path / "page", b"%d" % number)
+        assert len(closed) >= 8  # only 32 may stay open
+    finally:
+        disk.set()
+    await until(lambda: len(closed) == 40)
+    assert sorted(map(int, closed)) == list(range(40))
+    assert (tmp_path / "page").read_bytes() == b"40"

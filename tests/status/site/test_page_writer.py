@@ -164,6 +164,7 @@ async def test_a_busy_writer_rests_until_staff_write_and_then_finishes_unasked(p
         await until(lambda: list(pages.folder.glob("it/incidents/*/index.html")))
         assert not (pages.folder / "it/subscribe").exists()
         monkeypatch.setattr(page_writer, "BUSY_EVERY_S", 0.0)
+        pages.written.replace(WrittenTexts())  # ends the rest, but requests no write
         await until((pages.folder / "it/subscribe").exists)
 
 
