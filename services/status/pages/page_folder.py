@@ -22,9 +22,9 @@ from shared.locales.locale import Language
 OLD_AFTER_MS = 20_000
 """A page whose "as of" is older than this is written again. The writer comes back before any page is
 older than a minute."""
-FILES_AT_LEAST = 25
+FILES_AT_LEAST, _LATER_AT_LEAST = 25, 8
 """So many of the less urgent files are written each time, so that all get their turn however fast things
-change."""
+change. The smaller number applies while components' own pages wait with a new condition."""
 _FORGOTTEN_PER_S, _BUSY_OVER, _RECENT_MOST = 3, 20, 50
 """Changes of components are counted up to 50, and three are forgotten each second. The page is busy while
 the count is over 20, which is for at most ten seconds after their pages have shown the last change."""
@@ -96,14 +96,15 @@ class PageFolder:
             elif not is_current or self._is_old(file, site):
                 later.append(file)
         self._waiting = {file.path: self._waiting.get(file.path, site.written_at) for file in own}
-        own.sort(key=lambda file: self._waiting[file.path])
+        own.sort(key=lambda file: (self._waiting[file.path], file.language != language))
         if is_busy and is_outdated():
             later = [file for file in later if self._has_waited(file, site)]
         later.sort(key=lambda file: self._as_of(file) + (OLD_AFTER_MS if self._is_current(file) else 0))
         paths = list[str]()
-        for queue, at_least in ((urgent, len(urgent)), (own, FILES_AT_LEAST), (later, FILES_AT_LEAST)):
+        for queue in (urgent, own, later):
+            at_least = _LATER_AT_LEAST if queue is later and self._waiting else FILES_AT_LEAST
             for number, file in enumerate(queue):
-                is_due = number < at_least or (is_busy and time.monotonic() < turn_ends)
+                is_due = queue is urgent or number < at_least or (is_busy and time.monotonic() < turn_ends)
                 if not is_due and is_outdated():
                     break
                 self._write_file(file, site)

@@ -134,7 +134,8 @@ def test_while_many_components_change_their_pages_come_first_in_the_order_of_the
     writes = [write_at(1, *failing), write_at(2, "c0"), write_at(3), write_at(59)]
     assert all("index.html" in paths for paths in writes[:2])
     assert max(len(components_in(paths)) for paths in writes) == FILES_AT_LEAST
-    in_order = [name for name in (*failing, "c0") for _ in LANGUAGES]
+    in_other_languages = [name for name in failing for _ in LANGUAGES[1:]]
+    in_order = [*failing, *in_other_languages, *["c0"] * len(LANGUAGES)]
     assert [name for paths in writes for name in components_in(paths)] == in_order
 
     assert components_in(write_at(60)) == ["c1"] * len(LANGUAGES)  # it has had no new condition
