@@ -4,18 +4,24 @@ from __future__ import annotations
 
 import csv
 import io
-from collections.abc import Iterator, Mapping
-from typing import get_args
+from collections.abc import Mapping
+from typing import Any, get_args
 
 from garant.choices import Severity
 from garant.client.billing.credits import GoodwillSums
 from garant.client.reading import takes_json
-from garant.client.status.report import MonthReport, Report, ReportFigures, ReportResponses
+from garant.client.status.report import Report
 from shared.user_input.sheets.spreadsheet_output import as_text_cell
 
 CSV_FORMATS = {"comma": (",", "."), "semicolon": (";", "."), "decimal-comma": (";", ",")}
 """What stands between cells, and before decimals. A spreadsheet expects those of its computer's region."""
 SEVERITIES: tuple[Severity, ...] = get_args(Severity)
+_UPTIME_COLUMNS = (
+    *("uptime_percent", "promised_percent", "lowest_percent"),
+    *("periods_met", "periods_missed", "periods_unmeasured", "months_open"),
+)
+
+_Json = Mapping[str, Any]
 
 
 @takes_json
@@ -28,64 +34,59 @@ def write_report_csv(
     text = io.StringIO()
     writer = csv.writer(text, delimiter=delimiter)
     head = ("month", "provisional") if by == "month" else ("account", "name")
-    columns = [name for name, _ in _figures(report.total, report.total)]
+    # With thousands of rows, reading the JSON is several times quicker than reading the typed fields.
+    data: _Json = report if isinstance(report, dict) else report.model_dump()
+    columns = _figures(data["total"], data["total"])
     currencies = sorted(goodwill.total) if goodwill else []
     given = dict(goodwill.months if by == "month" else goodwill.accounts) if goodwill else {}
 
     def write(key: str, label: str, values: list[str | int | None]) -> None:
         sums = given.pop(key, {})
         values += [sums.get(currency, "0.00") for currency in currencies]
-        numbers = ("" if value is None else str(value).replace(".", decimal_mark) for value in values)
-        writer.writerow([as_text_cell(key), as_text_cell(label), *numbers])
+        if decimal_mark != ".":
+            values = [one.replace(".", decimal_mark) if isinstance(one, str) else one for one in values]
+        writer.writerow([as_text_cell(key), as_text_cell(label), *values])
 
     writer.writerow([*head, *columns, *(f"goodwill_{currency}" for currency in currencies)])
-    for row in report.months if by == "month" else report.customers:
-        if isinstance(row, MonthReport):
-            head = row.month, "yes" if row.is_provisional else "no"
+    for row in data["months" if by == "month" else "customers"]:
+        if by == "month":
+            head = row["month"], "yes" if row["is_provisional"] else "no"
         else:
-            head = row.account, names.get(row.account, "")
-        write(*head, [value for _, value in _figures(row, report.total)])
+            head = row["account"], names.get(row["account"], "")
+        write(*head, [*_figures(row, data["total"]).values()])
     for account in sorted(given):  # former customers can get goodwill, but have no other figures
         write(account, names.get(account, ""), [None] * len(columns))
     return text.getvalue().encode("utf-8-sig")  # without the mark, Excel garbles accents
 
 
-def _figures(row: ReportFigures, total: ReportFigures) -> Iterator[tuple[str, str | int | None]]:
-    """The name and the value of each column."""
-    yield "uptime_percent", row.uptime.uptime_percent
-    yield "promised_percent", row.uptime.promised_percent
-    yield "lowest_percent", row.uptime.lowest_percent
-    yield "periods_met", row.uptime.periods_met
-    yield "periods_missed", row.uptime.periods_missed
-    yield "periods_unmeasured", row.uptime.periods_unmeasured
-    yield "months_open", row.uptime.months_open
-    yield "measured_seconds", row.uptime.measured_ms // 1_000
-    yield "down_seconds", -(-row.uptime.down_ms // 1_000)
-    currencies = [one.currency for one in total.credits]
-    credits = {one.currency: one for one in row.credits}
-    for currency in currencies:
-        one = credits.get(currency)
-        yield f"fees_{currency}", one.fees if one else None
-        yield f"credits_{currency}", one.credits if one else None
-        yield f"credits_percent_of_fees_{currency}", one.percent_of_fees if one else None
-    yield from _outcomes("responses", row.responses)
-    yield "responses_in_time_percent", row.responses.in_time_percent
+def _figures(row: _Json, total: _Json) -> dict[str, str | int | None]:
+    """The value of each column, by its name. An older service omits the fields that are read with `get`."""
+    uptime, quota = row["uptime"], row["quota"]
+    columns = {name: uptime[name] for name in _UPTIME_COLUMNS}
+    columns["measured_seconds"] = uptime["measured_ms"] // 1_000
+    columns["down_seconds"] = -(-uptime["down_ms"] // 1_000)
+    own = {one["currency"]: one for one in row["credits"]}
+    credits = {one["currency"]: own.get(one["currency"]) for one in total["credits"]}
+    for currency, one in credits.items():
+        columns[f"fees_{currency}"] = one and one["fees"]
+        columns[f"credits_{currency}"] = one and one["credits"]
+        columns[f"credits_percent_of_fees_{currency}"] = one and one["percent_of_fees"]
+    _add_outcomes(columns, "responses", row["responses"])
+    columns["responses_in_time_percent"] = row["responses"]["in_time_percent"]
     for severity in SEVERITIES:
-        yield from _outcomes(f"responses_{severity}", row.responses_by_severity.get(severity))
-    yield "quota_used_minutes", row.quota.used_minutes
-    yield "quota_included_minutes", row.quota.included_minutes
-    yield "quota_years_exceeded", row.quota.years_exceeded
+        _add_outcomes(columns, f"responses_{severity}", row["responses_by_severity"].get(severity))
+    for name in ("used_minutes", "included_minutes", "years_exceeded"):
+        columns[f"quota_{name}"] = quota[name]
     # All or none of these, so that each keeps its place.
-    if total.resolutions or total.uptime.termination_rights or any(one.late_credits for one in total.credits):
-        yield "termination_rights", row.uptime.termination_rights
-        yield from _outcomes("resolutions", row.resolutions)
-        for currency in currencies:
-            one = credits.get(currency)
-            yield f"late_credits_{currency}", (one.late_credits or "0.00") if one else None
+    has_late_credits = any(one.get("late_credits") for one in total["credits"])
+    if total.get("resolutions") or total["uptime"].get("termination_rights") or has_late_credits:
+        columns["termination_rights"] = uptime.get("termination_rights", 0)
+        _add_outcomes(columns, "resolutions", row.get("resolutions"))
+        for currency, one in credits.items():
+            columns[f"late_credits_{currency}"] = one and (one.get("late_credits") or "0.00")
+    return columns
 
 
-def _outcomes(prefix: str, responses: ReportResponses | None) -> Iterator[tuple[str, int]]:
-    yield f"{prefix}_in_time", responses.in_time if responses else 0
-    yield f"{prefix}_late", responses.late if responses else 0
-    yield f"{prefix}_unanswered", responses.unanswered if responses else 0
-    yield f"{prefix}_waiting", responses.waiting if responses else 0
+def _add_outcomes(columns: dict[str, Any], prefix: str, responses: _Json | None) -> None:
+    for name in ("in_time", "late", "unanswered", "waiting"):
+        columns[f"{prefix}_{name}"] = responses[name] if responses else 0

@@ -6,10 +6,12 @@ from collections.abc import Mapping
 from datetime import date
 from typing import NamedTuple
 
-from garant.client.status.report import MONTHS_MOST, CustomerReport, MonthReport, Report, ReportFigures
+from msgspec import Raw, json
+
+from garant.client.status.report import MONTHS_MOST, MonthReport, Report, ReportFigures
 from garant.errors import InvalidRequest, NotFound
 from services.sla.figures.report_store import ReportStore, StoredAccount, month_number
-from services.sla.figures.report_tally import Tally, figures_of, sum_tallies
+from services.sla.figures.report_tally import Tally, dump_figures, figures_of, sum_tallies
 from services.sla.projections.measures.periods import month_name
 from shared.calendar import add_months
 
@@ -40,6 +42,18 @@ def read_report(
 ) -> Report:
     """The report from the month `first` to the month `last`, as of `now` (ms). Raises InvalidRequest,
     NotFound for an account that has no figures in any month, and Unavailable."""
+    return Report.model_validate_json(encode_report(store, now, first, last, account, page))
+
+
+def encode_report(
+    store: ReportStore,
+    now: int,
+    first: date | None,
+    last: date | None,
+    account: str | None,
+    page: CustomerPage,
+) -> bytes:
+    """The result of `read_report` as JSON, which is written without building a model for each customer."""
     store.refresh(now, _REFRESH_S)
     stored = store.read()
     period = _months_of_period(first, last, stored.present)
@@ -50,7 +64,7 @@ def read_report(
         accounts, totals = {account: accounts[account]}, accounts[account].months
     tallies = {month: totals.get(month) or Tally() for month in period}
     ranked = _rank_accounts(accounts, period, page)
-    return Report(
+    report = Report(
         first_month=month_name(period[0]),
         last_month=month_name(period[-1]),
         earliest_month=month_name(min(totals)) if totals else None,
@@ -70,8 +84,10 @@ def read_report(
             for month, tally in tallies.items()
         ],
         customer_count=len(ranked),
-        customers=[_customer(name, accounts[name], period) for name in ranked[page.offset :][: page.limit]],
+        customers=[],
     )
+    customers = [_customer(name, accounts[name], period) for name in ranked[page.offset :][: page.limit]]
+    return json.encode(report.model_dump(mode="json") | {"customers": customers})
 
 
 def _months_of_period(first: date | None, last: date | None, present: date) -> list[date]:
@@ -104,6 +120,6 @@ def _rank_accounts(
     return sorted(sorted(urgencies), key=urgencies.__getitem__, reverse=True)
 
 
-def _customer(account: str, stored: StoredAccount, period: list[date]) -> CustomerReport:
-    tallies = (tally for month, tally in stored.months.items() if period[0] <= month <= period[-1])
-    return CustomerReport(account=account, **figures_of(sum_tallies(tallies)))
+def _customer(account: str, stored: StoredAccount, period: list[date]) -> Raw:
+    tallies = filter(None, map(stored.months.get, period))
+    return Raw(json.encode(dump_figures(sum_tallies(tallies)) | {"account": account}))

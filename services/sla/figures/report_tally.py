@@ -8,8 +8,9 @@ from fractions import Fraction
 from typing import Any, get_args
 
 from msgspec import Struct
+from msgspec.structs import astuple
 
-from garant.client.status.report import ReportCredits, ReportQuota, ReportResponses, ReportUptime
+from garant.client.status.report import ReportFigures
 from garant.events import Severity
 from garant.money import format_amount, round_half_up
 from services.sla.projections.promises.uptime import format_percent
@@ -70,76 +71,84 @@ def add_count(counts: dict[str, int], key: str, number: int) -> None:
 
 
 def sum_tallies(tallies: Iterable[Tally]) -> Tally:
-    total = Tally()
-    for tally in tallies:
-        total.add(tally)
-    return total
+    """Adds field by field, which is several times quicker than `Tally.add` for each tally."""
+    columns = zip(*map(astuple, tallies), strict=True)
+    return Tally(*[sum(one) if isinstance(one[0], int) else _sum_counts(one) for one in columns])
+
+
+def _sum_counts(column: Iterable[dict[str, int]]) -> Any:
+    sums: dict[str, int] = {}
+    for counts in filter(None, column):
+        for key in counts:
+            sums[key] = sums.get(key, 0) + counts[key]
+    return sums if all(sums.values()) else {key: number for key, number in sums.items() if number}
 
 
 def figures_of(tally: Tally) -> dict[str, Any]:
     """The fields of `ReportFigures`."""
-    severities = {key.partition(" ")[0] for key in tally.responses}
+    return dict(ReportFigures(**dump_figures(tally)))
+
+
+def dump_figures(tally: Tally) -> dict[str, Any]:
+    """The JSON of `ReportFigures`. For thousands of customers, models would take longer than all the rest."""
+    responses, by_severity = dict.fromkeys(COUNTED_OUTCOMES, 0), dict[str, dict[str, int]]()
+    for key, number in tally.responses.items():
+        severity, outcome = key.split()
+        by_severity.setdefault(severity, {})[outcome] = number
+        responses[outcome] += number
     return {
         "uptime": _uptime(tally),
         "credits": [_credits(tally, currency) for currency in sorted({*tally.fees, *tally.credits})],
-        "responses": _responses(tally, _SEVERITIES),
-        "responses_by_severity": {one: _responses(tally, (one,)) for one in _SEVERITIES if one in severities},
-        "resolutions": _outcomes(*(tally.resolutions.get(one, 0) for one in COUNTED_OUTCOMES))
-        if tally.resolutions
-        else None,
-        "quota": ReportQuota(
-            used_minutes=tally.used_minutes,
-            included_minutes=tally.included_minutes,
-            years_exceeded=tally.years_exceeded,
-        ),
+        "responses": _outcomes(**responses),
+        "responses_by_severity": {
+            one: _outcomes(**by_severity[one]) for one in _SEVERITIES if one in by_severity
+        },
+        "quota": {
+            "used_minutes": tally.used_minutes,
+            "included_minutes": tally.included_minutes,
+            "years_exceeded": tally.years_exceeded,
+        },
+        "resolutions": _outcomes(**tally.resolutions) if tally.resolutions else None,
     }
 
 
-def _uptime(tally: Tally) -> ReportUptime:
-    measured_ms = sum(tally.measured_ms.values())
-    promised = sum(
-        (Fraction(Decimal(percent)) * ms for percent, ms in tally.measured_ms.items()), Fraction(0)
-    )
-    return ReportUptime(
-        measured_ms=measured_ms,
-        down_ms=tally.down_ms,
-        uptime_percent=format_percent(measured_ms - tally.down_ms, measured_ms) if measured_ms else None,
-        promised_percent=(
-            format_percent(promised.numerator, promised.denominator * 100 * measured_ms)
-            if measured_ms
-            else None
-        ),
-        promises=sorted(tally.measured_ms, key=Decimal),
-        lowest_percent=min(tally.percents, key=Decimal, default=None),
-        periods_met=tally.periods_met,
-        periods_missed=tally.periods_missed,
-        periods_unmeasured=tally.periods_unmeasured,
-        months_open=tally.months_open,
-        termination_rights=tally.termination_rights,
-    )
+def _uptime(tally: Tally) -> dict[str, Any]:
+    measured_ms, promised, scale = sum(tally.measured_ms.values()), 0, 1
+    for percent, ms in tally.measured_ms.items():  # the sum is promised / scale; Fraction is slow
+        numerator, denominator = Decimal(percent).as_integer_ratio()
+        promised, scale = promised * denominator + numerator * ms * scale, scale * denominator
+    return {
+        "measured_ms": measured_ms,
+        "down_ms": tally.down_ms,
+        "uptime_percent": format_percent(measured_ms - tally.down_ms, measured_ms) if measured_ms else None,
+        "promised_percent": format_percent(promised, scale * 100 * measured_ms) if measured_ms else None,
+        "promises": sorted(tally.measured_ms, key=Decimal),
+        "lowest_percent": min(tally.percents, key=Decimal, default=None),
+        "periods_met": tally.periods_met,
+        "periods_missed": tally.periods_missed,
+        "periods_unmeasured": tally.periods_unmeasured,
+        "months_open": tally.months_open,
+        "termination_rights": tally.termination_rights,
+    }
 
 
-def _credits(tally: Tally, currency: str) -> ReportCredits:
+def _credits(tally: Tally, currency: str) -> dict[str, Any]:
     fees, credits = tally.fees.get(currency, 0), tally.credits.get(currency, 0)
-    return ReportCredits(
-        currency=currency,
-        fees=format_amount(fees),
-        credits=format_amount(credits),
-        percent_of_fees=format_amount(round_half_up(Fraction(credits * 10_000, fees))) if fees else None,
-        late_credits=format_amount(late) if (late := tally.late_credits.get(currency)) else None,
-    )
+    return {
+        "currency": currency,
+        "fees": format_amount(fees),
+        "credits": format_amount(credits),
+        "percent_of_fees": format_amount(round_half_up(Fraction(credits * 10_000, fees))) if fees else None,
+        "late_credits": format_amount(late) if (late := tally.late_credits.get(currency)) else None,
+    }
 
 
-def _responses(tally: Tally, severities: tuple[Severity, ...]) -> ReportResponses:
-    return _outcomes(*(tally.count_responses(one, severities) for one in COUNTED_OUTCOMES))
-
-
-def _outcomes(in_time: int, late: int, unanswered: int, waiting: int) -> ReportResponses:
-    decided = in_time + late + unanswered
-    return ReportResponses(
-        in_time=in_time,
-        late=late,
-        unanswered=unanswered,
-        waiting=waiting,
-        in_time_percent=format_percent(in_time, decided)[:-2] if decided else None,  # one decimal, floored
-    )
+def _outcomes(met: int = 0, late: int = 0, missed: int = 0, waiting: int = 0) -> dict[str, Any]:
+    decided = met + late + missed
+    return {
+        "in_time": met,
+        "late": late,
+        "unanswered": missed,
+        "waiting": waiting,
+        "in_time_percent": format_percent(met, decided)[:-2] if decided else None,  # one decimal, floored
+    }

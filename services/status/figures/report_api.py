@@ -11,7 +11,7 @@ from fastapi import APIRouter, Query, Response
 
 from garant.client.status.report import Report
 from garant.errors import Unavailable
-from services.sla.figures.report import CustomerPage, read_report
+from services.sla.figures.report import CustomerPage, encode_report
 from services.sla.figures.report_store import ReportStore
 from shared.clock import Clock
 from shared.web.api import AnyId
@@ -42,9 +42,9 @@ def report_routes(store: ReportStore, clock: Clock) -> APIRouter:
         """Uptime, credits, first responses and quota, in all, by month and by customer. Unless told, it
         covers the last twelve months that have ended."""
         page = CustomerPage(search, frozenset(also or ()), offset, limit)
-        report = read_report(store, clock(), _first_day(first), _first_day(last), account, page)
+        report = encode_report(store, clock(), _first_day(first), _first_day(last), account, page)
         # FastAPI would write it on the event loop, which the public page needs.
-        return Response(report.model_dump_json(), media_type="application/json")
+        return Response(report, media_type="application/json")
 
     return routes
 

@@ -12,7 +12,7 @@ from fastapi.responses import Response
 
 from garant.client import RequestRefused
 from garant.client.billing.credits import SUM_GOODWILL, GoodwillSums
-from garant.client.billing.customers import LIST_CUSTOMERS
+from garant.client.billing.customers import GET_CUSTOMER_NAMES, LIST_CUSTOMERS
 from garant.client.status.report import GET_REPORT, Report
 from garant.client.tokens import TokenMissing
 from services.console.screens.reports.charts import draw_charts
@@ -134,6 +134,9 @@ def _read_goodwill(request: RequestContext, report: Report) -> GoodwillSums | No
 
 def _read_names(request: RequestContext, account: str | None) -> dict[str, str]:
     try:
+        if account is None:
+            with ignore_refusal(404):  # an older billing has no such route
+                return request.billing.call(GET_CUSTOMER_NAMES)
         return {row.account: row.name for row in request.billing.read_all(LIST_CUSTOMERS, account=account)}
     except (RequestRefused, TokenMissing):
         return {}  # a file with ids is better than none
