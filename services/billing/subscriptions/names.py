@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from datetime import date
 
-from sqlalchemy import Connection, case, exists, func, select
+from sqlalchemy import Connection, exists, func, select
 
 from garant.client.billing.subscriptions import SubscriptionName
 from services.billing.subscriptions.store import read_subscriptions
@@ -23,8 +23,7 @@ def find_names(connection: Connection, search: str, ids: list[str], today: date)
     sold = product_names.alias()
     products = select(sold.c.product).where(sold.c.subscription == other.subscription).correlate_except(sold)
     twins = siblings.where(func.coalesce(products.scalar_subquery(), "") == product)
-    shared_names = select(customers.c.name).group_by(customers.c.name).having(func.count() > 1)
-    details = case((customers.c.name.in_(shared_names.correlate(None)), customers.c.details)).label("details")
+    details = customers.c.details
     text = name + " " + product + " " + c.account + " " + c.subscription
     query = (
         select(
@@ -36,11 +35,15 @@ def find_names(connection: Connection, search: str, ids: list[str], today: date)
         .order_by(c.subscription != search, func.length(name) if search else name, c.subscription)
     )
     rows = connection.execute((query.where(c.subscription.in_(ids)) if ids else query).limit(100)).all()
+    among = select(customers.c.name).where(customers.c.name.in_({row.customer for row in rows}))
+    shared_names = set(connection.scalars(among.group_by(customers.c.name).having(func.count() > 1)))
     found = read_subscriptions(connection, [row.subscription for row in rows])
     return [
         SubscriptionName(
             **{field: value for field, value in row._asdict().items() if field != "details"},
-            town=row.details and json.loads(row.details).get("town", ""),
+            town=json.loads(row.details).get("town", "")
+            if row.details and row.customer in shared_names
+            else None,
             plan=one.plan_on(max(today, one.started.starts_on)),
             ends_on=one.ends_on,
         )

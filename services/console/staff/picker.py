@@ -46,6 +46,7 @@ class Picker(ABC):
         self._request, self.is_away = request, False
         self._names: dict[str, str] = {}
         self._asked: set[str] = set()
+        self._found: dict[str, dict[str, str] | None] = {}
         self.candidates: dict[str, list[Option]] = {}
         """For each field that `read` has refused, what may have been meant."""
 
@@ -73,7 +74,9 @@ class Picker(ABC):
 
     def search(self, text: str) -> dict[str, str]:
         """The names, by id, of what `text` finds. Short names come first, since no more typing finds them."""
-        found = self._search("".join(filter(str.isprintable, " ".join(text.split())))[:100])
+        if text not in self._found:  # reading a typed name asks for it several times
+            self._found[text] = self._search("".join(filter(str.isprintable, " ".join(text.split())))[:100])
+        found = self._found[text]
         self.is_away |= found is None
         ranked = sorted((found or {}).items(), key=lambda one: (len(one[1]) if text else 0, one[1].lower()))
         return dict(ranked)
@@ -220,7 +223,7 @@ class TargetOptions(Picker):
 
     def __init__(self, request: PageContext, status: ServiceClient, sources: Iterable[str]) -> None:
         super().__init__(request)
-        self._status, self._sources = status, set(sources)
+        self._status, self._sources, self._allowed = status, set(sources), dict[str, str]()
         self.unknown_text = "target_unknown" if "file" in self._sources else "pick_unknown"
 
     @cached_property
@@ -230,11 +233,16 @@ class TargetOptions(Picker):
 
     @cached_property
     def _known(self) -> TargetNames:
-        return TargetNames({one.target: one.name for one in self.offered})
+        return TargetNames(self._allowed | {one.target: one.name for one in self.offered})
 
     def allow(self, ids: Iterable[str]) -> None:
         """Lets these ids be typed without a question, whether they are configured or not."""
-        self._known = TargetNames({id: id for id in ids} | dict(self._known.names))
+        self._allowed |= {id: id for id in ids}
+        vars(self).pop("_known", None)
+
+    def check_service(self) -> None:
+        """Sets `is_away` with a call that is quick however many targets there are."""
+        self._call(state="down", limit=1)
 
     def _search(self, text: str) -> dict[str, str] | None:
         return {one.target: one.name for one in self._call(q=text, limit=200)}

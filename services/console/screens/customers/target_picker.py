@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cached_property
 
 from fastapi import HTTPException
 from fastapi.responses import Response
 
+from garant.client.status.targets import TargetResponse
 from services.console.screens.customers.screen import SCREEN
 from services.console.staff.picker import TargetOptions, Unknown
 from services.console.staff.request import RequestContext, StaffRequest
@@ -36,8 +38,22 @@ class TargetPicker:
         kind = "targets" if "file" in sources else "console-targets"
         self._options.candidates = request.pickers[kind].candidates
         request.pickers[kind] = self._options  # so that the page need not read the names again
-        self.offered, self.is_away = self._options.offered, self._options.is_away
-        self.probed = {one.target: one.name for one in self.offered}
+        self._options.check_service()
+
+    @property
+    def is_away(self) -> bool:
+        """Whether the status service has failed to answer any call so far."""
+        return self._options.is_away
+
+    @property
+    def offered(self) -> list[TargetResponse]:
+        """All targets of the `sources`. Reading thousands takes seconds, so most forms do without."""
+        return self._options.offered
+
+    @cached_property
+    def probed(self) -> dict[str, str]:
+        """The names of the `offered` targets, by id."""
+        return {one.target: one.name for one in self.offered}
 
     @property
     def picked(self) -> list[str]:

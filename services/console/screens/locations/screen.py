@@ -31,10 +31,10 @@ def is_local(url: str | None) -> bool:
 def read_settings(request: RequestContext, picker: TargetPicker, *, is_monitor: bool) -> dict[str, Any]:
     """The fields that adding and changing a location have in common, as the status service takes them."""
     form = request.form
+    # An agent needs a check to run.
+    every = [one.target for one in picker.offered if is_monitor or one.checks] if "all" in form.values else []
     if "all" in form.values and picker.is_away:  # an empty list would take all targets from the location
         form.refuse("targets", "targets_away")
-    # An agent needs a check to run.
-    every = [one.target for one in picker.offered if is_monitor or one.checks]
     settings: dict[str, Any] = {"targets": every if "all" in form.values else picker.read("refuse")}
     if is_monitor:
         minutes = form.number("silent_after_minutes", 1, 10_080) if "sign_of_life" in form.values else 0
