@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from sqlalchemy import Connection
+from msgspec import json
+from sqlalchemy import Connection, select
 
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.store import current_seller
 from services.billing.subscriptions.store import read_subscriptions
-from services.billing.tables import BRANDS
+from services.billing.tables import BRANDS, subscription_events
 
 
 def list_account_currencies(connection: Connection, rules: InvoicingRules) -> list[str]:
@@ -19,6 +20,13 @@ def list_account_currencies(connection: Connection, rules: InvoicingRules) -> li
     except InvoiceBlocked:
         return []
     return list(seller.accounts) if seller else []
+
+
+def read_sold_currencies(connection: Connection) -> set[str]:
+    """The currencies of all subscriptions, which only their first events name."""
+    event = subscription_events.c.event
+    found = connection.scalars(select(event).where(event.contains("SubscriptionStarted"))).all()
+    return {one["currency"] for one in map(json.decode, found) if one["type"] == "SubscriptionStarted"}
 
 
 def choose_currency(of_subscriptions: Collection[str], of_accounts: Sequence[str]) -> str | None:

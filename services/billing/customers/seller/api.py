@@ -31,8 +31,11 @@ from services.billing.customers.seller.store import (
     with_chosen_issuer,
 )
 from services.billing.invoices.seller_preview import SellerPreview, preview_seller
-from services.billing.subscriptions.currencies import choose_currency, list_account_currencies
-from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
+from services.billing.subscriptions.currencies import (
+    choose_currency,
+    list_account_currencies,
+    read_sold_currencies,
+)
 from services.billing.tables import BRANDS, iban_changes
 from services.billing.transfers.switch_issuer import switch_issuer
 from shared.calendar import local_date
@@ -68,9 +71,7 @@ def seller_routes(
     def currencies() -> CurrenciesResponse:
         """Shows the currency to offer for a new subscription."""
         with read_transaction(engine) as connection:
-            accounts = list_account_currencies(connection, rules)
-            pages = read_subscription_pages(connection, list_subscription_ids(connection))
-            sold = {one.started.currency for page in pages for one in page.values()}
+            accounts, sold = list_account_currencies(connection, rules), read_sold_currencies(connection)
             currency = BRANDS.read(connection).currency or choose_currency(sold, accounts)
         return CurrenciesResponse(currency=currency, in_use=sorted({*sold, *accounts}))
 
