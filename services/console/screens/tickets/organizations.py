@@ -8,7 +8,7 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
-from garant.client.billing.customers import LIST_CUSTOMERS
+from garant.client.billing.customers import GET_CUSTOMER_NAMES
 from garant.client.support.help_desks import (
     GET_HELP_DESKS,
     LIST_ORGANIZATIONS,
@@ -28,10 +28,10 @@ _SHOWN_MOST = 50
 @SCREEN.get("/organizations")
 def list_organizations(request: StaffRequest, q: str = "", start: int = 0) -> Response:
     """First those whose tickets wait, then those with a suggestion, and the matched ones last."""
-    customers = request.start(lambda: request.billing.read_all(LIST_CUSTOMERS, limit=1_000))
+    customers = request.start(lambda: request.billing.call(GET_CUSTOMER_NAMES))
     rows = request.support.read_all(LIST_ORGANIZATIONS, limit=1_000)
     rows = [one for one in rows if fold_text(q) in fold_text(one.name)]
-    suggested = suggest_accounts(rows, {one.account: one.name for one in customers() or ()})
+    suggested = suggest_accounts(rows, customers() or {})
     rows.sort(
         key=lambda one: (
             -one.waiting,
