@@ -28,6 +28,10 @@ def lengthen_idle_fetches(consumer: AIOKafkaConsumer) -> None:
 
     async def send_or_wait(node: int, request: Any, **options: Any) -> Any:
         nonlocal previous, waiting
+        if isinstance(request, FetchRequest) and (task := asyncio.current_task()):
+            # A fetcher that is woken just as this task ends takes the broker for busy, and would send its
+            # next fetch only after its timeout of ten seconds. So it is woken once more.
+            task.add_done_callback(lambda _: fetcher._notify(fetcher._wait_consume_future))
         if not isinstance(request, FetchRequest) or request._max_wait_ms < _SHORTEST_MS:
             return await send(node, request, **options)
         before, previous = previous, {(topic, start) for topic, starts in request.topics for start in starts}
