@@ -122,9 +122,8 @@ def target_routes(
         listing = views.list_down if page.state is Condition.DOWN else views.list_targets
         found = [
             view
-            for view in listing(clock())
+            for view in (views.list_among(page.target, clock()) if page.target else listing(clock()))
             if (page.state is None or view.condition == page.state)
-            and (not page.target or view.target in page.target)
             and (not page.q or matches(page.q, f"{view.name} {view.target} {view.host or ''}"))
         ]
         response.headers["Garant-Total"] = str(len(found))

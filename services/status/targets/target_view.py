@@ -107,6 +107,12 @@ class TargetViews:
             one for one in self._list(self.perhaps_not_up(now_ms), now_ms) if one.condition is Condition.DOWN
         ]
 
+    def list_among(self, names: Iterable[str], now_ms: int) -> list[TargetView]:
+        """Those of `list_targets` that have one of these ids. It is quick however many others there are."""
+        state = self._projection.state
+        known = (state.targets, state.configured, state.declared)
+        return self._list({name for name in names if any(name in one for one in known)}, now_ms)
+
     def _list(self, names: Iterable[str], now_ms: int) -> list[TargetView]:
         found = (self.find(name, now_ms) for name in names)
         listed = (one for one in found if one and _is_listed(one, now_ms))

@@ -42,6 +42,8 @@ def test_targets_that_are_not_simply_up_get_a_closer_look():
     )
     some = TestClient(api).get("/measuring", params={"target": names}).json()
     assert some == {name: everything[name] for name in names[:4]}
+    listed = [one for one in views.list_targets(NOON) if one.target in names]
+    assert views.list_among(names * 2, NOON) == listed != []
 
 
 def test_budgets_that_the_collector_leaves_out_are_freed_all_the_same():
