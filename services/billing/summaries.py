@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from datetime import date
+from datetime import date, timedelta
 from functools import cached_property, lru_cache, partial
 from hashlib import sha256
 from itertools import islice
@@ -24,7 +24,7 @@ from garant.time import Instant
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.store import current_seller
 from services.billing.customers.store import list_names
-from services.billing.invoices.schedule import scan_pending_invoices
+from services.billing.invoices.schedule import find_pending_places, scan_pending_invoices
 from services.billing.invoices.waiting_terms import list_waiting_terms, sum_waiting
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.accepted_terms import accepted_terms
@@ -41,6 +41,8 @@ from shared.user_input.words import fold_text
 
 Promises = dict[str | None, tuple[int, str]]
 """By target, to how many subscriptions its uptime is promised, and the account of the first."""
+DRAFTS_AHEAD = timedelta(days=32)
+"""How far ahead the summaries know the order of drafts. The console lists those of the coming 31 days."""
 
 
 class NextInvoice(NamedTuple):
@@ -73,6 +75,8 @@ class Summary(Struct, frozen=True, gc=False):
     """Its `SubscriptionSummary` as JSON."""
     name: str = ""
     """The customer's name, or its account if it has none."""
+    place: str = ""
+    """The `PendingInvoice.place` of its next invoice, if that is due within `DRAFTS_AHEAD`."""
 
 
 @lru_cache(maxsize=20_000)  # after a change nearly all are as before, and building them takes longest
@@ -208,7 +212,7 @@ def _summarize(
     all_count = all(terms.uptime for one in versions.versions for terms in one.terms.of_all_plans())
     invoices = {one.subscription: one for one in _read_next_invoices(connection, rules, now, among)}
     waiting = {} if rules.credits_only else dict(_read_waiting(connection, rules, among))
-    summaries = {}
+    places, summaries = find_pending_places(connection, rules, today + DRAFTS_AHEAD, among), {}
     for page in read_subscription_pages(
         connection, list_subscription_ids(connection) if among is None else among
     ):
@@ -222,7 +226,9 @@ def _summarize(
             account, starts_on = one.started.account, one.started.starts_on
             listed = summarize_subscription(one, today).model_dump_json()
             billed, name = (invoices.get(id), waiting.get(id)), names.get(account, account)
-            summaries[id] = Summary(account, targets, or_later, promised, *billed, starts_on, listed, name)
+            summaries[id] = Summary(
+                account, targets, or_later, promised, *billed, starts_on, listed, name, places.get(id, "")
+            )
     return summaries
 
 

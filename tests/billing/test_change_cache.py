@@ -32,6 +32,7 @@ from services.billing.tables import (
     ledger_entries,
 )
 from services.billing.transfers.jobs import plan_transfers
+from shared.calendar import local_date
 from shared.database import write_transaction
 from tests.billing.helper import ON_BOTH, RULES, credit
 from tests.billing.random_steps import IDS, hold, random_steps
@@ -130,6 +131,10 @@ def test_after_each_random_step_what_is_kept_equals_a_fresh_reading(billing, kin
         assert [one["credit"] for one in http.get("/held").json()] == list(billing.held_amounts())
         pending = billing.read(list_pending_invoices, RULES, now)
         assert kept[1].to_invoice == [one.subscription.id for one in pending]
+        through = local_date(now, RULES.zone) + timedelta(days=31)
+        coming = [one.place for one in billing.read(list_pending_invoices, RULES, now, through)]
+        page = http.get("/drafts", params={"through": through, "after": min(coming, default=""), "limit": 2})
+        assert [f"{one['term_start']}/{one['subscription']}" for one in page.json()] == coming[1:3]
         blocked = sum(one["invoices"] for one in http.get("/overview").json()["blocked"])
         assert blocked == sum(one.blocked_by is not None for one in pending)
         seen += [kept] * (kept not in seen)

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from datetime import timedelta
+from heapq import nsmallest
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Query, Response
 from msgspec import structs
-from sqlalchemy import Engine, Row
+from sqlalchemy import Connection, Engine, Row
 
 from garant.client.billing.credits import LedgerEntryResponse
 from garant.client.billing.invoices import (
@@ -25,6 +26,7 @@ from garant.client.billing.invoices import (
 from garant.client.billing.subscriptions import CancellationPreview
 from garant.errors import InvalidRequest
 from garant.money import parse_amount
+from garant.time import Instant
 from services.billing import metrics
 from services.billing.credits.balances import LedgerEntry
 from services.billing.customers.parties import InvoicingRules
@@ -47,7 +49,7 @@ from services.billing.invoices.store import Invoice, list_invoices, read_documen
 from services.billing.invoices.undelivered import list_undelivered, resend_document
 from services.billing.subscriptions.state import apply_event
 from services.billing.subscriptions.store import check_account, check_subscription, read_subscription
-from services.billing.summaries import read_summaries
+from services.billing.summaries import DRAFTS_AHEAD, read_summaries
 from shared.calendar import add_months, local_date, month_of
 from shared.database import Clock, read_transaction
 from shared.requests.billing.invoices import (
@@ -147,8 +149,6 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
         come first.
         """
         with read_transaction(engine) as connection:
-            is_kept = page.only_final and page.account is None and page.through is None  # what Today asks for
-            among = read_summaries(connection, rules, clock()).with_final_invoice if is_kept else None
             pending = list_pending_invoices(
                 connection,
                 rules,
@@ -158,7 +158,7 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
                 page.after,
                 page.limit + 1,
                 only_final=page.only_final,
-                among=among,
+                among=_choose_drafts(connection, rules, clock(), page),
             )
             return [
                 describe_pending(one, preview_invoice(connection, one.subscription, one.term, rules))
@@ -178,6 +178,20 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
         return VoidedResponse(voided=number, replaced_by=replacement)
 
     return routes
+
+
+def _choose_drafts(
+    connection: Connection, rules: InvoicingRules, now: Instant, page: DraftQuery
+) -> list[str] | None:
+    """Returns the subscriptions that a page of drafts can have, or None if the summaries cannot tell."""
+    latest = local_date(now, rules.zone) + DRAFTS_AHEAD
+    if page.account is not None or (page.through and (page.only_final or page.through > latest)):
+        return None
+    summaries = read_summaries(connection, rules, now)
+    if page.only_final:
+        return summaries.with_final_invoice
+    later = ((one.place, id) for id, one in summaries.by_id.items() if one.place > page.after)
+    return [id for _, id in nsmallest(page.limit + 1, later)]
 
 
 def _check_invoiced_here(rules: InvoicingRules) -> None:
