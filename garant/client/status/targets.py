@@ -191,11 +191,12 @@ class GroupResponse(Answer):
 
 class ProbingResponse(Answer):
     """The probe locations and status page groups that can be chosen for a target, and the number of targets
-    in each state."""
+    in each state and at each location."""
 
     locations: list[LocationResponse]
     groups: list[GroupResponse]
     states: dict[str, int]
+    targets_by_location: dict[str, int] | None = None
 
 
 class MeasuringProblems(Answer):

@@ -4,6 +4,7 @@ something, and correct what was measured."""
 from __future__ import annotations
 
 import secrets
+from collections import Counter
 from collections.abc import Iterable
 from itertools import islice
 from typing import Annotated, Any
@@ -101,8 +102,8 @@ def target_routes(
     async def probing() -> ProbingResponse:
         """The locations that report on Kafka, the groups of the status page, and the number of targets by
         state. Added locations are left out, so that no target gets one by default."""
-        states = dict.fromkeys(Condition, 0)
-        for view in views.list_targets(clock()):
+        states, listed = dict.fromkeys(Condition, 0), views.list_targets(clock())
+        for view in listed:
             states[view.condition] += 1
         return ProbingResponse(
             locations=[
@@ -111,6 +112,7 @@ def target_routes(
             ],
             groups=[GroupResponse(group=one.id, name=dict(one.name)) for one in projection.config.groups],
             states={condition.value: count for condition, count in states.items()},
+            targets_by_location=Counter(name for view in listed if view.source for name in view.locations),
         )
 
     @routes.get("/targets", responses=PAGED)
@@ -329,7 +331,7 @@ def _target_fields(view: TargetView, month: Month | None, projection: PageProjec
         "promised_percent": month and month.target_percent,
         "interval_s": settings and settings.interval_s,
         "checks": describe_checks(view.checks, own.event.options if own else ()),
-        "locations": list(settings.locations if settings else {one for one, _ in view.results}),
+        "locations": view.locations,
         "results": result_responses(results),
         "components": list(page_components(projection, view.target)),
         "page_group": own and own.event.page_group,

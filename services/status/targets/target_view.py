@@ -58,6 +58,10 @@ class TargetView(Struct, frozen=True):
         return getattr(self.settings, "host", None) if has_checks(self.checks) else None
 
     @property
+    def locations(self) -> list[str]:
+        return list(self.settings.locations if self.settings else {one for one, _ in self.results})
+
+    @property
     def checks(self) -> tuple[Check, ...]:
         return self.settings.checks if self.settings else ()
 

@@ -132,6 +132,7 @@ def test_what_agents_probe_and_found_is_shown_and_can_be_corrected(
     assert [(one["location"], one["rtt_ms"]) for one in shown["results"]] == [("zurich", 1.2)]
     probing = ask(page, "GET", "/probing").json()
     assert ([one["location"] for one in probing["locations"]], probing["states"]["up"]) == (["zurich"], 1)
+    assert probing["targets_by_location"] == {"zurich": 1}
     assert "file" in ask(page, "DELETE", "/targets/api-target").json()["detail"]
 
     times = {"starts_at": format_instant(now - 2 * HOUR), "ends_at": format_instant(now - HOUR)}

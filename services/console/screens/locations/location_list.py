@@ -22,13 +22,16 @@ def show(request: StaffRequest) -> Response:
             status.call(LIST_LOCATIONS, unless=IF_OFFERED),
             status.call(GET_RECEIVER, unless=IF_OFFERED),
         )
-        probing, targets = status.call(GET_PROBING), status.read_all(LIST_TARGETS)
+        probing = status.call(GET_PROBING)
     on_kafka = found.locations if (found := probing()) else []
+    if (counts := found.targets_by_location if found else {}) is None:  # an older status service
+        targets = request.unless_away(lambda: request.status.read_all(LIST_TARGETS))
+        counts = Counter(location for one in targets or () if one.source for location in one.locations)
     return request.render(
         "list.html",
         added=added() or [],
         receiver=receiver(),
         on_kafka=on_kafka,
         present=list_present(on_kafka, request.now),
-        counts=Counter(location for one in targets() or () if one.source for location in one.locations),
+        counts=counts,
     )
