@@ -77,7 +77,7 @@ _PAGES = {
     "open credits": ("/credits?limit=101&status=open",),
     "held credits": ("/credits?limit=101&status=held",),
     "invoices": ("/invoices?newest_first=true&limit=101",),
-    "drafts": ("/drafts?limit=26",),
+    "drafts": (f"/drafts?limit=26&through={_TODAY + timedelta(days=31)}",),
 }
 
 

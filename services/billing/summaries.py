@@ -35,7 +35,7 @@ from services.billing.subscriptions.target_dependents import list_targets
 from services.billing.tables import MAX_IN_QUERY, Among
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
-from shared.figures.customer_rows import CustomerRow, build_rows, cut_page, sort_accounts
+from shared.figures.customer_rows import CustomerRow, build_rows, cut_customer_page, sort_accounts
 from shared.requests.billing.customers import CustomerSearch
 from shared.user_input.words import fold_text
 
@@ -104,7 +104,9 @@ class Summaries:
         if query.sort == "-name":
             keys.sort(key=lambda key: key[0], reverse=True)
         ranks = query.ranks if query.sort.endswith("name") else self._rank(query.sort)
-        return cut_page([key[1] for key in keys], self.names | others, ranks, query.after, query.limit)
+        return cut_customer_page(
+            [key[1] for key in keys], self.names | others, ranks, query.after, query.limit
+        )
 
     @cached_property
     def _by_name(self) -> list[tuple[str, str]]:

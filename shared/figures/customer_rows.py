@@ -116,7 +116,7 @@ def sort_accounts(
     return ordered + [one for one in by_name if one not in keys]
 
 
-def cut_page(
+def cut_customer_page(
     accounts: list[str], names: Mapping[str, str], ranks: Iterable[list[str]], after: str, limit: int
 ) -> CustomerPage:
     """The page of `accounts` after the account `after`, or else the first page. The groups in `ranks` come

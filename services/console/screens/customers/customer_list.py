@@ -15,7 +15,7 @@ from services.console.lookups.budgets import BudgetWording, fetch_budgets
 from services.console.screens.customers.screen import SCREEN, address_of, unless_missing
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
-from shared.figures.customer_rows import SORT_KEYS, build_rows, cut_page, sort_accounts
+from shared.figures.customer_rows import SORT_KEYS, build_rows, cut_customer_page, sort_accounts
 
 _SHOWN_MOST = 50
 
@@ -62,7 +62,7 @@ def _find_page(request: RequestContext, search: str, sort: str, after: str) -> t
     if page is None:
         names = request.customers.find_all(search)
         by_name = sort_accounts(names, {}, "name", sort == "-name")
-        page = cut_page(by_name, names, ranks or [], after, _SHOWN_MOST)
+        page = cut_customer_page(by_name, names, ranks or [], after, _SHOWN_MOST)
     return page, is_sorted
 
 
