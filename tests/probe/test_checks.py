@@ -352,8 +352,8 @@ async def test_many_connects_at_once_each_get_their_own_answer() -> None:
         closed = unused_port()
         runner = CheckRunner(["loopback"])
         ports = [open_port, closed, deaf] * 100
-        result = await asyncio.gather(
-            *(runner.check(Probe("app", "tcp:1", "127.0.0.1", port, TCP, 10_000, WITHIN_S)) for port in ports)
-        )
+        timeouts = {open_port: WITHIN_S, closed: WITHIN_S, deaf: 0.5}
+        probes = [Probe("app", "tcp:1", "127.0.0.1", port, TCP, 10_000, timeouts[port]) for port in ports]
+        result = await asyncio.gather(*map(runner.check, probes))
         runner.close()
     assert [one.error for one in result] == [None, "refused", "timeout"] * 100
