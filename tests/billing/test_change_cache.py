@@ -1,6 +1,7 @@
 """What billing keeps about subscriptions is always up to date, and a change renews only what it touches."""
 
 import random
+import re
 from concurrent.futures import ThreadPoolExecutor
 from datetime import date, timedelta
 
@@ -149,7 +150,7 @@ def test_requests_and_a_round_read_only_the_subscription_that_has_changed(billin
     backlog, named = ChangeCache(), []
 
     def note(_connection, _cursor, statement, parameters, *_):
-        is_of_one_account = "customers.account IN (?)" in statement
+        is_of_one_account = re.search(r"customers.account IN \([^,]*\)", statement)
         if ("subscription_events." in statement or "customers." in statement) and not is_of_one_account:
             named.append([id for id in IDS if id in str(parameters)] or statement)
 
