@@ -23,10 +23,13 @@ def list_account_currencies(connection: Connection, rules: InvoicingRules) -> li
 
 
 def read_sold_currencies(connection: Connection) -> set[str]:
-    """The currencies of all subscriptions, which only their first events name."""
+    """Returns the currencies of all subscriptions. It reads only the events that start a subscription,
+    because no other event names a currency."""
     event = subscription_events.c.event
     found = connection.scalars(select(event).where(event.contains("SubscriptionStarted"))).all()
-    return {one["currency"] for one in map(json.decode, found) if one["type"] == "SubscriptionStarted"}
+    return {
+        one["currency"] for one in map(json.decode, found) if one["type"].startswith("SubscriptionStarted")
+    }
 
 
 def choose_currency(of_subscriptions: Collection[str], of_accounts: Sequence[str]) -> str | None:

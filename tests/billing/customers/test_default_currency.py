@@ -49,6 +49,12 @@ def test_a_seller_who_is_paid_in_euros_gets_euros_from_sheet_command_and_api(ven
     assert currencies() == ["EUR"] * 3
 
 
+def test_the_currency_of_a_quarterly_subscription_counts_too(vendor, tmp_path):
+    run(START.format("S-0"), "--currency", "CHF", "--term", "quarter")  # its event has another type
+    rules_with_seller(tmp_path, IN_EUROS)
+    assert BILLING.get("/seller/currencies") == {"currency": None, "in_use": ["CHF", "EUR"]}
+
+
 def test_a_script_keeps_its_francs_with_a_warning_and_can_be_repeated(vendor, tmp_path):
     run(START.format("S-0"), "--currency", "EUR")
     assert "without a currency are in CHF: 1" in vendor.run(GERMAN).stderr
