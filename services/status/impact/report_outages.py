@@ -29,9 +29,9 @@ from shared.web.handover import keep_handing_over
 from shared.web.support_client import SupportAway, SupportClient
 
 _LOOK_EVERY_S = 1.0
-_OUTAGES_PER_LOOK, _LOOKS_SKIPPED_MOST = 250, 29
-"""A report is complete, so its cost grows with the outages in it. For every 250 of them, the next one waits a
-second longer."""
+_OUTAGES_PER_SECOND, _LONGEST_PAUSE_S = 250, 10
+"""Each report lists all recent outages, which is costly while many targets fail. So the next report waits a
+second longer for every 250 outages that have not ended."""
 _RETRY_S = 5.0
 _TRUSTED_MS = 5 * MINUTE
 """A report is repeated every minute, and vouches for this much of the future. So if this service stops during
@@ -73,8 +73,8 @@ async def report_outages(
                 return
             if await support.call(PUT_OUTAGES, body=report.model_dump(mode="json")) is not None:
                 raise SupportAway("support cannot read the report; run the same release of both services")
-            skipped = min(sum(map(len, outages.values())) // _OUTAGES_PER_LOOK, _LOOKS_SKIPPED_MOST)
-            await asyncio.sleep(skipped * _LOOK_EVERY_S)
+            ongoing = sum(one.ends_at is None for found in outages.values() for one in found)
+            await asyncio.sleep(min(ongoing // _OUTAGES_PER_SECOND, _LONGEST_PAUSE_S))
         seen, reported = version, news
 
     await keep_handing_over(
