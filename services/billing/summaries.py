@@ -98,7 +98,8 @@ class Summaries:
         return {one.account: one.name for one in self.by_id.values()}
 
     def find_page(self, query: CustomerSearch, others: dict[str, str]) -> CustomerPage:
-        """A page in the order of `sort_accounts`. `others` names the accounts that have no subscription."""
+        """Returns one page of `query.accounts`, sorted as `sort_accounts` would. `others` has the names of
+        the accounts without a subscription."""
         wanted, keys = set(query.accounts), [(fold_text(name), account) for account, name in others.items()]
         keys = sorted([key for key in self._by_name if key[1] in wanted] + keys)
         if query.sort == "-name":

@@ -5,12 +5,11 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable
-from contextlib import suppress
 from threading import Lock
 from typing import Any
 
 from garant.client import RequestRefused, ServiceClient
-from garant.client.billing.customers import GET_CUSTOMER_NAMES, LIST_CUSTOMERS, SEARCH_CUSTOMERS, CustomerPage
+from garant.client.billing.customers import GET_CUSTOMER_NAMES, LIST_CUSTOMERS
 from garant.client.support.contacts import LIST_ACCOUNT_IDS, LIST_ACCOUNTS, NO_CUSTOMER, Account
 from garant.client.tokens import TokenMissing
 from shared.web.refusals import ignore_refusal
@@ -72,16 +71,12 @@ class Customers:
 
     def find_all(self, text: str) -> dict[str, str]:
         """The names, by account, of all customers that `text` finds as in `search`."""
-        accounts, names = self._find_ids(text), self._read_all_names("")
-        return {account: names.get(account, account) for account in sorted(accounts)}
+        return self.name_all(self.find_ids(text))
 
-    def find_page(self, text: str, **query: Any) -> CustomerPage | None:
-        """One page of the customers that `text` finds as in `search`; None if billing is away or older.
-        `query` has the other fields of billing's `CustomerSearch`."""
-        accounts = self._find_ids(text)
-        with suppress(RequestRefused, TokenMissing):
-            return self._billing.call(SEARCH_CUSTOMERS, body={"accounts": accounts, **query})
-        return None
+    def name_all(self, accounts: Iterable[str]) -> dict[str, str]:
+        """Returns the names of any number of accounts, by account, with one request for all names."""
+        names = self._read_all_names("")
+        return {account: names.get(account, account) for account in sorted(accounts)}
 
     def read_accounts(self, accounts: list[str]) -> dict[str, Account]:
         """The contacts and open tickets of up to 100 accounts."""
@@ -89,7 +84,8 @@ class Customers:
             return {row.account: row for row in self._support.call(LIST_ACCOUNTS, account=accounts)}
         return {row.account: row for row in self._support.read_all(LIST_ACCOUNTS)}
 
-    def _find_ids(self, text: str) -> list[str]:
+    def find_ids(self, text: str) -> list[str]:
+        """Returns the accounts of all customers that `text` finds as in `search`."""
         accounts = self._list_ids(text)
         if text and (named := self._read_all_names(text).keys() - accounts):
             accounts += [one for one in self._list_ids("") if one in named]  # support says who is a customer

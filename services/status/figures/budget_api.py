@@ -84,7 +84,7 @@ def budget_routes(book: BudgetBook, name_of: Callable[[str], str] = lambda _: ""
 
     @routes.get("/uptime-ranks")
     def rank_uptimes() -> list[list[str]]:
-        """The accounts, grouped by their worst uptime so far, the lowest first."""
+        """Lists the accounts that have an uptime so far, grouped by their worst one, the lowest first."""
         ranks = defaultdict(list)
         for account, uptime in find_worst_uptimes(list_uptimes()).items():
             ranks[uptime.uptime_percent].append(account)

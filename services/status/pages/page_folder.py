@@ -20,8 +20,8 @@ from services.status.site.model import Component, Incident, Site
 from shared.locales.locale import Language
 
 OLD_AFTER_MS = 20_000
-"""A page whose "as of" is older than this is written again. The writer comes back before any page is
-older than a minute."""
+"""A page whose "as of" is older than this is written again. Unless many components change, the writer
+comes back before any page is older than a minute."""
 FILES_AT_LEAST, _LATER_AT_LEAST = 25, 8
 """So many of the less urgent files are written each time, so that all get their turn however fast things
 change. The smaller number applies while components' own pages wait with a new condition."""

@@ -36,8 +36,8 @@ log = structlog.get_logger()
 GATHER_S = 0.02
 """How long a change waits for those that come with it."""
 BUSY_EVERY_S, _BUSY_SHARE = 1.5, 4
-"""While many components change, the writer rests so that it works a quarter of the time, or it would take a
-core. It does not rest beyond 1.5 s after the last write began."""
+"""While many components change, the writer rests three times as long as it wrote, to leave time for the other
+services. But the next write begins at most 1.5 s after the last one began."""
 WRITE_EVERY_S = 30.0
 """Half of what the page promises, so that writing may take its time."""
 _QUICK_S, _RESTING = 1.0, 1.8

@@ -29,7 +29,7 @@ def find_accounts(
     address. `only` restricts the result to those accounts."""
     query = select_account_ids(search, also, only)
     account = query.selected_columns.account
-    ids = connection.execute(query.where(account > after).order_by(account).limit(limit)).scalars()
+    ids = connection.execute(query.where(account > after).limit(limit)).scalars()
     return _read_accounts(connection, list(ids), now)
 
 
@@ -49,7 +49,8 @@ def select_account_ids(search: str, also: Sequence[str] = (), only: Sequence[str
             contains_text(search, contacts.c.account, contacts.c.name, addresses.c.address)
             | contacts.c.account.in_(also)
         )
-    return select(union(of_subscriptions, of_contacts).order_by("account").subquery())
+    found = union(of_subscriptions, of_contacts).order_by("account").subquery()
+    return select(found.c.account).order_by(found.c.account)
 
 
 def _read_accounts(connection: Connection, ids: list[str], now: int) -> list[Account]:

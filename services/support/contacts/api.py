@@ -93,7 +93,8 @@ def contact_routes(engine: Engine, clock: Clock, settings: SupportSettings | Non
     def account_ids(search: Text = "") -> Response:
         """The ids of all customers that /accounts finds, in one answer."""
         with read_transaction(engine) as connection:
-            found = select_json(connection, select_account_ids(search))
+            # Its subquery is in order already, and SQLite would sort it again.
+            found = select_json(connection, select_account_ids(search).order_by(None))
         return Response(found, media_type="application/json")
 
     @routes.get("/accounts/{account}/quotas")

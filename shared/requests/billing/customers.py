@@ -25,7 +25,11 @@ class CustomerSearch(RequestBody):
 
     accounts: list[AnyId] = Field(description="All that are listed, including any that billing does not know")
     sort: Literal["name", "-name", "plan", "-plan", "price", "-price"] = "name"
-    ranks: list[list[str]] = Field(default=[], description="Groups that come first in a sort by name")
+    ranks: list[list[str]] = Field(
+        default=[],
+        description="Groups of accounts in the order in which to list them, for a column that another "
+        "service owns. Names decide within a group, and other accounts come last. Only for a sort by name",
+    )
     after: str = Field(default="", description="The last account of the previous page")
     limit: int = Field(default=100, ge=1, le=1_000)
 

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from functools import partial
 from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
-from garant.client.billing.customers import CustomerPage
+from garant.client import RequestRefused
+from garant.client.billing.customers import SEARCH_CUSTOMERS, CustomerPage
 from garant.client.billing.subscriptions import LIST_SUMMARIES
 from garant.client.status.budgets import LIST_UPTIME_RANKS, LIST_UPTIMES
+from garant.client.tokens import TokenMissing
 from services.console.lookups.budgets import BudgetWording, fetch_budgets
 from services.console.screens.customers.screen import SCREEN, address_of, unless_missing
 from services.console.staff.request import RequestContext, StaffRequest
@@ -51,19 +54,19 @@ def show(request: StaffRequest, q: str = "", after: str = "", sort: str = "name"
 
 
 def _find_page(request: RequestContext, search: str, sort: str, after: str) -> tuple[CustomerPage, bool]:
-    """The page, and whether it is in the order `sort`. It is sorted by name instead if the service that owns
-    the column is away or older."""
-    ranks, order = None, sort
+    """Returns the page, and whether it is in the order `sort`. It is sorted by name instead if the service
+    that owns the column is away or older."""
+    accounts, ranks, order = request.customers.find_ids(search), None, sort
     if sort.endswith("uptime"):  # ties go by name, so billing cuts this page, too
         ranks, order = request.unless_away(lambda: fetch_budgets(request.status, LIST_UPTIME_RANKS)), "name"
         ranks = ranks[::-1] if ranks and sort == "-uptime" else ranks
-    page = request.customers.find_page(search, sort=order, ranks=ranks, after=after, limit=_SHOWN_MOST)
-    is_sorted = ranks is not None or sort.endswith("name") or (page is not None and order == sort)
-    if page is None:
-        names = request.customers.find_all(search)
-        by_name = sort_accounts(names, {}, "name", sort == "-name")
-        page = cut_customer_page(by_name, names, ranks or [], after, _SHOWN_MOST)
-    return page, is_sorted
+    query = {"accounts": accounts, "sort": order, "ranks": ranks, "after": after, "limit": _SHOWN_MOST}
+    with suppress(RequestRefused, TokenMissing):
+        return request.billing.call(SEARCH_CUSTOMERS, body=query), order == sort or ranks is not None
+    names = request.customers.name_all(accounts)
+    by_name = sort_accounts(names, {}, "name", sort == "-name")
+    page = cut_customer_page(by_name, names, ranks or [], after, _SHOWN_MOST)
+    return page, sort.endswith("name") or ranks is not None
 
 
 @SCREEN.search
