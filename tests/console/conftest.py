@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Generator, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
@@ -12,7 +12,7 @@ from urllib.request import urlopen
 
 import jinja2
 import pytest
-from playwright.sync_api import Browser, ConsoleMessage, Page, expect
+from playwright.sync_api import Browser, ConsoleMessage, Error, Page, expect
 
 from cli.local.ports import free_port
 from cli.local.programs import DEMO_SELLER
@@ -171,7 +171,12 @@ def signed_in(browser: Browser, address: str, person: str = "Anna", **options: A
     page.goto("/")
     page.get_by_role("button", name=person).click()
     page.wait_for_url("**/today")
-    yield page
+    try:
+        yield page
+    except Exception as error:
+        with suppress(Error):
+            error.add_note(f"{page.url} showed:\n{page.locator('main').inner_text(timeout=5_000)}")
+        raise
     context.close()
     assert complaints == []
 

@@ -27,8 +27,12 @@ _LIMITS = {
     "services.sla.figures.report": ["_REFRESH_S"],
     "services.status.alerts.alert_dispatch": ["_NAMES_WAIT_S", "_PATIENCE_S"],
     "services.status.evidence.builder": ["_WAIT_S"],
+    "services.status.figures.expected_api": ["_PATIENCE_S"],
+    "services.status.history.consumer": ["_ENDS_TIMEOUT_S"],
     "services.status.incidents.customers": ["_PATIENCE_S"],
     "services.status.subscribers.audience": ["_PATIENCE_S"],
+    "services.status.targets.credit_preview": ["_PATIENCE_S"],
+    "services.status.targets.exclusions": ["_PATIENCE_S"],
     "services.support.installation.profile.svg_drawing": ["_TIMEOUT_S"],
     "shared.activity.requests": ["_LONGEST_WAIT_S"],
 }

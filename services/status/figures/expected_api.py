@@ -22,6 +22,8 @@ from shared.calendar import local_date
 from shared.clock import Clock
 from shared.terms.credit_periods import is_credit_promised
 
+_PATIENCE_S = 5.0
+
 
 def expected_credit_routes(replica: JournalReplica, clock: Clock) -> APIRouter:
     routes = APIRouter(tags=["figures"])
@@ -30,7 +32,7 @@ def expected_credit_routes(replica: JournalReplica, clock: Clock) -> APIRouter:
     def list_expected_credits() -> list[dict[str, Any]]:
         """The credits that the periods which have begun and the ongoing outages will still bring, if all
         measured targets are up from now on."""
-        with replica.reading(patience_s=5) as histories:
+        with replica.reading(_PATIENCE_S) as histories:
             copies = [encode_state(history) for history in histories.values()]
         now, expected = clock(), dict[str, dict[str, Any]]()
         for history in map(state_decoder(History).decode, copies):

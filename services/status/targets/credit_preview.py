@@ -14,6 +14,8 @@ from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.measures.exclusions import ExclusionEvent
 from services.sla.projections.measures.subscriptions import all_targets
 
+_PATIENCE_S = 5.0
+
 
 def preview_credits(
     replica: JournalReplica,
@@ -23,7 +25,7 @@ def preview_credits(
 ) -> list[CreditChange]:
     """The changes that `events` would cause at `now` (ms), after the `assumed` events. Raises Unavailable."""
     targets = {event.target for event in events}
-    with replica.reading(patience_s=5) as histories:
+    with replica.reading(_PATIENCE_S) as histories:
         copies = [
             encode_state(history)
             for history in histories.values()

@@ -32,6 +32,8 @@ from shared.requests.status.targets import DryRun, NewExclusion
 from shared.topics import UPTIME_CHANGES
 from shared.web.api import AnyId, IdempotencyKey
 
+_PATIENCE_S = 5.0
+
 
 def exclusion_routes(
     projection: PageProjection,
@@ -127,7 +129,7 @@ def _word_cause(new: NewExclusion, terms: Terms) -> str:
 
 
 def _check_subscriptions(replica: JournalReplica, target: str, names: Iterable[str]) -> None:
-    with replica.reading(patience_s=5) as histories:
+    with replica.reading(_PATIENCE_S) as histories:
         for name in names:
             found = [one.subscriptions[name] for one in histories.values() if name in one.subscriptions]
             if not any(target in all_targets(one) for one in found):
