@@ -198,7 +198,10 @@ def _damage_state(installation: LocalInstallation, rng: Random, stream: EventStr
         damage_state(installation.bootstrap, rng, WAYS[turn % len(WAYS)])
         installation.wait_until_ready()
 
-    return _repeat(installation, rng, stream, damage_once, 2)
+    count = _repeat(installation, rng, stream, damage_once, 2)
+    # Checkpoints share a topic with the snapshots, and `garant verify` rightly reports a damaged one.
+    installation.run_garant("journal", "rewrite-checkpoints")
+    return count
 
 
 def _compact_state(installation: LocalInstallation, rng: Random, stream: EventStream) -> int:
