@@ -143,12 +143,6 @@ USES = {
         "53c2c05a252d",
         "tests/shared/kafka/test_topic_reader.py",
     ),
-    "shared/web/lazy_validators.py": Use(
-        "ModelField __getattr__ __post_init__",
-        ("fastapi._compat:ModelField",),
-        "53d4a9abc478",
-        "tests/shared/web",
-    ),
 }
 STANDARD_LIBRARY = {
     "services/probe/checks/web/tls.py": {"_sslobj"},

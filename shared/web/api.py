@@ -24,7 +24,6 @@ from shared.security.certificate_watch import report_expiring
 from shared.security.proxies import refuse_public
 from shared.security.tokens import PORTAL_TOKEN
 from shared.web.api_document import describe_errors
-from shared.web.lazy_validators import build_validators_lazily
 from shared.web.limits import limit_bodies
 
 Check = Callable[[], list[str]]
@@ -49,7 +48,6 @@ PORTAL_PREFIX = "/portal"
 def new_api(title: str) -> FastAPI:
     """An API without routes. Its description is at /openapi.json; FastAPI's pages for it are off, because
     they load scripts from other servers."""
-    build_validators_lazily()
     api = FastAPI(title=title, version="1", docs_url=None, redoc_url=None)
     api.add_exception_handler(RequestValidationError, _report_wrong_fields)
     answer_errors(api, {NotFound: 404, Conflict: 409, InvalidRequest: 422, Unavailable: 503})
