@@ -64,7 +64,10 @@ def find_conditions(
             found.append(("invoicing_paused", ConditionCase()))
         if imported := read_summaries(connection, rules, clock()).imported.invoices:
             found.append(("imported_invoices", ConditionCase(value=imported)))
-        key = today, rules, connection.scalar(_MONTHS_REVISED)
+        for credit, amount in list_wrongly_lapsed(connection, rules, today):
+            owed = f"{credit.currency} {format_amount(amount)}"
+            found.append(("credit_wrongly_lapsed", ConditionCase(subject=credit.credit, detail=owed)))
+        key = today, rules.credits_only, connection.scalar(_MONTHS_REVISED)
         found += _ledger_cases.setdefault(engine, ChangeCache()).read(
             connection, clock(), key, lambda: list(_find_ledger_cases(connection, rules, today))
         )
@@ -88,9 +91,6 @@ def find_conditions(
 
 
 def _find_ledger_cases(connection: Connection, rules: InvoicingRules, today: date) -> Iterator[Finding]:
-    for credit, amount in list_wrongly_lapsed(connection, rules, today):
-        owed = f"{credit.currency} {format_amount(amount)}"
-        yield "credit_wrongly_lapsed", ConditionCase(subject=credit.credit, detail=owed)
     if claims := connection.scalars(_CLAIMS).all():
         yield "claims_waiting", ConditionCase(value=len(claims), stage=max(claims))
     if missing := list_missing_usage(connection, today):  # staff are told again when a later month joins

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from datetime import date, timedelta
+from weakref import WeakKeyDictionary
 
 import structlog
 from msgspec.structs import replace
@@ -20,6 +21,7 @@ from services.billing.credits.write_offs.entries import book_write_offs
 from services.billing.credits.write_offs.owed import read_with_owed
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.unsettled import find_fully_invoiced
+from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.store import read_subscription_pages, select_with_event
 from services.billing.tables import (
     Among,
@@ -33,6 +35,8 @@ from shared.calendar import local_date
 from shared.database import Clock, lock_name, write_transaction
 
 log = structlog.get_logger()
+
+_wrongly_lapsed: WeakKeyDictionary[Engine, ChangeCache[list[WriteOff]]] = WeakKeyDictionary()
 
 
 def list_to_write_off(
@@ -72,17 +76,29 @@ def write_off_credits(
 
 def list_wrongly_lapsed(connection: Connection, rules: InvoicingRules, today: date) -> list[WriteOff]:
     """Returns the credits that an earlier release wrote off although they are owed, each with the amount
-    that staff should pay out."""
-    c, found = ledger_entries.c, list[WriteOff]()
+    that staff should pay out. `connection` must be a `read_transaction`."""
+    return _wrongly_lapsed.setdefault(connection.engine, ChangeCache()).read_each(
+        connection,
+        lambda: (today, rules),
+        lambda among: _find_wrongly_lapsed(connection, rules, today, among),
+        lambda found: [credit for credits in found.values() for credit in credits],
+    )
+
+
+def _find_wrongly_lapsed(
+    connection: Connection, rules: InvoicingRules, today: date, among: Among
+) -> dict[str, list[WriteOff]]:
+    c, found = ledger_entries.c, dict[str, list[WriteOff]]()
     old = select(c.subscription).where(c.sequence.in_(select(write_offs.c.entry)))
-    ids = sorted(connection.scalars(old.where(c.purpose == "earlier-forfeit").distinct()))
+    old = old.where(c.purpose == "earlier-forfeit")
+    ids = sorted(connection.scalars(old.where(is_among(c.subscription, among)).distinct()))
     for balances, entries, is_over in _read_credits(connection, ids, rules, today):
         missing = sum(amount for _, amount in _plan_keeping_old(balances, entries, is_over))
         missing -= sum(amount for _, amount in plan_write_offs(balances, is_over=is_over))
         for balance in sorted(balances, key=lambda balance: balance.open):
             if not balance.held and (amount := min(balance.owed, missing)) > 0:
                 missing -= amount
-                found.append((balance, amount))
+                found.setdefault(balance.subscription, []).append((balance, amount))
     return found
 
 
