@@ -27,8 +27,7 @@ _SHOWN_MOST = 50
 def show(request: StaffRequest, q: str = "", after: str = "", sort: str = "name") -> Response:
     """The page of customers after the account `after`. `sort` is a column, with "-" for descending order."""
     search, sort = q.strip()[:200], sort if sort.removeprefix("-") in SORT_KEYS else "name"
-    page, is_sorted = _find_page(request, search, sort, after)
-    sort = sort if is_sorted else "name"  # the next page must go on in the same order
+    page, order = _find_page(request, search, sort, after)
     shown, accounts, sold, uptimes = list(page.names), {}, None, None
     if shown:
         read_sold = partial(request.billing.call, LIST_SUMMARIES, account=shown)
@@ -36,37 +35,42 @@ def show(request: StaffRequest, q: str = "", after: str = "", sort: str = "name"
         wait_for_uptimes = request.start(lambda: fetch_budgets(request.status, LIST_UPTIMES, account=shown))
         accounts = request.customers.read_accounts(shown)
         sold, uptimes = wait_for_sold(), wait_for_uptimes()
-    query = {"q": search, "sort": sort}
+    query = {"q": search, "sort": order}
     return request.render(
         "list.html",
         rows=build_rows(page.names, sold or [], uptimes or [], request.today),
         namesakes=page.namesakes,
         accounts=accounts,
         is_incomplete=sold is None or uptimes is None,
-        is_sorted=is_sorted,
+        is_sorted=order == sort,
         wording=BudgetWording(request.locale.language),
         search=search,
-        sort=sort,
+        sort=order,
         first_page=f"?{urlencode(query)}",
         more=urlencode({**query, "after": shown[-1]}) if page.has_more else "",
         is_first_page=page.is_first,
     )
 
 
-def _find_page(request: RequestContext, search: str, sort: str, after: str) -> tuple[CustomerPage, bool]:
-    """Returns the page, and whether it is in the order `sort`. It is sorted by name instead if the service
-    that owns the column is away or older."""
-    accounts, ranks, order = request.customers.find_ids(search), None, sort
+def _find_page(request: RequestContext, search: str, sort: str, after: str) -> tuple[CustomerPage, str]:
+    """Returns the page and its order. The order is `sort`, or "name" if the service that owns the column is
+    away or older."""
+    accounts, ranks = request.customers.find_ids(search), None
     if sort.endswith("uptime"):  # ties go by name, so billing cuts this page, too
-        ranks, order = request.unless_away(lambda: fetch_budgets(request.status, LIST_UPTIME_RANKS)), "name"
-        ranks = ranks[::-1] if ranks and sort == "-uptime" else ranks
-    query = {"accounts": accounts, "sort": order, "ranks": ranks, "after": after, "limit": _SHOWN_MOST}
+        ranks = request.unless_away(lambda: fetch_budgets(request.status, LIST_UPTIME_RANKS))
+        if ranks is None:
+            sort = "name"
+        elif sort == "-uptime":
+            ranks = ranks[::-1]
+    query = {"accounts": accounts, "ranks": ranks, "after": after, "limit": _SHOWN_MOST}
     with suppress(RequestRefused, TokenMissing):
-        return request.billing.call(SEARCH_CUSTOMERS, body=query), order == sort or ranks is not None
+        query["sort"] = sort if ranks is None else "name"
+        return request.billing.call(SEARCH_CUSTOMERS, body=query), sort
+    if sort.endswith(("plan", "price")):
+        sort = "name"
     names = request.customers.name_all(accounts)
     by_name = sort_accounts(names, {}, "name", sort == "-name")
-    page = cut_customer_page(by_name, names, ranks or [], after, _SHOWN_MOST)
-    return page, sort.endswith("name") or ranks is not None
+    return cut_customer_page(by_name, names, ranks or [], after, _SHOWN_MOST), sort
 
 
 @SCREEN.search
