@@ -151,8 +151,27 @@ def test_while_many_components_flap_every_other_page_gets_its_turn(tmp_path, mon
     for now in range(NOW + 60 * SECOND, NOW + 64 * SECOND, SECOND):
         for component in site.components.values():
             site = with_component(site, msgspec.structs.replace(component, since=now), now)
-        waiting -= set(pages.write(site, lambda: True))
+        paths = pages.write(site, lambda: True)
+        assert "index.html" in paths
+        waiting -= set(paths)
     assert not waiting
+
+
+def test_an_outdated_write_of_a_busy_page_goes_on_until_its_turn_is_over(tmp_path, monkeypatch):
+    site = sites.site([helper.component(f"c{number}", "Shop", as_of=NOW) for number in range(26)])
+    pages, written = PageFolder(tmp_path), []
+    pages.write(site)
+    for name in site.components:
+        site = with_component(site, gone_down(site, name))
+
+    def count_own_pages():
+        return sum("/components/" in path for path in written)
+
+    clock = SimpleNamespace(monotonic=lambda: count_own_pages() / 50)  # each takes 20 ms
+    monkeypatch.setattr("services.status.pages.page_folder.time", clock)
+    pages.write(site, lambda: True, lambda paths: written.append(paths[-1]))
+
+    assert count_own_pages() == 70  # of 104, in 1.4 s
 
 
 def test_a_deleted_page_is_written_again(tmp_path: Path) -> None:
