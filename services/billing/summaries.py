@@ -114,7 +114,8 @@ class Summaries:
         return sorted((fold_text(name), account) for account, name in self.names.items())
 
     def _rank(self, sort: str) -> list[list[str]]:
-        """The accounts that have a plan and price, sorted by one of these, each in a group of its own."""
+        """Returns the `ranks` of `cut_customer_page` for a sort by plan or price. Accounts whose
+        subscriptions have all ended have neither, and get no rank."""
         if sort not in self._ranks:
             ordered = sort_accounts(self.names, self._rows, sort.removeprefix("-"), sort.startswith("-"))
             self._ranks[sort] = [[one] for one in ordered if self._rows[one].prices]

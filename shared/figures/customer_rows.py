@@ -119,8 +119,11 @@ def sort_accounts(
 def cut_customer_page(
     accounts: list[str], names: Mapping[str, str], ranks: Iterable[list[str]], after: str, limit: int
 ) -> CustomerPage:
-    """The page of `accounts` after the account `after`, or else the first page. The groups in `ranks` come
-    first, one after the other. Within a group, and among the rest, accounts keep their order."""
+    """Orders `accounts` by rank, and returns the page that follows the account `after`, or the first page.
+
+    `ranks` lists the accounts of each rank, beginning with the first. Accounts without a rank come last, and
+    those of equal rank stay in the order of `accounts`.
+    """
     rank_of = {account: rank for rank, group in enumerate(ranks) for account in group}
     ordered = sorted(filter(rank_of.__contains__, accounts), key=rank_of.__getitem__)
     ordered += filterfalse(rank_of.__contains__, accounts)

@@ -90,7 +90,8 @@ def figures_of(tally: Tally) -> dict[str, Any]:
 
 
 def dump_figures(tally: Tally) -> dict[str, Any]:
-    """The JSON of `ReportFigures`. For thousands of customers, models would take longer than all the rest."""
+    """Returns the fields of `ReportFigures` as plain JSON values. Building a model for each of thousands of
+    customers would take longer than calculating the figures."""
     responses, by_severity = dict.fromkeys(COUNTED_OUTCOMES, 0), dict[str, dict[str, int]]()
     for key, number in tally.responses.items():
         severity, outcome = key.split()

@@ -23,13 +23,14 @@ OLD_AFTER_MS = 20_000
 """A page whose "as of" is older than this is written again. Unless many components change, the writer
 comes back before any page is older than a minute."""
 FILES_AT_LEAST, _LATER_AT_LEAST = 25, 8
-"""So many of the less urgent files are written each time, so that all get their turn however fast things
-change. The smaller number applies while components' own pages wait with a new condition."""
+"""A write that is outdated still writes 25 of the waiting pages of components and 25 of the other files, so
+that all get their turn. It writes only 8 of the other files if pages of components are left waiting."""
 _FORGOTTEN_PER_S, _BUSY_OVER, _RECENT_MOST = 3, 20, 50
-"""Changes of components are counted up to 50, and three are forgotten each second. The page is busy while
-the count is over 20, which is for at most ten seconds after their pages have shown the last change."""
+"""The status page is busy while its count of recent changes is over 20. The count stops at 50, and falls by
+three each second once no page of a component is waiting. So the page is calm again within ten seconds."""
 _TURN_S = 1.4
-"""While the page is busy, a write goes on for so long before the front page gets its turn again."""
+"""While the page is busy, an outdated write goes on for this many seconds. Then the next write begins, with
+the front page."""
 _OVERVIEW_WAITS_MS, _OTHER_WAITS_MS = 15_000, 60_000
 """While the page is busy, a feed or the page of a group or day is written at most every 15 s. Any other page
 that is not urgent and has no new condition to show is written once a minute."""

@@ -153,8 +153,8 @@ class SubscriptionView(Struct, frozen=True):
 
     @property
     def service_key(self) -> Hashable:
-        """A key that is equal for subscriptions with the same window and plans that have targets on the same
-        days, whichever targets these are."""
+        """A key that is equal for subscriptions whose months close at the same times. It holds the window,
+        the plans and the days on which the subscription has targets, but not the targets' names."""
         subscription, targets = self.subscription, self.subscription.targets
         plans = subscription.plans and self._plans
         return subscription.starts_on, subscription.ends_on, plans, *targets.days, *map(bool, targets.values)
