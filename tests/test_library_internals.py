@@ -127,7 +127,7 @@ USES = {
         "tests/sla/test_record_runs.py",
     ),
     "shared/kafka/idle_fetches.py": Use(
-        "FetchRequest _client _conns _fetcher _max_wait_ms _notify _wait_consume_future",
+        "FetchRequest _client _conns _fetcher _in_flight _max_wait_ms _notify _wait_consume_future",
         ("aiokafka.consumer.fetcher", "aiokafka.client", "aiokafka.protocol.fetch:FetchRequest"),
         "94a1ee99f3ba",
         "tests/shared/kafka/test_topic_reader.py",

@@ -19,6 +19,22 @@ _OWN_CONNECTION = 2
 """The client's connection groups are 0 and 1."""
 
 
+class _BusyBrokers(set[int]):
+    """The brokers for which aiokafka's `fetcher` has a task running. It is woken whenever one becomes free.
+
+    A broker leaves the set a moment after its task has ended. A fetcher that is woken in that moment sends it
+    nothing, and would otherwise sleep until its timeout of ten seconds.
+    """
+
+    def __init__(self, fetcher: Any) -> None:
+        super().__init__(fetcher._in_flight)
+        self._owner = fetcher
+
+    def discard(self, broker: object) -> None:
+        super().discard(broker)
+        self._owner._notify(self._owner._wait_consume_future)
+
+
 def lengthen_idle_fetches(consumer: AIOKafkaConsumer) -> None:
     """From now on, a fetch of the started `consumer` waits long if it only repeats the previous fetch."""
     client, fetcher = consumer._client, cast("Any", consumer._fetcher)
@@ -28,10 +44,6 @@ def lengthen_idle_fetches(consumer: AIOKafkaConsumer) -> None:
 
     async def send_or_wait(node: int, request: Any, **options: Any) -> Any:
         nonlocal previous, waiting
-        if isinstance(request, FetchRequest) and (task := asyncio.current_task()):
-            # A fetcher that is woken just as this task ends takes the broker for busy, and would send its
-            # next fetch only after its timeout of ten seconds. So it is woken once more.
-            task.add_done_callback(lambda _: fetcher._notify(fetcher._wait_consume_future))
         if not isinstance(request, FetchRequest) or request._max_wait_ms < _SHORTEST_MS:
             return await send(node, request, **options)
         before, previous = previous, {(topic, start) for topic, starts in request.topics for start in starts}
@@ -53,4 +65,4 @@ def lengthen_idle_fetches(consumer: AIOKafkaConsumer) -> None:
             waiting.cancel()
         seek_to(partition, offset)
 
-    client.send, fetcher.seek_to = send_or_wait, cancel_and_seek
+    client.send, fetcher.seek_to, fetcher._in_flight = send_or_wait, cancel_and_seek, _BusyBrokers(fetcher)

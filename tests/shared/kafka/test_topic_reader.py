@@ -193,23 +193,28 @@ async def test_the_long_fetch_of_an_idle_reader_delays_no_record_request_or_move
             assert values(await reader.fetch(3_600_000)) == values(records("a", 1))
 
 
-async def test_fetching_goes_on_if_the_client_is_woken_just_as_an_empty_fetch_ends(topics, monkeypatch):
+@pytest.mark.parametrize("task", ["_proc_fetch_request", "_update_fetch_positions"])
+async def test_fetching_goes_on_if_the_client_is_woken_just_as_one_of_its_tasks_ends(
+    topics, monkeypatch, task
+):
     options = {**READER_OPTIONS, "fetch_max_wait_ms": 10, "consumer_timeout_ms": 3_600_000}
     async with open_consumer(topics, **options) as consumer, asyncio.timeout(WITHIN_S):
-        send_request, answered = consumer._client.send, asyncio.Event()
+        run_task, has_ended = getattr(consumer._fetcher, task), asyncio.Event()
 
-        async def wake_before_answer(node, request, **options):
-            answer = await send_request(node, request, **options)
-            if isinstance(request, fetcher.FetchRequest) and not answered.is_set():
+        async def wake_before_end(*arguments):
+            result = await run_task(*arguments)
+            if not has_ended.is_set():
                 consumer.seek(place(topics), 0)  # it wakes the client, as taking the last records does
                 await asyncio.sleep(0)
-                answered.set()
-            return answer
+                has_ended.set()
+            return result
 
-        monkeypatch.setattr(consumer._client, "send", wake_before_answer)
+        monkeypatch.setattr(consumer._fetcher, task, wake_before_end)
         idle_fetches.lengthen_idle_fetches(consumer)
         reader = TopicReader(consumer)
-        reader.assign({place(topics): 0})
-        await answered.wait()
+        consumer.assign([place(topics)])  # without a position, as when a group assigns a partition
+        if task == "_proc_fetch_request":
+            consumer.seek(place(topics), 0)
+        await has_ended.wait()
         produce(topics, TICKET_EVENTS, records("a", 1))
         assert values(await reader.fetch(3_600_000)) == values(records("a", 1))
