@@ -30,7 +30,7 @@ import psutil
 from aiokafka import AIOKafkaProducer
 from prometheus_client.parser import text_string_to_metric_families
 from rich.console import Console
-from sqlalchemy import Engine, func, select, text, update
+from sqlalchemy import Engine, delete, func, select, text, update
 from structlog.testing import capture_logs
 
 from bench.billing_history import ORIGINALS, copy_originals, write_originals
@@ -41,14 +41,17 @@ from garant.time import DAY
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.settings import BillingSettings
+from services.billing.statements.emails.store import queue_changed_accounts
 from services.billing.subscriptions.store import list_subscription_ids
 from services.billing.tables import (
     BILLING_DATABASE,
     CREDIT_OUTBOX,
     EVENT_OUTBOX,
     credit_transfers,
+    iban_changes,
     invoices,
     ledger_entries,
+    statement_checks,
 )
 from services.billing.transfers.connectors.registry import InvoicedBy
 from services.billing.transfers.schedule import CHECK_EVERY_MS
@@ -181,6 +184,7 @@ class _Billing:
         self._home.mkdir(exist_ok=True)
         with self._database() as engine:
             _hand_over_transfers(engine, invoiced_by, self._home / "credits.csv")
+            _finish_first_work(engine)
         settings = {
             "DATABASE_URL": self._url,
             "PORT": str(self._port),
@@ -297,11 +301,26 @@ def _hand_over_transfers(engine: Engine, invoiced_by: InvoicedBy, sheet: Path) -
     sheet.write_text(head + "".join(lines))
 
 
+def _finish_first_work(engine: Engine) -> None:
+    """Marks as done what billing does only once: after an upgrade it checks every account's statements, which
+    takes minutes, and it tells staff of the seller's first IBAN."""
+    queue_changed_accounts(engine, wall_clock())
+    with write_transaction(engine) as connection:
+        connection.execute(delete(statement_checks))
+        connection.execute(update(iban_changes).values(email_due=False, chat_due=False))
+
+
 class _NothingNew(BaseHTTPRequestHandler):
-    """Support, which has no bounced email. At rest nothing else is asked."""
+    """Support, which has no bounced email, and accepts the names that billing hands over."""
 
     def do_GET(self) -> None:
-        body = b"[]"
+        self._answer(b"[]")
+
+    def do_PUT(self) -> None:
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self._answer(b"null")
+
+    def _answer(self, body: bytes) -> None:
         self.send_response_only(200)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
