@@ -97,6 +97,12 @@ def test_the_uptime_so_far_can_be_below_a_promise_that_is_not_yet_missed(client)
     assert (found["is_below"], found["is_missed"]) == (True, False)
 
 
+def test_the_uptime_so_far_does_not_rise_while_an_outage_waits_for_its_update(served, client):
+    before = client.get("/uptimes?account=A-3").json()
+    served.book.as_of += HOUR  # an update has begun, and has not come to this budget yet
+    assert client.get("/uptimes?account=A-3").json() == before != []
+
+
 @pytest.mark.parametrize("period", ["month", "quarter"])
 def test_the_uptime_so_far_is_what_the_customer_sees_as_time_passes(period):
     story = Story().at("2026-10-01 00:00")

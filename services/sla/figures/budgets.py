@@ -139,7 +139,8 @@ class TimeBudget:
     def uptime_until(self, now: int, accounts: list[str]) -> CurrentUptime | None:
         """The period's uptime until `now` (ms), which is the lowest if targets are judged alone. None
         while nothing is measured."""
-        bounds = self.starts_at, min(now, self.ends_at)
+        # After `as_of` the spans are a forecast, in which an ongoing outage has ended.
+        bounds = self.starts_at, min(self.as_of if self.outage else now, self.ends_at)
         found = [
             figures_between(each.spans, *bounds, self.promise, self._idle_ms)
             for each in self.present.by_target or [self.present]
