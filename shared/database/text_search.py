@@ -71,7 +71,7 @@ def _match_part(part: str, is_last: bool) -> str:
     """The expression for one letter, or for two that may be written as one."""
     forms = _forms_by_spelling()
     if part == " ":
-        return "[ \t\n\u00a0\u202f]+"
+        return "(?:[ \t\n\u00a0\u202f]+|-)"  # "saint etienne" finds "Saint-Étienne"
     if len(part) == 2:
         first, second = (_match_part(letter, False) for letter in part)
         umlaut = f"|[{part[0]}{part[0].upper()}]\u0308" if part[1] == "e" else ""

@@ -58,8 +58,9 @@ def word_keys(text: str) -> frozenset[str]:
 
 
 def matches(query: str, text: str) -> bool:
-    """Whether a search for `query` finds `text`."""
-    return any(wanted in found for wanted in spellings(query) for found in spellings(text))
+    """Whether a search for `query` finds `text`. A space in the query also finds a hyphen."""
+    texts = {one for found in spellings(text) for one in (found, found.replace("-", " "))}
+    return any(wanted in found for wanted in spellings(query) for found in texts)
 
 
 def nearest(word: str, candidates: Iterable[str]) -> str | None:

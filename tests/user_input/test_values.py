@@ -238,6 +238,7 @@ def test_addresses():
 def test_words():
     assert all(matches(one, "Bäckerei Stoß") for one in ("backerei", "BAECKEREI", "ba\u0308ck", "stoss"))
     assert not matches("bockerei", "Bäckerei")
+    assert all(matches(one, "Café Saint-Étienne") for one in ("saint etienne", "cafe saint-etienne"))
     assert read_choice("Jaehrlich.", {"month": ("monatlich",), "year": ("jährlich",)}) == "year"
     assert [read_language(one) for one in ("de-CH", "Français", "tedesco", "EN")] == ["de", "fr", "de", "en"]
     assert (nearest("thur", ("mon", "thu")), nearest("x", ("mon",))) == ("thu", None)
