@@ -7,6 +7,8 @@ from datetime import date
 from functools import partial
 
 import pytest
+from fastapi import APIRouter
+from fastapi.responses import JSONResponse
 from playwright.sync_api import expect
 
 from garant.client import STATUS
@@ -117,7 +119,7 @@ def test_today_has_one_line_for_each_cause_and_the_worst_ticket_first(read, answ
 
 def test_today_counts_all_of_a_wide_outage_and_still_shows_its_incident(read, answers, served):
     page, clock = ProjectedPage({"shop": ["app"]}), lambda: NOON
-    for name in (f"server-{number}" for number in range(150)):
+    for name in ("db", *(f"cache-{number}" for number in range(149))):
         page.record(changed(name, "down"))
         page.projection.note_declaration(TargetDeclared(name, name, 60, CHECKS, ("zurich",), 2, 2, NOON))
     results = LatestResults(KafkaSettings(), clock, page.projection.note_declaration)
@@ -133,6 +135,41 @@ def test_today_counts_all_of_a_wide_outage_and_still_shows_its_incident(read, an
     assert words.count(" is down") == 29
     assert "Power cut" in words
     assert "and 121 more" in words
+    assert "db is down 1 customer · 3 h 26 min of error budget left" in words, "though it is last by name"
+
+
+def test_today_shows_a_wide_outage_from_a_status_service_that_cannot_filter_by_id(read, answers, served):
+    def list_targets(target=None):
+        if target:
+            return JSONResponse({"detail": "target: Extra inputs are not permitted"}, 422)
+        return JSONResponse(answers["targets"], headers={"Garant-Total": "150"})
+
+    older = APIRouter()
+    older.add_api_route("/targets", list_targets)
+    served.api.router.routes[:0] = older.routes
+    assert "Happening now 150 Database is down" in read("/today")
+
+
+def test_today_counts_the_decisions_that_it_does_not_list(read, answers, served):
+    fields = {"account": "A-1", "amount": "5.00", "currency": "CHF"}
+    held = [
+        fields | {"credit": f"S-{one}/uptime/2026-10", "held_at": "2026-11-01T00:00:00.000Z"}
+        for one in range(30)
+    ]
+    billing = APIRouter()
+    billing.add_api_route("/held", lambda: JSONResponse(held, headers={"Garant-Total": "738"}))
+    served.api.router.routes[:0] = billing.routes
+    words = read("/today")
+    assert " 738 Credit" in words
+    assert "and 708 more" in words
+
+    refused = fields | {
+        "credit": "S-1/uptime/2026-10",
+        "problem": "refused",
+        "changed_at": held[0]["held_at"],
+    }
+    served.api.add_api_route("/transfers", lambda: [refused | {"number": one} for one in range(30)])
+    assert " 768+ Credit" in read("/today"), "billing does not say how many more transfers have failed"
 
 
 def test_a_customer_s_page_says_when_the_budget_runs_out_and_what_that_costs(read):

@@ -215,6 +215,14 @@ def test_a_release_of_many_passes_over_what_has_changed_or_was_released_under_it
     assert billing.held_amounts() == {changed.credit: "96.00", held.credit: "190.00"}
 
 
+def test_the_first_page_of_held_credits_says_how_many_there_are(billing, http):
+    amounts = "95.00", "96.00", "97.00", "1.00"
+    book_together(billing, [credit(amount, subscription=f"S-{n}") for n, amount in enumerate(amounts)])
+    first, whole = http.get("/held?limit=1"), http.get("/held")
+    assert (first.headers["garant-total"], whole.headers["garant-total"]) == ("3", "3")
+    assert "garant-total" not in http.get(f"/held{first.links['next']['url']}").headers
+
+
 def test_the_work_of_listing_held_credits_grows_no_faster_than_their_number(billing):
     def count_steps(connection):
         steps, sqlite = [], connection.connection.driver_connection

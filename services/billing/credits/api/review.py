@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import partial
 from itertools import islice
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
-from sqlalchemy import Engine, Row
+from sqlalchemy import Engine, Row, func, select
 
 from garant.client.billing.credits import HeldCreditResponse, QuarantinedCreditResponse, ReleasedResponse
 from garant.client.billing.invoices import UnsettledResponse
@@ -16,6 +15,7 @@ from garant.money import parse_amount
 from services.billing.credits.holds.release import HeldCredit, list_held_credits, release_credits
 from services.billing.credits.ledger import book_quarantined
 from services.billing.credits.quarantine import list_quarantined, resolve_quarantined
+from services.billing.credits.sums import HELD_CREDITS
 from services.billing.invoices.unsettled import list_unsettled
 from services.billing.runtime.change_cache import ChangeCache
 from shared.database import Clock, read_transaction, write_transaction
@@ -29,14 +29,24 @@ def review_routes(
     engine: Engine, clock: Clock, *, credits_only: bool = False, review_claims: bool = False
 ) -> APIRouter:
     """Builds the routes with which staff list and resolve held, unsettled and quarantined credits."""
-    routes, last_held = APIRouter(tags=["review"]), ChangeCache[list[HeldCredit]]()  # Today asks for them
+    routes = APIRouter(tags=["review"])
+    last_held = ChangeCache[tuple[list[HeldCredit], int]]()  # Today asks for them
 
     @routes.get("/held", responses=PAGED, response_model=list[HeldCreditResponse])
-    def held(page: Annotated[PageByNumber, Query()], cut: CutPage) -> list[HeldCredit]:
-        """Lists the credits on hold, which no invoice deducts until they are released."""
+    def held(page: Annotated[PageByNumber, Query()], cut: CutPage, response: Response) -> list[HeldCredit]:
+        """Lists the credits on hold, which no invoice deducts until they are released. On the first page, the
+        header `Garant-Total` says how many there are on all pages."""
+
+        def read_and_count() -> tuple[list[HeldCredit], int]:
+            found = list_held_credits(connection, page.after, page.limit + 1)
+            if page.after or len(found) <= page.limit:  # counting takes as long as listing
+                return found, len(found)
+            return found, connection.execute(select(func.count()).select_from(HELD_CREDITS)).scalar_one()
+
         with read_transaction(engine) as connection:
-            reading = partial(list_held_credits, connection, page.after, page.limit + 1)
-            rest = last_held.read(connection, clock(), (page.after, page.limit), reading)
+            rest, total = last_held.read(connection, clock(), (page.after, page.limit), read_and_count)
+        if not page.after:
+            response.headers["Garant-Total"] = str(total)
         return list(cut(rest, page, lambda one: one.entry))
 
     @routes.post("/releases")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
+from typing import TypeVar
 
 from fastapi.responses import Response
 
@@ -14,6 +15,7 @@ from garant.client.billing.invoices import GET_HOLD, LIST_DRAFTS, PendingInvoice
 from garant.client.billing.overview import GET_OVERVIEW, Overview
 from garant.client.billing.seller import GET_SELLER
 from garant.client.billing.transfers import LIST_TRANSFERS, TransferResponse
+from garant.client.endpoint import Endpoint
 from garant.client.status.budgets import LIST_BUDGET_CAUSES, BudgetCause
 from garant.client.status.incidents import LIST_INCIDENTS, IncidentResponse
 from garant.client.status.targets import (
@@ -63,6 +65,9 @@ from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
 from services.console.staff.task import Task, call_if_offered
 from shared.profile.region import needs_own_terms
+from shared.web.refusals import ignore_refusal
+
+T = TypeVar("T")
 
 SCREEN = Screen("today", position=0, shortcut="d")
 SCREEN.get("/restore")(restore.show_review)
@@ -92,7 +97,7 @@ def show(request: StaffRequest) -> Response:
         setup = support.call(GET_SETUP, unless=IF_OFFERED)
         profile = support.call(GET_PROFILE, unless=IF_OFFERED)
     with Batch(request, request.billing) as billing:
-        held_credits = billing.call(LIST_HELD_CREDITS, limit=_SHOWN_MOST)
+        held_credits = billing.request(LIST_HELD_CREDITS, limit=_SHOWN_MOST)
         waiting_transfers = billing.call(
             LIST_TRANSFERS, unless=IF_OFFERED, waiting=True, only_problems=True, limit=_SHOWN_MOST
         )
@@ -114,12 +119,14 @@ def show(request: StaffRequest) -> Response:
 
     tickets, ticket_counts = _read_tickets(request, ticket_groups())
     emails, undelivered = quarantine() or [], undelivered_emails() or []
-    held = held_credits() or []
+    held, held_count = _read_with_total(LIST_HELD_CREDITS, held_credits())
     # An older billing may ignore these filters.
     transfers = [one for one in waiting_transfers() or () if one.problem]
     finals = [one for one in drafts() or () if one.is_final]
-    down, down_count = _read_targets_down(targets_down())
+    down, down_count = _read_with_total(LIST_TARGETS, targets_down())
     budgets, rejections = budget_causes(), open_rejections()
+    if down_count > len(down):
+        down = _put_urgent_first(request, down, budgets or ())
     overview = billing_overview()
     measuring, unmeasured = _read_measuring(request, kept, overview, problems())
     is_new = overview is not None and not overview.subscriptions and bool(terms())
@@ -185,7 +192,9 @@ def show(request: StaffRequest) -> Response:
         groups=groups,
         counts={name: len(tasks) for name, tasks in groups.items()}
         | {"late": ticket_counts["late"], "mine": ticket_counts["mine"], "next": ticket_counts["others"]}
-        | {"now": ticket_counts["urgent"] + down_count + len(troubles), "unmeasured": len(unmeasured)},
+        | {"now": ticket_counts["urgent"] + down_count + len(troubles), "unmeasured": len(unmeasured)}
+        | {"decide": len(groups["decide"]) + held_count - len(held)},
+        has_uncounted=_SHOWN_MOST in (len(transfers), len(finals)),
         steps=steps,
         region=region,
         may_skip=request.person.has(*SKIPPING_ROLES),
@@ -258,12 +267,13 @@ def _ticket(request: StaffRequest, ticket: Ticket) -> Task:
     )
 
 
-def _read_targets_down(response: BatchedResponse | None) -> tuple[list[TargetResponse], int]:
-    """The first ones, and how many there are. An older status service does not say."""
+def _read_with_total(endpoint: Endpoint[list[T]], response: BatchedResponse | None) -> tuple[list[T], int]:
+    """Returns the rows of a first page, and the number of rows on all pages. An older service does not say
+    that number, so only the page is counted."""
     if response is None:
         return [], 0
-    targets = LIST_TARGETS.read(response.body)
-    return targets, int(response.headers.get("garant-total", len(targets)))
+    rows = endpoint.read(response.body)
+    return rows, int(response.headers.get("garant-total", len(rows)))
 
 
 def _read_measuring(
@@ -282,6 +292,18 @@ def _read_measuring(
     if overview is None or measuring is None:
         return measuring, []
     return measuring, find_unmeasured([*lists.dependents.values()], measuring)
+
+
+def _put_urgent_first(
+    request: StaffRequest, down: list[TargetResponse], causes: Sequence[BudgetCause]
+) -> list[TargetResponse]:
+    """Returns the down targets of `causes`, followed by the rest of `down`. When not all outages fit on the
+    page, those with the tightest error budgets matter more than the first by name."""
+    if names := [one.target for one in causes if one.target]:
+        with ignore_refusal(422):  # an older status service has no such filter
+            read = partial(request.status.call, LIST_TARGETS, state="down", target=names)
+            down = [*(request.unless_away(read) or ()), *down]
+    return list({one.target: one for one in down}.values())
 
 
 def _targets_down(
