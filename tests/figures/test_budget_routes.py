@@ -99,7 +99,7 @@ def test_the_uptime_so_far_can_be_below_a_promise_that_is_not_yet_missed(client)
 
 def test_the_uptime_so_far_does_not_rise_while_an_outage_waits_for_its_update(served, client):
     before = client.get("/uptimes?account=A-3").json()
-    served.book.as_of += HOUR  # an update has begun, and has not come to this budget yet
+    served.book.as_of += 100 * HOUR  # an update has begun, and has not come to this budget yet
     assert client.get("/uptimes?account=A-3").json() == before != []
 
 
