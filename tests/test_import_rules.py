@@ -561,7 +561,7 @@ RULES = {
             r"services\.(?!status\.public\b)\w+",
             "aiokafka|kafka|faststream|sqlalchemy",
             r"shared\.(kafka\w*|database|requests|security\.tokens|web\.api|service\.service_runner)",
-            r"garant\.client|shared\.web\.(support_client|handover)",
+            r"garant\.client|shared\.web\.support_client",
         ),
         (),
         ("from services.status.terms.api import terms_routes", "from shared.kafka import send_record"),

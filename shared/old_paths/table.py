@@ -470,7 +470,7 @@ MODULES = {
     "shared.contracts.support.client": "shared.web.support_client",
     "shared.contracts.support.contacts": "garant.client.support.contacts",
     "shared.contracts.support.fields": "garant.client.support.fields",
-    "shared.contracts.support.handover": "shared.web.handover",
+    "shared.contracts.support.handover": "shared.database.handover",
     "shared.contracts.support.help_desks": "garant.client.support.help_desks",
     "shared.contracts.support.inbox": "garant.client.support.inbox",
     "shared.contracts.support.notifications": "garant.client.support.notifications",
@@ -606,6 +606,7 @@ MODULES = {
     "shared.user_input.xlsx_numbers": "shared.user_input.sheets.xlsx_numbers",
     "shared.user_input.xlsx_rows": "shared.user_input.sheets.xlsx_rows",
     "shared.web.author": "garant.client.author",
+    "shared.web.handover": "shared.database.handover",
     "shared.webhook_signature": "shared.web.webhook_signature",
 }
 """Modules that have moved."""

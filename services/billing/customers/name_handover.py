@@ -12,8 +12,8 @@ from sqlalchemy import Engine
 from garant.client.support.notifications import PUT_CUSTOMER_NAMES
 from services.billing.customers.store import list_names
 from shared.database import read_transaction
+from shared.database.handover import keep_handing_over
 from shared.database.queues import rest_until_work
-from shared.web.handover import keep_handing_over
 from shared.web.support_client import Refusal, SupportClient
 
 log = structlog.get_logger()

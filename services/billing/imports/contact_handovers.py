@@ -21,7 +21,7 @@ from garant.time import SECOND
 from services.billing.imports.plan_rows import ImportPlan
 from services.billing.tables import contact_handovers
 from shared.database import Clock, read_transaction, write_transaction
-from shared.web.handover import keep_handing_over
+from shared.database.handover import keep_handing_over
 from shared.web.support_client import Refusal, SupportClient
 
 log = structlog.get_logger()

@@ -25,9 +25,9 @@ from services.billing.invoices.store import read_document
 from services.billing.invoices.undelivered import follow_deliveries
 from services.billing.tables import credit_notes, invoice_emails, invoices
 from shared.database import SENDING, Clock, read_transaction, write_transaction
+from shared.database.handover import keep_handing_over
 from shared.database.leader_election import leadership
 from shared.requests.support.invoice_email import InvoiceEmail
-from shared.web.handover import keep_handing_over
 from shared.web.support_client import Refusal, SupportClient
 
 log = structlog.get_logger()

@@ -22,8 +22,8 @@ from services.status.alert_state.checkpoints import STALE_MS
 from services.status.alerts.alert_store import oldest_waiting
 from services.status.tables import alerts
 from shared.database import Clock, read_transaction, write_transaction
+from shared.database.handover import keep_handing_over
 from shared.database.queues import rest_until_work
-from shared.web.handover import keep_handing_over
 from shared.web.support_client import Refusal, SupportAway, SupportClient
 
 log = structlog.get_logger()

@@ -23,9 +23,9 @@ from services.status.site.model import ComponentOutage, Incident, in_every_langu
 from services.status.targets.target_name import name_of_target
 from services.status.writing.text_watcher import TextWatcher
 from shared.clock import Clock
+from shared.database.handover import keep_handing_over
 from shared.locales.locale import LANGUAGES
 from shared.requests.support.outages import DownTarget, Downtime, RecentIncident, RecentOutages
-from shared.web.handover import keep_handing_over
 from shared.web.support_client import SupportAway, SupportClient
 
 _LOOK_EVERY_S = 1.0

@@ -36,11 +36,11 @@ from services.status.subscribers.posts import WITHDRAWAL, read_wording
 from services.status.subscribers.subscriptions import apply_opt_outs, delete_unconfirmed
 from services.status.tables import notifications, subscribers, subscription_requests
 from shared.database import SENDING, Clock, read_transaction, write_transaction
+from shared.database.handover import keep_handing_over
 from shared.database.leader_election import leadership
 from shared.database.locks import TELLING_CUSTOMERS
 from shared.database.queues import rest_until_work
 from shared.runtime.failpoints import failpoint
-from shared.web.handover import keep_handing_over
 from shared.web.support_client import Refusal, SupportAway, SupportClient
 
 log = structlog.get_logger()

@@ -9,10 +9,13 @@ from pathlib import Path
 
 import pytest
 from sqlalchemy import BigInteger, Column, Engine, MetaData, String, Table, delete, insert
+from structlog.testing import capture_logs
 
 from services.billing.tables import BILLING_DATABASE
 from shared.database import open_engine, write_transaction
+from shared.database.handover import keep_handing_over
 from shared.database.queues import back_off, rest_until_work, run_queue, select_due, take_results
+from shared.web.support_client import SupportAway
 from tests.databases import KINDS, empty_url
 from tests.waiting import WITHIN_S, until
 
@@ -52,6 +55,27 @@ async def test_the_runner_rests_only_when_nothing_is_left_and_ends_with_an_error
     with pytest.raises(IndexError):
         await run_queue(work, partial(steps.append, "beat"), rest)
     assert steps == ["beat", "work", "beat", "work", "rest", "beat", "work"]
+
+
+async def test_a_queue_for_support_outlasts_its_outage_and_logs_each_reason_once() -> None:
+    steps: list[object] = []
+    results = [SupportAway("down"), SupportAway("down"), SupportAway("503"), True, False]
+
+    async def send() -> object:
+        if isinstance(result := results.pop(0), SupportAway):
+            raise result
+        return result
+
+    async def rest() -> None:
+        steps.append("rest")
+
+    with capture_logs() as logs, pytest.raises(IndexError):
+        await keep_handing_over("mail", send, lambda: None, rest, 0.001, steps.append)
+    assert steps == [True, True, True, False, "rest"]
+    assert [(line["event"], line["reason"]) for line in logs] == [
+        ("mail.waiting", "down"),
+        ("mail.waiting", "503"),
+    ]
 
 
 async def test_a_write_wakes_the_runner_and_due_rows_are_handled_in_order(engine: Engine) -> None:

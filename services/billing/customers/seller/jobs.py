@@ -18,7 +18,7 @@ from services.billing.customers.seller.ibans import IBAN_LOCK, record_ibans
 from services.billing.customers.seller.store import current_seller
 from services.billing.tables import iban_changes
 from shared.database import Clock, lock_name, read_transaction, write_transaction
-from shared.web.handover import keep_handing_over
+from shared.database.handover import keep_handing_over
 from shared.web.support_client import Refusal, SupportAway, SupportClient
 
 _CHECK_EVERY_S = 5.0

@@ -1,0 +1,45 @@
+"""Runs a queue whose rows are sent to the support service, and waits while that service is unavailable."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+
+import structlog
+
+from shared.database.queues import run_queue
+from shared.web.support_client import SupportAway
+
+log = structlog.get_logger()
+
+
+async def keep_handing_over(
+    queue: str,
+    send: Callable[[], Awaitable[object]],
+    beat: Callable[[], None],
+    rest: Callable[[], Awaitable[object]],
+    retry_s: float | None = None,
+    note_away: Callable[[bool], object] = lambda _: None,
+) -> None:
+    """Runs `send` with `run_queue`, and keeps running when `send` raises SupportAway.
+
+    Each new reason for SupportAway is logged as `<queue>.waiting`, and the next attempt follows after
+    `retry_s` seconds, or else after `rest`. Before each pause, `note_away` learns whether the attempt failed.
+    A failed request may still have arrived, so `send` must only send what support can deduplicate.
+    """
+    problem = ""
+
+    async def work() -> bool:
+        nonlocal problem
+        try:
+            if await send():
+                return True
+            problem = ""
+        except SupportAway as error:
+            if str(error) != problem:
+                log.warning(f"{queue}.waiting", reason=str(error))
+            problem = str(error)
+        note_away(bool(problem))
+        return False
+
+    await run_queue(work, beat, lambda: asyncio.sleep(retry_s) if problem and retry_s else rest())
