@@ -7,16 +7,17 @@ one email. An address leaves the database only here, in the body of that request
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from functools import cache, partial
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 import structlog
 from msgspec import convert
 from sqlalchemy import Connection, Engine, delete, func, select, update
 
+from garant.client.endpoint import Endpoint
 from garant.client.support.notifications import (
     CANCEL_INCIDENT_EMAILS,
     ERASE_SUBSCRIBER_EMAILS,
@@ -44,6 +45,9 @@ from shared.runtime.failpoints import failpoint
 from shared.web.support_client import Refusal, SupportAway, SupportClient
 
 log = structlog.get_logger()
+
+_Item = TypeVar("_Item")
+_Answer = TypeVar("_Answer")
 
 _CHECK_EVERY_S = 1.0
 _RETRY_S = 3.0
@@ -143,19 +147,19 @@ class _CustomerDelivery:
             return None if row is None else (row.id, row.body, read_wording(connection, row.body["post"]))
 
     async def _hand_over(self, post: CustomerPost, texts: object, accounts: list[str]) -> None:
-        customers = {account: name_own_parts(post, self._customers[account]) for account in accounts}
-        body = {"post": post.post, "is_private": post.is_private, "texts": texts, "customers": customers}
-        answer = await self._support.call(QUEUE_CUSTOMER_NOTIFICATIONS, body=body)
-        if not isinstance(answer, Refusal):
-            metrics.NOTIFICATIONS.labels("accepted").inc(answer.queued)
-        elif len(accounts) > 1:  # one of them holds up the others, or together they are too many bytes
-            for account in accounts:
-                await self._hand_over(post, texts, [account])
-        else:
-            metrics.NOTIFICATIONS.labels("refused").inc()
-            log.error(
-                "status.notification.refused", notification=post.post, account=accounts[0], reason=answer
-            )
+        def write_body(batch: Sequence[str]) -> object:
+            customers = {account: name_own_parts(post, self._customers[account]) for account in batch}
+            return {"post": post.post, "is_private": post.is_private, "texts": texts, "customers": customers}
+
+        answers = _send_batch(self._support, QUEUE_CUSTOMER_NOTIFICATIONS, accounts, write_body)
+        async for account, answer in answers:
+            if isinstance(answer, Refusal):
+                metrics.NOTIFICATIONS.labels("refused").inc()
+                log.error(
+                    "status.notification.refused", notification=post.post, account=account, reason=answer
+                )
+            else:
+                metrics.NOTIFICATIONS.labels("accepted").inc(answer.queued)
 
     def _store(self, id: str, body: dict[str, Any] | None) -> None:
         """Stores how far the post has come, or removes it if it has no `body` any more."""
@@ -222,16 +226,31 @@ def _find_address(
 
 async def _hand_over(support: SupportClient, emails: Sequence[dict[str, Any]]) -> dict[str, str]:
     """What support says about each: a `NotificationState`'s state, or "refused: ..." with the reason."""
-    answer = await support.call(QUEUE_STATUS_NOTIFICATIONS, body={"notifications": emails})
-    if not isinstance(answer, Refusal):
-        return {one.id: one.state for one in answer}
-    if len(emails) == 1:
-        fields = "; ".join(map(".".join, answer.fields))[:500] or "unprocessable"
-        return {emails[0]["id"]: f"refused: {fields}"}
     states: dict[str, str] = {}
-    for email in emails:  # one of them holds up the others, or together they are too many bytes
-        states |= await _hand_over(support, [email])
+    answers = _send_batch(support, QUEUE_STATUS_NOTIFICATIONS, emails, lambda batch: {"notifications": batch})
+    async for email, answer in answers:
+        if isinstance(answer, Refusal):
+            fields = "; ".join(map(".".join, answer.fields))[:500] or "unprocessable"
+            states[email["id"]] = f"refused: {fields}"
+        else:
+            states |= {one.id: one.state for one in answer}
     return states
+
+
+async def _send_batch(
+    support: SupportClient,
+    endpoint: Endpoint[_Answer],
+    items: Sequence[_Item],
+    write_body: Callable[[Sequence[_Item]], object],
+) -> AsyncIterator[tuple[_Item, _Answer | Refusal]]:
+    """Sends `items` in one request. If support refuses it, because one item is invalid or the request is too
+    large, sends each item alone. Yields each answer with its request's first item. Raises SupportAway."""
+    answer = await support.call(endpoint, body=write_body(items))
+    if isinstance(answer, Refusal) and len(items) > 1:
+        for item in items:
+            yield item, await support.call(endpoint, body=write_body([item]))
+    else:
+        yield items[0], answer
 
 
 def _note_states(engine: Engine, delivered: Sequence[QueuedNotification], states: dict[str, str]) -> None:
