@@ -8,10 +8,10 @@ from garant.client.billing.credits import RESTORED_REASON
 from garant.client.billing.customers import Customer
 from garant.money import Amount
 from services.billing.credits.claims.store import Claim, record_claim
+from services.billing.credits.offsets import offset_credits
 from services.billing.customers.store import put_customer
 from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.invoices.settlements import settle_credit
-from services.billing.transfers.jobs import _offset_credits
 from shared.database import write_transaction
 from tests.billing.helper import RULES, credit
 from tests.billing.seller import rules_with_seller
@@ -50,7 +50,7 @@ def test_an_offset_is_nobodys_settlement_and_another_systems_document_need_not_b
     billing.book(credit("-30.00", total="20.00", revision=2, period="2026-10", **own))
     billing.book(credit("30.00", period="2026-11", **own))
     with write_transaction(billing.engine) as connection:
-        _offset_credits(connection, "S-4", billing.clock())
+        offset_credits(connection, "S-4", billing.clock())
     for page in read(LOWERED, "basic"):
         assert "CHF 50.00 deducted on document CN-7" in page
         assert "Excess of CHF 30.00 offset against another credit" in page

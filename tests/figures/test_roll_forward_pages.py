@@ -15,11 +15,11 @@ from click.testing import CliRunner
 from cli.commands.roll_forward import show_roll_forward
 from garant.client import BILLING, STATUS
 from garant.money import Amount, format_amount
+from services.billing.credits.offsets import offset_credits
 from services.billing.credits.roll_forward.api import roll_forward_routes
 from services.billing.customers.api import customer_routes
 from services.billing.invoices.settlements import settle_credit
 from services.billing.restore.history import note_backdated, note_restore
-from services.billing.transfers.jobs import _offset_credits
 from services.status.figures.expected_api import expected_credit_routes
 from shared.database import write_transaction
 from shared.locales.locale import LANGUAGES
@@ -158,7 +158,7 @@ def offset_an_excess(billing):
     billing.book(credit("-1230.50", total="20.00", revision=2, period="2026-10"))
     billing.book(credit("30.00", period="2026-09"))
     with write_transaction(billing.engine) as connection:
-        _offset_credits(connection, "S-1", billing.clock())
+        offset_credits(connection, "S-1", billing.clock())
 
 
 def test_rows_without_a_document_say_what_they_are_but_quote_no_reason(it):

@@ -1,5 +1,5 @@
-"""Books offsets between the credits of a subscription, and undoes them. The caller must hold the lock of the
-subscription."""
+"""Plans, books and undoes offsets, in which a subscription's open credits cover a credit that was lowered
+after its deduction. A caller that books must hold the subscription's lock."""
 
 from __future__ import annotations
 
@@ -11,6 +11,40 @@ from sqlalchemy import Connection
 from garant.time import Instant
 from services.billing.credits.balances import OFFSET_NOTE, CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.events import record_use
+from services.billing.credits.ledger import read_entries
+
+
+def offset_credits(connection: Connection, subscription: str, now: Instant) -> list[CreditBalance]:
+    """Covers the subscription's negative credits with its open ones, and returns the new balances."""
+    entries = read_entries(connection, subscription)
+    book_offsets(connection, list_offsets(compute_balances(entries)), entries[-1], now)
+    return compute_balances(read_entries(connection, subscription))
+
+
+def list_offsets(balances: Iterable[CreditBalance]) -> list[tuple[CreditBalance, int]]:
+    """Returns the offsets that are due, for `book_offsets`. Credits offset each other only within one account
+    and currency, and never while they are held or incomplete."""
+    usable = [one for one in balances if not one.held and not one.incomplete]
+    usable.sort(key=lambda one: not one.forfeits)  # credits that may be forfeited are used first
+    return [
+        part
+        for of in dict.fromkeys((one.account, one.currency) for one in usable)
+        for part in _match_balances([one for one in usable if (one.account, one.currency) == of])
+    ]
+
+
+def _match_balances(balances: Sequence[CreditBalance]) -> list[tuple[CreditBalance, int]]:
+    """Returns the amount to settle of each credit so that the positive balances cover the negative ones."""
+    above = sum(max(one.open, 0) for one in balances)
+    below = -sum(min(one.open, 0) for one in balances)
+    left = {1: min(above, below), -1: min(above, below)}
+    parts = []
+    for balance in balances:
+        sign = 1 if balance.open > 0 else -1
+        if part := min(abs(balance.open), left[sign]):
+            left[sign] -= part
+            parts.append((balance, sign * part))
+    return parts
 
 
 def book_offsets(

@@ -21,8 +21,7 @@ from garant.errors import Conflict, InvalidRequest
 from garant.money import Amount, format_amount
 from garant.time import DAY, Instant
 from services.billing.credits.balances import PRICE, CreditBalance, compute_balances
-from services.billing.credits.ledger import read_entries
-from services.billing.credits.offsets import book_offsets
+from services.billing.credits.offsets import list_offsets, offset_credits
 from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.credits.quoted_figures import read_quoted_credits
 from services.billing.credits.search import read_credit, read_last_revisions
@@ -95,7 +94,7 @@ def plan_transfers(
         beat()
         with write_transaction(engine) as connection:
             lock_name(connection, subscription)
-            balances = _offset_credits(connection, subscription, clock())
+            balances = offset_credits(connection, subscription, clock())
             _plan_subscription(connection, subscription, balances, clock(), upserts)
 
 
@@ -123,40 +122,9 @@ def _find_unplanned(connection: Connection, among: Among) -> dict[str, bool]:
         ledgers, planned = read_ledgers(connection, some), _read_planned(connection, some)
         for id in some:
             balances = compute_balances(ledgers[id])
-            if _list_offsets(balances) or _list_differences(balances, planned[id]):
+            if list_offsets(balances) or _list_differences(balances, planned[id]):
                 unplanned[id] = True
     return unplanned
-
-
-def _offset_credits(connection: Connection, subscription: str, now: Instant) -> list[CreditBalance]:
-    """Settles credits below zero with those above zero, and returns the balances after that."""
-    entries = read_entries(connection, subscription)
-    book_offsets(connection, _list_offsets(compute_balances(entries)), entries[-1], now)
-    return compute_balances(read_entries(connection, subscription))
-
-
-def _list_offsets(balances: Iterable[CreditBalance]) -> list[tuple[CreditBalance, int]]:
-    usable = [one for one in balances if not one.held and not one.incomplete]
-    usable.sort(key=lambda one: not one.forfeits)  # what may be lost anyway is used first
-    return [
-        part
-        for of in dict.fromkeys((one.account, one.currency) for one in usable)
-        for part in _share([one for one in usable if (one.account, one.currency) == of])
-    ]
-
-
-def _share(balances: Sequence[CreditBalance]) -> list[tuple[CreditBalance, int]]:
-    """What to settle of each credit so that those below zero are covered by the others."""
-    above = sum(max(one.open, 0) for one in balances)
-    below = -sum(min(one.open, 0) for one in balances)
-    left = {1: min(above, below), -1: min(above, below)}
-    parts = []
-    for balance in balances:
-        sign = 1 if balance.open > 0 else -1
-        if part := min(abs(balance.open), left[sign]):
-            left[sign] -= part
-            parts.append((balance, sign * part))
-    return parts
 
 
 def _read_planned(connection: Connection, subscriptions: Sequence[str]) -> dict[str, dict[str, int]]:

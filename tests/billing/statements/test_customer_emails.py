@@ -18,13 +18,13 @@ from services.billing import metrics
 from services.billing.app import serve
 from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.email_queue import queue_credits
+from services.billing.credits.offsets import offset_credits
 from services.billing.customers.email_switches import read_switches, set_switch, skip_after_restore
 from services.billing.runtime.clock_jumps import check_clock
 from services.billing.statements.emails import jobs as sender
 from services.billing.subscriptions.products import store_products
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import BRANDS, email_switches
-from services.billing.transfers.jobs import _offset_credits
 from services.support.contacts.contacts import put_contact
 from services.support.notifications import customer_emails
 from services.support.subscriptions.store import apply_subscription_event
@@ -452,7 +452,7 @@ async def test_a_credit_that_covers_an_earlier_excess_says_so(post, billing, amo
     billing.book(credit("-4.00", total="6.00", revision=2, period="2026-11"))
     outage = {"cause": "outage", "period": "2026-11-05T08:00:00.000Z"}
     billing.book(credit(amount, **outage))
-    post.in_billing(_offset_credits, "S-1", billing.clock())
+    post.in_billing(offset_credits, "S-1", billing.clock())
     assert expected in await post.text()
     billing.book(credit("-3.00", total=f"{float(amount) - 3:.2f}", revision=2, **outage))
     text = await post.text()
