@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from cli.commands.invoice import print_invoice_or_draft
+from cli.commands.terms_preview import list_warnings
 from cli.local.demo.status_posts import call_as_olga
 from garant.client.billing.invoices import DraftResponse, InvoiceResponse
 from garant.client.endpoint import Endpoint
 from garant.client.reading import read
+from shared.terms.drafts.findings import Finding
+from shared.user_input.yaml_document import Document
 
 Row = dict[str, Any]
 
@@ -22,3 +26,13 @@ def print_invoice(invoice: dict[str, Any], as_json: bool = False) -> None:
 def post_as_olga(path: str, body: dict[str, Any]) -> Any:
     """Posts to a path of the status service for the demonstration, and returns the JSON of the answer."""
     return call_as_olga(Endpoint("POST", path.replace("%", "%%"), dict[str, Any]), body=body)
+
+
+def format_warnings(warnings: Iterable[Finding], document: Document | None) -> Iterator[str]:
+    """Yields the lines of `list_warnings`, without their names."""
+    return (line for _, line in list_warnings(warnings, document))
+
+
+def name_warning(line: str) -> str:
+    """Returns the name at the end of a line from `format_warnings`."""
+    return line.rpartition("[")[2].removesuffix("]")

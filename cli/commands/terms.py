@@ -199,7 +199,7 @@ def check_files(files: tuple[Path, ...], strict: bool, accept: tuple[str, ...] =
     exits with 1 if there is a mistake. Only `garant terms publish --dry-run` can compare the terms with those
     that are published, and with your subscriptions.
     """
-    from cli.commands.terms_preview import format_added_sentences, format_warnings, name_warning
+    from cli.commands.terms_preview import format_added_sentences, list_warnings
     from shared.terms.drafts.terms_file import read_terms_document
     from shared.terms.drafts.traps import find_date_traps, find_traps
 
@@ -213,11 +213,11 @@ def check_files(files: tuple[Path, ...], strict: bool, accept: tuple[str, ...] =
             failed += 1
             continue
         traps = find_traps(draft.terms) + find_date_traps(draft.terms, draft.effective_on, None)
-        warnings = [*format_warnings(traps, document)]
+        warnings = [*list_warnings(traps, document)]
         click.echo(f"{format_added_sentences(draft)}\n")
-        for line in warnings:
-            click.echo(f"accepted {line}" if name_warning(line) in accept else line)
-        unaccepted = [name for name in map(name_warning, warnings) if name not in accept]
+        for name, line in warnings:
+            click.echo(f"accepted {line}" if name in accept else line)
+        unaccepted = [name for name, _ in warnings if name not in accept]
         accepted = f" Accepted: {count}." if (count := len(warnings) - len(unaccepted)) else ""
         click.echo(f"{file}: valid. Warnings: {len(unaccepted) or 'none'}.{accepted}")
         if strict and unaccepted:

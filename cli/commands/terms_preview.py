@@ -37,7 +37,7 @@ def format_preview(draft: TermsPublished, preview: Preview, document: Document |
         *_format_effects(draft, preview),
         *_format_emails(draft, preview),
     ]
-    for warning in format_warnings(preview.warnings, document):
+    for _, warning in list_warnings(preview.warnings, document):
         lines += ["", warning]
     return "\n".join(map(one_line, lines))
 
@@ -60,12 +60,13 @@ def list_differences(published: TermsResponse, draft: TermsPublished) -> list[st
     return [one_line(line) for line in (*lines, *_format_words(rows))]
 
 
-def format_warnings(warnings: Iterable[Finding], document: Document | None) -> Iterator[str]:
-    """A line for each warning, with its line in the `document`, and those that reading the document gave."""
-    yield from map(one_line, document.warnings if document else ())
+def list_warnings(warnings: Iterable[Finding], document: Document | None) -> Iterator[tuple[str, str]]:
+    """Yields the name and the printable line of each warning: first the document's own, then `warnings`."""
+    if document:
+        yield from ((document.warning_names.get(line, ""), one_line(line)) for line in document.warnings)
     for one, others in merge_warnings(warnings):
         place = f"{document.name}:{find_line(document.root, one.draft_path)[0]}: " if document else ""
-        yield format_warning(one, place, others)
+        yield one.code, format_warning(one, place, others)
 
 
 def format_added_sentences(draft: TermsPublished) -> str:
@@ -102,11 +103,6 @@ def format_warning(warning: Finding, place: str, remark: str = "") -> str:
     and `remark` follows the message."""
     path = format_path(warning.draft_path)
     return one_line(f"warning: {place}{path}: {warning.message}{remark} [{warning.code}]")
-
-
-def name_warning(line: str) -> str:
-    """Returns the name at the end of a line from `format_warnings`."""
-    return line.rpartition("[")[2].removesuffix("]")
 
 
 def _format_table(draft: TermsPublished, preview: Preview) -> Iterator[str]:

@@ -621,6 +621,7 @@ NAMES: dict[str, dict[str, str]] = {
     "cli.terminal.output": {"cli.commands.email": "print_text_record"},
     "cli.commands.report": {"cli.deprecated": "Row"},
     "cli.commands.terms": {"cli.terminal.options": "Value"},
+    "cli.commands.terms_preview": {"cli.deprecated": "format_warnings name_warning"},
     "cli.local.demo.status_posts": {"cli.deprecated": "post_as_olga"},
     "cli.outages.options": {"cli.terminal.options": "Value"},
     "garant.client.author": {"shared.database.author_column": "author_column"},

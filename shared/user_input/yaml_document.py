@@ -40,12 +40,16 @@ class Document(Struct):
     """Keys at the top that have an anchor which is used under another key."""
     mistakes: set[tuple[int, str]] = set()
     warnings: list[str] = []
-    """About values that were read, but may not mean what their author thinks."""
+    """A line for each value that was read, but may not mean what its author thinks."""
+    warning_names: dict[str, str] = {}
+    """The name of each line in `warnings`, by which a user accepts that warning."""
 
-    def warn(self, at: Sequence[str | int], reason: str) -> None:
-        """Notes a warning about the value at a path."""
+    def warn(self, at: Sequence[str | int], reason: str, name: str = "") -> None:
+        """Records a warning about the value at the path `at`. Its `name` ends the line, in brackets."""
         line, path = find_line(self.root, at)
-        self.warnings.append(f"warning: {self.name}:{line}: {format_path(path)}: {reason}")
+        warning = f"warning: {self.name}:{line}: {format_path(path)}: {reason}{name and f' [{name}]'}"
+        self.warnings.append(warning)
+        self.warning_names[warning] = name
 
     def refuse(self, at: Sequence[str | int], reason: str, *, missing: bool = False) -> None:
         """Notes a mistake at a path. If its last key is `missing`, the line is that of the mapping."""

@@ -193,7 +193,7 @@ class _Reader:
             inherits = ", or leave it out for that of the base" if is_of_plan else ""
             return self._refuse(at, f"is empty; {field.if_empty}{inherits}")
         if field.kind is kinds.CLAIM_DAYS and values.is_in_hours(str(written)[:_LONGEST]):
-            self._document.warn(at, f"{_CLAIM_WARNING.format(written)} [{CLAIM_IN_HOURS}]")
+            self._document.warn(at, _CLAIM_WARNING.format(written), CLAIM_IN_HOURS)
         if read := field.read:
             return self._read_text(written, read, at)
         match field.kind:
