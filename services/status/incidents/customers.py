@@ -12,6 +12,7 @@ from services.sla.projections.measures.subscriptions import SubscriptionHistory,
 from services.status.site.config import PageConfig
 from services.status.site.model import Incident
 from shared.calendar import local_date
+from shared.targets.components import implied_targets
 
 _AT_ONCE = 2_000
 _PATIENCE_S = 1.0
@@ -32,10 +33,8 @@ def affected_targets(
     named, which means that everything is affected."""
     if not components and not targets:
         return None
-    whole = (
-        one for one in config.components if one.id in components and set(targets).isdisjoint(one.targets)
-    )
-    return frozenset(targets).union(*(one.targets for one in whole))
+    component_targets = (one.targets for one in config.components if one.id in components)
+    return frozenset(targets) | implied_targets(component_targets, targets)
 
 
 def incident_targets(config: PageConfig, incident: Incident) -> frozenset[str] | None:

@@ -30,6 +30,7 @@ from services.console.screens.status_page.screen import (
 )
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.locales.locale import LANGUAGES
+from shared.targets.components import implied_targets
 from shared.web.markdown import render_markdown
 
 IMPACTS = ("minor", "major", "critical", "none")
@@ -150,8 +151,7 @@ def show(request: StaffRequest, incident: str) -> Response:
     impact, targets = read_impact(request, details), details.targets
     named = (*details.components, *details.former_components)
     if named or targets:  # an added outage's customers should get the next update, too
-        whole = (one.targets for one in page.components if one.component in named)
-        implied = {name for names in whole if set(names).isdisjoint(targets) for name in names}
+        implied = implied_targets((one.targets for one in page.components if one.component in named), targets)
         targets = sorted({*targets, *(outage.target for outage in impact["outages"])} - implied)
     return request.render(
         "incident.html",
