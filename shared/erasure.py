@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import TypeVar
 
@@ -12,6 +12,7 @@ from garant.client.erasure import ErasedAddresses, ErasedBillingAddresses
 from garant.client.status.subscribers import ERASE_SUBSCRIBER_ADDRESSES
 from garant.client.support.contacts import ERASE_ADDRESS, ERASE_CONTACT, ErasedContact, KnownPerson
 from garant.errors import OperatorError
+from shared.locales.locale import Locale
 
 T = TypeVar("T")
 
@@ -31,6 +32,17 @@ class Erasure:
     failed: dict[str, str] = field(default_factory=dict)
     kept: list[tuple[str, str, int]] = field(default_factory=list)
     left_on_disk: bool = False
+
+    def describe_remains(self, locale: Locale) -> Iterator[str]:
+        """Yields a sentence for each kind of the person's data that the erasure has left in place."""
+        for address in self.person.former_addresses:
+            yield locale.text("erased_former", address=address)
+        for service, table, rows in self.kept:
+            yield locale.text(
+                "erased_rows", service=locale.text(f"service_{service}"), table=table, rows=rows
+            )
+        yield locale.text("erased_law")
+        yield locale.text("erased_yourself")
 
 
 def erase_person(

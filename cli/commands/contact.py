@@ -21,6 +21,7 @@ from garant.client.support.contacts import (
 )
 from garant.errors import OperatorError
 from shared.erasure import Erasure, erase_person
+from shared.locales.locale import Locale
 from shared.profile.reader import KnownProfile
 
 app = click.Group(help="Manage the contacts who write to support and receive notifications.")
@@ -107,20 +108,14 @@ def _describe_erasure(erasure: Erasure) -> Iterator[str]:
         yield "This contact has no address left. To erase it in status and billing, too, give the address."
     for account in erasure.billing.accounts if erasure.billing else ():
         yield f"{account} has no email address for invoices now; set one on its page in the console."
-    if erased and erased.mentioned:
-        numbers = ", ".join(str(one) for one in erased.mentioned)
-        yield (
-            f"These emails are left; they may be by this person or mention them: {numbers}. Read them with "
-            "`garant email show`, and erase them with `garant email erase` if necessary."
-        )
-    for address in erasure.person.former_addresses:
-        yield f"The former address {address} may be shared. If it is not, erase it, too."
-    for service, table, rows in erasure.kept:
-        yield f"Still in {rows} rows of {service}'s table {table}, which are other people's words or records."
+    locale = Locale("en", {})
     if erasure.billing and erasure.billing.is_in_stripe:
-        yield "Stripe has the address. Erase it there and repeat this, or the next sync brings it back."
-    yield "Kept: issued invoices, which the law requires, and a keyed hash that stops subscriber imports."
-    yield "Erase yourself: the mailbox, backups, exported files, and your help desk or other billing system."
+        yield locale.text("erased_stripe")
+    yield f"{locale.text('erased_kept')}:"
+    if erased and erased.mentioned:
+        yield "- " + locale.text("erased_mentioned", emails=", ".join(map(str, erased.mentioned)))
+        yield "  Read them with `garant email show`, and erase them with `garant email erase` if necessary."
+    yield from (f"- {sentence}" for sentence in erasure.describe_remains(locale))
 
 
 def _print(contacts: list[Contact], as_json: bool = False) -> None:

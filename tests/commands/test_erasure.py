@@ -118,7 +118,7 @@ def test_nothing_of_the_address_is_left_in_any_database(engines: Engines, tmp_pa
     assert find(engines, OTHER) == EVERYWHERE
     assert "2 emails sent" in said
     assert "A-1 has no email address for invoices now" in said
-    assert "Still in" not in said
+    assert "rows of the table" not in said
     assert BILLING.get("/customers/A-1")["name"] == "Firm 1"
     for file in filter(Path.is_file, tmp_path.rglob("*")):
         assert ADDRESS.encode() not in file.read_bytes().lower().replace(OTHER.encode(), b""), file
@@ -154,9 +154,9 @@ def test_what_is_kept_is_listed(engines: Engines) -> None:
         alert = structs.replace(EMAIL, subject=f"From {ADDRESS}")
         queue_email(connection, "alert/1", "alert", alert)
     said = garant("contact erase C-1")
-    assert f"may be by this person or mention them: {number}" in said
-    assert "Still in 1 rows of status's table incident_updates" in said
-    assert "Still in 1 rows of support's table outgoing_emails" in said
+    assert f"may be from this person or mention them: {number}" in said
+    assert "Status page: rows of the table incident_updates that contain the address: 1." in said
+    assert "Support: rows of the table outgoing_emails that contain the address: 1." in said
     assert "Stripe has the address" in said
     assert find(engines, ADDRESS) == {"incident_updates", "messages", "outgoing_emails"}
     assert BILLING.get("/customers/A-1")["name"] == "A-1"
@@ -190,7 +190,9 @@ def test_tagged_addresses_are_erased_unless_they_are_another_contacts(engines: E
 def test_emails_to_the_earlier_owner_of_an_address_stay_and_are_counted(engines: Engines) -> None:
     with write_transaction(engines["support"]) as connection:
         queue_email(connection, "credit/1", "credit", structs.replace(EMAIL, to=ADDRESS), contact="C-2")
-    assert "Still in 1 rows of support's table outgoing_emails" in garant("contact erase C-1")
+    assert "Support: rows of the table outgoing_emails that contain the address: 1." in garant(
+        "contact erase C-1"
+    )
     with read_transaction(engines["support"]) as connection:
         email = connection.execute(select(support_tables.outgoing_emails).filter_by(id="credit/1")).one()
     assert (email.contact, email.recipient, email.state) == ("C-2", ADDRESS, "waiting")
@@ -242,7 +244,7 @@ def test_a_person_is_erased_and_emails_of_others_that_name_them_are_listed(engin
     erased = garant("contact erase C-1")
     assert "1 addresses, 1 emails received" in erased
     assert "and 0 subjects" in erased
-    assert f"may be by this person or mention them: {other}" in erased
+    assert f"may be from this person or mention them: {other}" in erased
     assert json.loads(garant(f"email show {mine} --json"))["sender"] is None
 
 
