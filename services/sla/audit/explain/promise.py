@@ -1,4 +1,4 @@
-"""The promises that earn credits: in words, and the values of the terms that decide about them."""
+"""Describes the promise behind a credit, and the values in the terms that determine the credit."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ from shared.terms.wording.sections import Block, Paragraph
 
 
 class Promise(Struct, frozen=True):
-    """`page` is what the SLA page says, and `plain` adds in English how the customer gets the credit. For the
-    built-in terms, `page` is their published sentence, in French, and `plain` says all that it means."""
+    """The promise behind a credit: `page` quotes the SLA page, and `plain` adds in English how it is paid.
+    For the built-in terms, `page` is the published French sentence and `plain` gives its whole meaning."""
 
     page: str
     plain: str
@@ -57,8 +57,8 @@ def describe_promise(cause: str, terms: Terms) -> Promise:
 
 
 def word_promise(cause: str, terms: Terms, language: Language) -> tuple[str, str]:
-    """What the SLA page says that a credit of `cause` is given for, and how the customer gets it. Both are
-    empty where the terms make no such promise."""
+    """Returns two texts from the SLA page: what earns a credit of `cause`, and how the customer receives the
+    credit. Both are empty if the terms promise no credit of this kind."""
     sections = {str(section.key): section for section in describe.describe_terms(terms, language)}
     if (section := sections.get(f"{cause}_credit")) is None:
         return "", ""
@@ -77,10 +77,8 @@ def _as_sentences(block: Block) -> str:
 
 
 def describe_terms(cause: str, version: TermsVersion, bridge_hours: int | None = None) -> dict[str, str]:
-    """Returns the values in the terms that decide about a credit of `cause`, each with its meaning.
-
-    `bridge_hours` are those of the base, where `version` is that of a plan.
-    """
+    """Returns the values in the terms that determine a credit of `cause`, in words and keyed by label. If
+    `version` belongs to a plan, pass the `bridge_hours` of the base terms."""
     terms, uptime, outage = version.terms, version.terms.uptime, version.terms.outage
     plan = {} if version.plan is None else {"plan": version.plan}
     if cause == "response" and terms.support and (late := terms.support.late_credit):

@@ -42,7 +42,7 @@ from shared.topics import JOURNAL
 log = structlog.get_logger()
 
 MODULES = (__name__,)
-"""What the processes need that explain credits."""
+"""The modules to import once for all the worker processes that explain credits."""
 
 
 class ExplainedCredit(Struct, frozen=True):
@@ -55,21 +55,21 @@ class ExplainedCredit(Struct, frozen=True):
 
 
 class Proof(Struct, frozen=True):
-    """Whether a replay of so many journal entries gave exactly the bytes on the topic."""
+    """Whether a replay of `entries` journal entries reproduced the credit's published bytes exactly."""
 
     agrees: bool
     entries: int
     late_facts: tuple[LateFact, ...] = ()
     explanation: Explanation | None = None
-    """Replaces that from the snapshot, where an earlier release published other revisions."""
+    """Replaces the snapshot's explanation if an earlier release published different revisions."""
 
 
 def explain_progressively(
     settings: KafkaSettings, credit: str, account: str | None = None
 ) -> Iterator[ExplainedCredit]:
-    """Yields the explanation of the credit with this id each time more of it is known: what happened, what
-    each location saw, and the proof. All is computed in other processes. With `account`, no other account's
-    credit with that id is looked at.
+    """Yields ever fuller explanations of the credit with the id `credit`: what happened, what each location
+    saw, and the proof by replay. The work runs in other processes. With `account`, only that account's
+    credits are searched.
 
     Raises UnknownCredit, CreditNotInJournal, and the errors of a replay.
     """
@@ -98,7 +98,7 @@ def explain_progressively(
 def _explain_from_checkpoints(
     settings: KafkaSettings, credit: str, account: str | None
 ) -> Iterator[ExplainedCredit]:
-    """Yields nothing if the checkpoints do not serve."""
+    """Yields the explanation without and then with probe results, or nothing if checkpoints are unusable."""
     try:
         explanation = explain_from_checkpoints(settings, credit, account)
     except CheckpointUnusable as error:
@@ -135,8 +135,8 @@ def _prove(settings: KafkaSettings, credit: str, account: str | None) -> Iterato
 def explain_from_snapshot(
     settings: KafkaSettings, credit: str, account: str | None = None
 ) -> Iterator[ExplainedCredit]:
-    """Yields the explanation twice: without the probe results behind it, and with them. The proof is
-    missing."""
+    """Yields the credit's explanation twice: first without the probe results behind it, then with them.
+    Neither includes the proof by replay."""
     with open_reader(settings) as reader:
         revisions = find_revisions(settings, credit, reader, account)
         explanation = explain_present(settings, revisions, _restore_credit(settings, revisions, reader))
@@ -147,8 +147,8 @@ def explain_from_snapshot(
 def _restore_credit(
     settings: KafkaSettings, revisions: Sequence[CreditRevision], reader: OffsetLookup
 ) -> ReplayedCredit:
-    """Returns the present state of the partition that caused `revisions`, with the events that were recorded
-    since the outage or the month began, and the one before. Raises RecordsMissing and JournalCorrupted."""
+    """Returns the current state of the partition that caused `revisions`, with the events recorded since a
+    day before the credit's outage or period began. Raises RecordsMissing and JournalCorrupted."""
     credit = revisions[-1].credit
     partition = credit.journal.partition
     journal, found = KafkaJournal(settings), EventFinder(revisions)
@@ -162,6 +162,6 @@ def _restore_credit(
 
 
 def _begin(credit: Credit) -> int:
-    """When the outage or, in UTC, the period of a credit begins (ms)."""
+    """Returns the start (ms) of the credit's outage, or of its calendar period taken in UTC."""
     dates = period_dates(credit.period)
     return parse_instant(credit.period) if dates is None else day_start(dates[0], "UTC")

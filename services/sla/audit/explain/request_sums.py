@@ -13,19 +13,19 @@ from services.sla.projections.measures.timeline import Count
 
 
 class RequestSum(Struct, frozen=True):
-    """A target's requests in the `counted_ms` in which they decided. An interval that decided only in part
-    adds that part of its requests."""
+    """A target's request totals for the `counted_ms` in which request counts determined its uptime. If only
+    part of a counted interval was used, its requests are added pro rata."""
 
     target: str
     counted_ms: int
     total: int
     failed: int
     failing_ms: int
-    """The length of each interval times its failed share, before any maintenance is excluded."""
+    """The sum of each interval's length times its failure rate, before any maintenance is excluded."""
 
 
 def sum_requests(view: SubscriptionView, start: int, end: int) -> Iterator[RequestSum]:
-    """Yields the sum of each target whose requests decided anything within [start, end) (ms)."""
+    """Yields the totals of each target whose request counts determined uptime within [start, end) (ms)."""
     by_target: dict[str, list[tuple[int, Count]]] = {}
     for since, until, targets in target_periods(view, start, end):
         for target in targets:

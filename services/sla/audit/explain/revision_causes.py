@@ -19,7 +19,7 @@ from services.sla.projections.measures.timeline import NEVER
 from services.sla.projections.promises.uptime import closes_at
 
 _MOST_OUTAGES = 3
-"""So many of an import's outages are named."""
+"""The maximum number of imported outages that the description of a cause lists."""
 
 
 class RevisionLine(Struct, frozen=True):
@@ -40,13 +40,13 @@ def list_revisions(
     replay: ReplayedCredit,
     span: tuple[int, int] = (-NEVER, NEVER),
 ) -> Iterator[RevisionLine]:
-    """Yields each revision with its cause. The credit is for the time `span` (ms).
+    """Yields each revision with its cause. `span` is the time that the credit covers (ms).
 
-    Whatever is recorded first after a month's close or the end of the service window brings it about. Only a
-    second revision by the same entry then follows from its event.
+    The first journal entry after a month's close or the service window's end triggers a revision whatever its
+    event is, so the clock is given as the cause. Only a second revision by that entry is due to its event.
     """
     due = [view.window_end, *(closes_at(view, month) for month in view.subscription.months)]
-    if tickets := view.subscription.late_tickets:  # their credits are concluded in months without uptime, too
+    if tickets := view.subscription.late_tickets:  # late-response credits also close in months without uptime
         months = by_month(min(one.due_at for one in tickets.values()), replay.history.recorded_at, view.zone)
         due += [closes_at(view, month) for month, _, _ in months]
     before: Credit | None = None
@@ -72,9 +72,9 @@ def list_revisions(
 
 
 def _find_batch(view: SubscriptionView, replay: ReplayedCredit, offset: int) -> list[HeldEvent]:
-    """The subscription's part of the batch that took effect at the entry `offset`, if one did: that entry is
-    the batch's last event, which may be about any target, or the end of the wait for it. Before it come
-    the other corrections of that time, which may have waited with it."""
+    """Returns the subscription's events in the batch that took effect at the journal entry `offset`, or [].
+    That entry is the batch's last event (for any target) or ends the wait for the batch. The result begins
+    with the unbatched corrections recorded meanwhile, which may have been held back with the batch."""
     cause = replay.causes[offset]
     if not (isinstance(cause.event, events.ClockAdvanced) or getattr(cause.event, "batch", None)):
         return []
@@ -93,8 +93,8 @@ def _find_batch(view: SubscriptionView, replay: ReplayedCredit, offset: int) -> 
 
 
 def _describe_batch(batch: Sequence[HeldEvent], start: int, end: int) -> str:
-    """Names the backfill, or the import with its outages between `start` and `end` (ms), and the other
-    corrections there."""
+    """Describes a batch in words: a backfill of request counts, or an import and its outages between `start`
+    and `end` (ms). Other corrections in that range are appended."""
     corrections = (one for one in batch if isinstance(one, events.DowntimeCorrected))
     inside = [one for one in corrections if one.starts_at <= end and start <= one.ends_at]
     outages = sorted({(one.starts_at, one.target) for one in inside if one.batch and one.state == "down"})
@@ -132,7 +132,8 @@ def _deadline(credit: Credit) -> str:
 
 
 def _find_reason(event: events.Event | None, before: Credit | None, credit: Credit) -> str | None:
-    """Under the same contract, only earlier credits can change what is left under a cap."""
+    """Returns the translation key for why the credit was revised, or None if no key applies. Unless the
+    subscription or the terms changed, only earlier credits can change what is left under a cap."""
     if before and not credit.amount and "" < _deadline(before) < _deadline(credit):
         return "deadline"
     if isinstance(event, events.UsageCharged):

@@ -1,4 +1,4 @@
-"""Explains a credit that the minimum, a cap or an exclusion has always kept at 0. No event tells of it."""
+"""Explains a credit that was never published because the minimum, a cap or an exclusion kept it at 0."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from shared.terms.credit_periods import period_dates
 
 
 def find_ungranted(settings: KafkaSettings, name: str) -> str | None:
-    """Why the credit with this id is 0; None where nothing earned it, or the history cannot be read."""
+    """Returns why the credit `name` is 0, or None if nothing earned it or the history cannot be read."""
     with suppress(OperatorError), open_histories(settings) as histories:
         for partition, subscription in histories.owners_of(name):
             history = histories.read(partition, time.time_ns() // 1_000_000)[0].history
@@ -36,7 +36,7 @@ def find_ungranted(settings: KafkaSettings, name: str) -> str | None:
 
 
 def describe_ungranted(view: SubscriptionView, name: str) -> str | None:
-    """The same for a credit of this subscription."""
+    """Returns why the subscription's credit `name` is 0, or None if no limit or exclusion keeps it at 0."""
     credit = recalculate(view, name)
     if credit is None or credit.total:
         return None

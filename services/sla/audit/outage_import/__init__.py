@@ -1,1 +1,1 @@
-"""History from a former monitor: its table is read, compared with what is known, and published."""
+"""Reads a former monitor's outages, compares them with Garant's history, and publishes corrections."""

@@ -1,7 +1,7 @@
 """Divides an import into batches, each of which the SLA projection applies at once.
 
-All corrections that concern a subscription are in one batch. Batches are no larger than that needs, because
-the SLA service does nothing else while it restates the subscriptions of one.
+All corrections that concern a subscription are in one batch. Batches are otherwise as small as possible,
+because the SLA service does nothing else while it recalculates a batch's subscriptions.
 """
 
 from __future__ import annotations
@@ -21,9 +21,12 @@ def divide_into_batches(
     name: str,
     held: HeldCorrections | None = None,
 ) -> list[ObservedSpan]:
-    """Returns the corrections batch by batch, and within a batch in their order. `subscribed` has the targets
-    of each subscription, and `name` is unique to this import. Corrections that are as many as an interrupted
-    batch in `held` lacks complete that batch, so that nobody has to wait for it."""
+    """Assigns each correction to a batch, and returns them batch by batch, in their order within each.
+
+    `subscribed` has the targets of each subscription, and `name` is unique to this import. If an interrupted
+    batch in `held` lacks exactly as many corrections as its targets have here, they join that batch, so that
+    it does not have to time out.
+    """
     held = held or HeldCorrections()
     targets = {each.target for each in corrections} | {each.target for each in held.corrections.values()}
     group_of = _group_targets(targets, subscribed)
@@ -44,7 +47,7 @@ def divide_into_batches(
 
 
 def _group_targets(targets: set[str], subscribed: Iterable[set[str]]) -> dict[str, str]:
-    """By target, the first of all `targets` to which a chain of subscriptions links it."""
+    """Groups the targets that share subscriptions, and maps each target to the lowest id in its group."""
     first = {target: target for target in targets}
 
     def find(target: str) -> str:

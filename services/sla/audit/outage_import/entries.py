@@ -1,4 +1,4 @@
-"""Turns the rows about one target into its states: finds where the rows of a log end, and joins outages."""
+"""Turns the imported rows about one target into spans of up, down and unmeasured time."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.problems import Problem
 
 _RETRY_MS = 10 * MINUTE
-"""Within this time a second "down" confirms the first, in any log."""
+"""In any log, a second "down" row within this time confirms the first and is not a new outage."""
 _SILENCE_MS = 6 * HOUR
-"""Heartbeats may stop for this long during an outage, as our own probes may by default."""
+"""How long a heartbeat log may be silent within one outage. Our own probes have the same default."""
 
 
 class Entry(Struct, frozen=True):
-    """A row of the table. `monitor` is the row's name for the target, which may have had several monitors.
-    `is_change` is true or false where the monitor has recorded whether the state changed with this row."""
+    """A row of the imported table. `monitor` is the row's name for the target, which may have had several
+    monitors. `is_change` says whether the row changed the state, or is None if the log does not say."""
 
     line: int
     state: State
@@ -36,8 +36,11 @@ class Entry(Struct, frozen=True):
 
 
 def end_log_entries(entries: Iterable[Entry], until: int) -> tuple[list[Entry], list[Problem]]:
-    """Ends each entry at its monitor's next row, which is more exact than a rounded duration. A monitor's
-    last entry lasts until another monitor of the target takes over, or else `until` the period ends."""
+    """Returns the log's entries with their ends filled in, and the problems found.
+
+    An entry ends at its monitor's next row, which is more exact than a rounded duration. A monitor's last
+    entry lasts until another monitor of the target takes over, or else to `until`, the period's end.
+    """
     in_order = sorted(entries, key=lambda entry: entry.start)
     logs = defaultdict(list)
     for entry in in_order:
@@ -54,7 +57,7 @@ def end_log_entries(entries: Iterable[Entry], until: int) -> tuple[list[Entry], 
             later = bisect_right(in_order, entry.start, key=lambda one: one.start)
             if end is None and later < len(in_order):
                 successor = in_order[later]
-                # An "up" that ends nothing of its own may be this monitor's, under another name.
+                # An "up" that changes nothing in its own log may come from this monitor under another name.
                 may_end = (entry.state, successor.state) == ("down", "up") and successor.line not in changes
                 if following is None or (may_end and following.start - entry.start > longest_ms):
                     following = successor
@@ -73,8 +76,9 @@ def end_log_entries(entries: Iterable[Entry], until: int) -> tuple[list[Entry], 
 
 
 def _find_longest_repeat(log: Sequence[Entry]) -> int:
-    """How far apart (ms) two "down" rows of one outage can be. A log of changes does not repeat a state,
-    while most rows in a log of every heartbeat do. Repeated "down" rows alone may be separate outages."""
+    """Returns the longest gap (ms) between two "down" rows of one outage. It is longer in a heartbeat log,
+    where most rows repeat the state. Repeated "down" rows alone prove no such log: they may be separate
+    outages."""
     pairs = [(one, other) for one, other in pairwise(log) if one.start < other.start]
     repeats = [(one, other) for one, other in pairs if one.state == other.state]
     intervals = [other.start - one.start for one, other in repeats if one.state != "down"]
@@ -96,8 +100,8 @@ def _is_up_missing(down: Entry, following: Entry, repeat_ms: int) -> bool:
 
 
 def join_entries(target: str, entries: Iterable[Entry], period: tuple[int, int]) -> list[ObservedSpan]:
-    """The target's states through the whole period: down while any entry says so, else unmeasured while any
-    says so, else up. Outages that overlap or touch become one, with the first reason."""
+    """Returns the target's states for the whole period. Where entries overlap, down beats unmeasured, and all
+    other time is up. Outages that overlap or touch are merged and keep the first reason."""
     first, last = period
     starting = defaultdict(list)
     edges = {first, last}

@@ -1,7 +1,7 @@
-"""Reads the incidents that Better Stack, PagerDuty and Statuspage export as rows of outages.
+"""Converts the incidents that Better Stack, PagerDuty and Statuspage export into outage rows.
 
-An incident's status says how far the work on it is, and is not the target's state: "Started" means down here,
-and up in UptimeRobot's log.
+An incident's status describes the progress of the work on it, not the target's state. For example, "Started"
+means down here, but up in UptimeRobot's log.
 """
 
 from __future__ import annotations
@@ -21,33 +21,33 @@ _HARMLESS = {"none", "minor", "low", "maintenance"}
 
 
 def lists_incidents(table: Table) -> bool:
-    """Whether the header of the end, or a status, is that of a table of incidents."""
+    """Whether the table lists incidents, judging by its statuses and by the header of its end column."""
     states, end = set(map(fold_text, table.column("state"))), table.headers.get("end", ("",))[0]
     return "up" not in states and (fold_text(end).startswith("resolved") or bool(states & (_OPEN | _CLOSED)))
 
 
 def find_misleading_headers(table: Table) -> list[str]:
-    """The headers to skip: `name` where it is an incident's title, as in Statuspage, `created_at` beside
-    a `date`, which is the real start, and the exports' columns where a table of another kind has them."""
+    """Returns the headers to skip: `name` if it holds incident titles, as in Statuspage; `created_at` if a
+    `date` column has the real start; and columns of incident exports if the table is of another kind."""
     names, starts = table.headers.get("target", ("",)), table.headers.get("start", ())
     created = [one for one in starts if fold_text(one).startswith("created")]
     skipped = created.copy() if "date" in table.columns else []
     if not lists_incidents(table):
         return skipped + [one for one in names if re.fullmatch("components|service.?name", fold_text(one))]
-    if not created and "state" not in table.columns:  # every export has one of the two
+    if not created and "state" not in table.columns:  # every incident export has one of these columns
         return [*skipped, *table.headers.get("impact", ())]
     is_statuspage = "components" in map(fold_text, names) or (created and "impact" in table.columns)
     return skipped + ([names[0]] if is_statuspage and fold_text(names[0]) == "name" else [])
 
 
 def convert_incident(row: Row) -> Row:
-    """The incident as a row of an outage, with two more cells: `open` is filled unless its status says that
-    it has ended, and `no outage` has the impact or status because of which it is not downtime."""
+    """Converts an incident to an outage row with two more cells. `open` is set unless the status says that
+    the incident has ended. `no outage` holds the impact or status, if any, that rules out downtime."""
     cells = {name: "" if text.lower() == "null" else text for name, text in row.cells.items()}
     cells["start"] = cells.get("start") or next(iter(row.alternatives.get("start", ())), "")
     status, impact = (fold_text(cells.get(name, "")) for name in ("state", "impact"))
     if status in {"started", *_OPEN, *_CLOSED}:
         cells["state"] = "down"
-    if status != "down":  # which lets people count an incident whatever its impact
+    if status != "down":  # the status "down" lets people count an incident whatever its impact
         cells["no outage"] = impact if impact in _HARMLESS else status if status in _PLANNED else ""
     return replace(row, cells=cells | {"open": "" if status in _CLOSED else "yes"})

@@ -1,4 +1,4 @@
-"""The period that a former monitor has observed, as people type it."""
+"""Parses what people type for the period that a former monitor observed: its time zone and its end."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from shared.user_input.errors import UnreadableValue
 
 
 def read_zone(text: str) -> str:
-    """The name of a time zone, in any case. Raises UnreadableValue."""
+    """Returns the proper spelling of a time zone's name, ignoring case. Raises UnreadableValue if unknown."""
     try:
         return calendar.spell_zone(text.strip())
     except calendar.UnknownZone:
@@ -18,8 +18,8 @@ def read_zone(text: str) -> str:
 
 
 def read_period_end(text: str, zone: str, now: int, order: DateOrder | None = None) -> int:
-    """Until when it has observed (ms). A date includes that day, and today ends `now`. Raises
-    UnreadableValue."""
+    """Parses the end of the observed period (ms). A date without a time includes that whole day, except that
+    today ends at `now`. Raises UnreadableValue."""
     instant = read_moment(text, zone, order=order)
     if ":" in text:
         return instant

@@ -1,7 +1,7 @@
-"""Decides which corrections bring a former monitor's history in, and in which order.
+"""Decides which corrections import a former monitor's history, and in which order.
 
-What Garant measured and what people corrected is kept, and what is there already is left out: so an import
-can be repeated, and goes on where it was interrupted. Instants are in ms, and spans are half-open.
+Time that Garant measured or a person corrected is kept, and history that is already imported is skipped. An
+import can therefore be repeated or resumed. Instants are in ms, and spans are half-open.
 """
 
 from __future__ import annotations
@@ -24,13 +24,13 @@ from shared import calendar
 from shared.terms.versions import TermsVersions
 
 CorrectionKey = tuple[str, int, int, int]
-"""Target, start, end, and when it was stated."""
+"""Identifies a correction by its target, start, end, and the time at which it was made."""
 _LONG_MS = 3 * DAY
 _STATES = {TimelineState.UP: "up", TimelineState.DOWN: "down"}
 
 
 class ObservedSpan(Struct, frozen=True):
-    """How the former monitor saw a target from `starts_at` until `ends_at`. "unmeasured" changes nothing."""
+    """A target's state during a span, as the former monitor saw it. "unmeasured" spans are not imported."""
 
     target: str
     starts_at: int
@@ -41,8 +41,8 @@ class ObservedSpan(Struct, frozen=True):
 
 
 class KeptSpan(Struct, frozen=True):
-    """Time that is not imported, because Garant has `measured` it or a person has `corrected` it. For
-    `differs_ms` of it the former monitor says something else."""
+    """A span that is not imported, because Garant has `measured` it or a person has `corrected` it.
+    `differs_ms` is how long the former monitor disagrees within the span."""
 
     starts_at: int
     ends_at: int
@@ -51,9 +51,9 @@ class KeptSpan(Struct, frozen=True):
 
 
 class TargetPlan(Struct, frozen=True):
-    """What an import does for one target. The former monitor has seen `outages` of `down_ms` in all.
-    `new_ms` of its time change, and `replaced_ms` of these had another state in an earlier import.
-    `long_outages` last so long that somebody should check them."""
+    """What an import does for one target. The former monitor saw `outages` outages totalling `down_ms`. The
+    import changes the state of `new_ms`, of which `replaced_ms` came from an earlier import. `long_outages`
+    are so long that somebody should check them."""
 
     target: str
     outages: int
@@ -65,7 +65,7 @@ class TargetPlan(Struct, frozen=True):
 
 
 class ImportPlan(Struct, frozen=True):
-    """`corrections` are to be published in this order."""
+    """An import's effect on each target, and its `corrections` in the order in which to publish them."""
 
     targets: list[TargetPlan]
     corrections: list[ObservedSpan]
@@ -78,8 +78,8 @@ def plan_import(
     imported: Collection[CorrectionKey],
     now: int,
 ) -> ImportPlan:
-    """Plans the import of `spans`, which must not overlap within a target. Of the corrections in `timelines`
-    those in `imported` come from earlier imports; only they may be replaced."""
+    """Plans the import of `spans`, which must not overlap within a target. `imported` identifies the
+    corrections in `timelines` that came from earlier imports. No other correction may be replaced."""
     by_target: dict[str, list[ObservedSpan]] = defaultdict(list)
     for span in sorted(spans, key=lambda each: (each.target, each.starts_at)):
         if span.state != "unmeasured" and span.starts_at < span.ends_at:
@@ -93,8 +93,8 @@ def plan_import(
             if (target, each.starts_at, each.ends_at, each.at) not in imported
         )
         targets.append(_plan_target(wanted, timeline, terms, by_people, now, ups, downs))
-    # All observed time is up before the first outage is stated. An outage in an unmeasured month would be
-    # all that is known of it: 0 % uptime, and a credit for everybody.
+    # Publish all observed time as up before the first outage. Otherwise an outage could be all that is known
+    # of an unmeasured month, which would mean 0 % uptime and a credit for everybody.
     return ImportPlan(targets, [*ups, *_in_safe_order(downs, terms.zone)])
 
 
@@ -107,7 +107,7 @@ def _plan_target(
     ups: list[ObservedSpan],
     downs: list[ObservedSpan],
 ) -> TargetPlan:
-    """Adds the target's corrections to `ups` and `downs`."""
+    """Returns the plan for one target, and appends its corrections to `ups` and `downs`."""
 
     def bridge_ms(instant: int) -> int:
         return terms.bridge_hours(calendar.local_date(instant, terms.zone)) * HOUR
@@ -116,7 +116,7 @@ def _plan_target(
     reported = spans_between(replace(timeline, corrections=[]), start, end, bridge_ms)
     measured = [(begins, ends) for begins, ends, state in reported if state in _STATES]
     if timeline.observed_until > now - REPORT_OVERDUE_MS and timeline.states[-1] != "unmeasured":
-        measured.append((timeline.observed_until, NEVER))  # it is being probed, and the next report says so
+        measured.append((timeline.observed_until, NEVER))  # the next probe report will cover this time
         timeline = replace(timeline, through=max(timeline.through, end))
     present = spans_between(timeline, start, end, bridge_ms)
     edges = sorted({edge for each in (*present, *measured, *by_people) for edge in (each[0], each[1])})
@@ -142,12 +142,11 @@ def _plan_target(
 
 
 def _in_safe_order(outages: Iterable[ObservedSpan], zone: str) -> list[ObservedSpan]:
-    """Orders outages so that an interrupted import grants nothing that its rest takes back, wherever an order
-    can.
+    """Orders outages so that, as far as possible, a partial import grants no credit that the rest takes back.
 
-    Outages of several targets that overlap are one outage to whoever depends on them all. They follow each
-    other from the earliest on, because its start names the credit; and the longest such group of a month
-    comes first, because its parts count for the month's credit until they have grown into a long outage.
+    Overlapping outages of several targets are one outage to a subscription that depends on them all. Such a
+    group is ordered by start, because the earliest start names the credit. A month's longest group comes
+    first, because its parts count towards the month's credit until they add up to a long outage.
     """
     groups: list[tuple[int, int, list[ObservedSpan]]] = []
     for outage in sorted(outages, key=lambda each: (each.starts_at, -each.ends_at, each.target)):
@@ -173,7 +172,7 @@ def _covers(spans: Sequence[tuple[int, int]], instant: int) -> bool:
 
 
 def _append(spans: list[ObservedSpan], span: ObservedSpan) -> None:
-    """Appends a span, or extends the last one if it goes on from that."""
+    """Appends `span`, or merges it into the last span if they adjoin and have the same target and state."""
     last = spans[-1] if spans else None
     if last and (last.target, last.ends_at, last.state) == (span.target, span.starts_at, span.state):
         spans[-1] = replace(last, ends_at=span.ends_at, reason=last.reason or span.reason)

@@ -64,8 +64,9 @@ MESSAGES = {
 
 
 class Problem(Struct, frozen=True):
-    """`kind` is a key of MESSAGES, and the other fields are what its message names. `line` is 0 where it is
-    not about one row. A note about Statuspage's JSON lists its `incidents`, the serious ones first."""
+    """An error or a note of an import. `kind` is a key of MESSAGES, and the other fields fill in the message.
+    `line` is 0 if no single row is meant. A note on Statuspage's JSON lists its `incidents`, serious
+    first."""
 
     kind: str
     line: int = 0

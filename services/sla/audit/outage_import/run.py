@@ -27,12 +27,12 @@ from shared.settings import KafkaSettings
 from shared.topics import UPTIME_CHANGES
 
 _AT_ONCE = 50
-"""Corrections in one request. Others who correct or announce something wait for its end."""
+"""The number of corrections per request. Other corrections and announcements wait while a request runs."""
 _FIRST_RULES_WITH_BATCHES = 6
 
 
 class SubscriptionsUnpublished(OperatorError):
-    """Billing knows of subscriptions that a preview would miss."""
+    """Billing has not yet published some changes of subscriptions, so a preview would miss them."""
 
 
 class ImportPreview(Struct, frozen=True):
@@ -44,15 +44,15 @@ class ImportPreview(Struct, frozen=True):
 
     @property
     def digest(self) -> str:
-        """Is the same as long as the import would have the same effect."""
+        """A hash of the preview, which stays the same as long as the import would have the same effect."""
         # An incident that is still open today ends later in each preview, and could never be confirmed.
         spans = [replace(one, ends_at=0) if one.ends_at == self.now else one for one in self.plan.corrections]
         return digest_of(spans, self.credits)
 
 
 def digest_of(corrections: Sequence[ObservedSpan], credits: CreditPreview | None) -> str:
-    """Names what a person confirms: the corrections, and the credits if they were shown. The end of a period
-    is left out, because "today" ends later each time; its outages and credits say the rest."""
+    """Returns a hash of what a person confirms: the corrections, and the credits if they were shown. The ends
+    of "up" spans are left out, because a period that ends "today" ends later in each preview."""
     stated = [
         (each.target, each.starts_at, each.state, each.state != "up" and each.ends_at) for each in corrections
     ]
@@ -95,8 +95,8 @@ def preview_correction(
 def publish_import(
     status: ServiceClient, plan: ImportPlan, advance: Callable[[int], object] = lambda _: None
 ) -> None:
-    """Publishes the plan's corrections in order, and counts them with `advance`. Raises RequestRefused; a new
-    plan then has what is left."""
+    """Publishes the plan's corrections in order, and calls `advance` with the number sent in each request.
+    Raises RequestRefused. Planning again after that gives the remaining corrections."""
     for first in range(0, len(plan.corrections), _AT_ONCE):
         corrections = [
             {
@@ -114,7 +114,7 @@ def publish_import(
 
 
 def correction_event(span: ObservedSpan, at: int) -> DowntimeCorrected:
-    """The correction as the projection sees it: who states it, and why, changes no credit."""
+    """Builds the correction event for a preview. Author and reason stay empty, as they affect no credit."""
     times = Instant(span.starts_at), Instant(span.ends_at)
     return DowntimeCorrected(span.target, *times, span.state, "", "", Instant(at), batch=span.batch)
 
@@ -138,7 +138,7 @@ def _check_published(billing: ServiceClient) -> None:
 def _imported_corrections(
     settings: KafkaSettings, timelines: Mapping[str, Timeline], reader: OffsetLookup
 ) -> Iterator[CorrectionKey]:
-    """Those of the corrections in `timelines` that an import has published. Only their events say so."""
+    """Yields the keys of the corrections that an import published for the targets in `timelines`."""
     stated_at = [each.at for timeline in timelines.values() for each in timeline.corrections]
     if not stated_at:
         return

@@ -1,7 +1,7 @@
-"""Turns Statuspage's incidents into outages of targets, and notes every incident that gives none.
+"""Turns Statuspage's incidents into outages of targets, with a note for each incident that has no outage.
 
-An incident usually lasts longer than its outages, and its impact is that of the whole page. So only the
-states that its updates give each component count.
+An incident usually lasts longer than its outages, and its impact describes the whole page. So only the
+component states in the incident's updates count.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ _MAX_NAME = 255
 
 
 class _Change(Struct, frozen=True):
-    """An update that was written at `written_at` gives a component the state `new` from `at` on (ms)."""
+    """A component's change to the state `new`, effective from `at` and written at `written_at` (both ms)."""
 
     at: int
     written_at: int
@@ -42,7 +42,7 @@ class _Change(Struct, frozen=True):
 
 
 class _Outage(Struct, frozen=True):
-    """`doubt` is the kind of note that says why the `end` (ms) is not certain."""
+    """A component's outage (ms). If its `end` is uncertain, `doubt` is the kind of note that says why."""
 
     component: str
     start: int
@@ -137,7 +137,7 @@ def _check_years(incidents: Sequence[StatuspageIncident]) -> None:
 
 
 def _check_coverage(incidents: Sequence[StatuspageIncident], cut: datetime | None, start: int) -> Problem:
-    """Refuses a period whose `start` lacks its incidents, and else returns a note on what the file covers."""
+    """Returns a note on the dates covered. Raises ImportRefused if the file is empty or cut after `start`."""
     if not incidents:
         raise ImportRefused([Problem("no_incidents")])
     if cut and start < _ms(cut):
@@ -149,8 +149,8 @@ def _check_coverage(incidents: Sequence[StatuspageIncident], cut: datetime | Non
 def _match_components(
     incidents: Sequence[StatuspageIncident], mapped: dict[str, str], known: KnownTargets
 ) -> tuple[dict[str, str], dict[str, str], list[str]]:
-    """Returns the latest name and the target of the components by their ids, and the matches that rest on
-    another name than the latest. A name that two components share matches only if the user has mapped it."""
+    """Matches components to targets. Returns the latest name by component id, the target by component id, and
+    the matches made by an earlier or shortened name. A shared name matches only if the user mapped it."""
     full, short = defaultdict[str, list[str]](list), defaultdict[str, list[str]](list)
     for incident in sorted(incidents, key=lambda one: one.created_at, reverse=True):
         for component in incident.components or ():
@@ -177,7 +177,7 @@ def _match_components(
 
 
 def _find_outages(incidents: Sequence[StatuspageIncident], until: int) -> dict[str, list[_Outage]]:
-    """The outages by the id of their incident. An outage that is still open lasts `until` then (ms)."""
+    """Returns the outages by incident id. An outage that is still open ends at `until` (ms)."""
     changes, outages = defaultdict(list), defaultdict(list)
     for incident in incidents:
         for update in reversed(incident.incident_updates):
@@ -214,8 +214,8 @@ def _read_ending(incident: StatuspageIncident) -> _Ending:
 
 
 def _find_successors(history: Sequence[_Change]) -> list[_Change | None]:
-    """For each change of a component, the next one that is of the same incident or leaves its state. A
-    component has one state on the page, so an overlapping incident can end an outage too."""
+    """Returns each change's successor: the next change that is in the same incident or leaves its state, or
+    None. A component has only one state on the page, so an overlapping incident can end an outage too."""
     next_own, next_leaving, successors, end = dict[str, int](), dict[str | None, int](), [], len(history)
     for index, change in reversed(list(enumerate(history))):
         following = min(next_own.get(change.incident.id, end), next_leaving.get(change.new, end))
@@ -229,7 +229,7 @@ def _find_successors(history: Sequence[_Change]) -> list[_Change | None]:
 def _find_end(
     code: str, change: _Change, following: _Change | None, ending: _Ending, until: int
 ) -> tuple[int, str]:
-    """When the state that `change` gives the component ends (ms), and the kind of note if that is a guess."""
+    """Returns when the state set by `change` ends (ms), and the kind of note if that is a guess, or ""."""
     index = bisect_left(ending.resolutions, change.at)
     resolved_at = ending.resolutions[index] if index < len(ending.resolutions) else None
     if resolved_at is None and change.incident.status in ("resolved", "postmortem"):
@@ -244,7 +244,7 @@ def _find_end(
 
 
 def _explain_skip(incident: StatuspageIncident) -> str:
-    """The kind of note for an incident without outages."""
+    """Returns the kind of note that explains why the incident has no outages."""
     states = {
         one.new_status for update in incident.incident_updates for one in update.affected_components or ()
     }
@@ -281,5 +281,5 @@ def _clean(text: str) -> str:
 
 
 def _ms(time: datetime) -> int:
-    """Whole seconds, as the page shows them."""
+    """Returns `time` in epoch ms, truncated to whole seconds as Statuspage shows it."""
     return int(time.timestamp()) * 1_000

@@ -40,7 +40,7 @@ class _AffectedComponent(Struct, frozen=True):
 
 
 class _Update(Struct, frozen=True):
-    """`display_at` is the time that the page shows, which staff can move to when things really happened."""
+    """An incident's update. `display_at` is the time on the page, which staff can move to the real time."""
 
     status: str
     created_at: _Time
@@ -66,7 +66,7 @@ class StatuspageIncident(Struct, frozen=True):
 
 
 def is_json(data: bytes) -> bool:
-    """Whether the file begins like JSON. A table may begin with a title such as "[Outages]"."""
+    """Whether the file begins like JSON. A table that begins with a title such as "[Outages]" does not."""
     head = data[:1_000].decode(find_encoding(data[:1_000]), "ignore")
     return bool(re.match(r'[\s\ufeff]*(\{\s*["}]|\[\s*[\[\]{])', head))
 
@@ -101,15 +101,18 @@ def read_incidents(data: bytes) -> tuple[list[StatuspageIncident], datetime | No
 
 
 def find_listing_date(incident: StatuspageIncident) -> datetime:
-    """A backfilled incident and a maintenance window have two dates, and may be listed under the later."""
+    """Returns the latest of the incident's dates, as backfills and maintenance may be listed under it."""
     return max(filter(None, (incident.created_at, incident.started_at, incident.scheduled_for)))
 
 
 def _find_cut(
     public: list[list[StatuspageIncident]], pages: list[list[StatuspageIncident]]
 ) -> datetime | None:
-    """Where the full responses end, unless the management API's last page follows them. Other short
-    responses, such as the list of unresolved incidents, say nothing about older ones."""
+    """Returns the time before which incidents are probably missing, or None if the list seems complete.
+
+    A full response may have been cut off, unless the management API's last page follows it. Other short
+    responses, such as the list of unresolved incidents, say nothing about older incidents.
+    """
     full_pages = [page for page in pages if page and len(page) % _MAX_PAGE_INCIDENTS == 0]
     full = full_pages + [page for page in public if page and len(page) % _MAX_PUBLIC_INCIDENTS == 0]
     if not full or (full_pages and [] in pages):

@@ -72,7 +72,7 @@ _STATES: dict[State, tuple[str, ...]] = {
 }
 _KUMA_STATES: dict[str, State] = {"0": "down", "1": "up", "2": "unmeasured", "3": "unmeasured"}
 _LENGTHS = {"seconds": 1_000, "duration": None, "minutes": 60_000}
-"""The columns that say how long, the most exact first, with the unit of a bare number (ms)."""
+"""The duration columns, most exact first, each with the unit (in ms) of a bare number in that column."""
 _TIME_ALONE = re.compile(r"\d\d?[:h]\d\d(:\d\d)?( ?[ap]m)?( ?(utc|z))?", re.IGNORECASE)
 _MAX_REASON = 1_000
 
@@ -80,11 +80,12 @@ Value = TypeVar("Value")
 
 
 class Observations(Struct, frozen=True):
-    """The observed period of each target, without gaps, and the table's columns that were not read. `notes`
-    name the incidents that are still open, and those that are no outage.
+    """The contents of an imported file. `spans` cover each target's observed period without gaps, and `notes`
+    name the incidents that are still open or are not outages.
 
-    `downtime_ms` is the downtime in Statuspage's JSON without and with partial outages. While `needs_answer`
-    is true, nobody has said which of the two counts, and there are no spans."""
+    For Statuspage's JSON, `downtime_ms` is the downtime without and with partial outages. `needs_answer`
+    means that the user must still choose between the two, and `spans` is then empty.
+    """
 
     spans: list[ObservedSpan]
     ignored_columns: tuple[str, ...]
@@ -101,12 +102,11 @@ def read_outages(
     known: KnownTargets,
     count_partial: bool | None = None,
 ) -> Observations:
-    """Reads the outages within the observed `period` (ms); for the rest of it their targets were up.
+    """Reads the outages in the observed `period` (ms) from a table or Statuspage's JSON. Other time is up.
 
-    `zone` is that of times without an offset. `named` are further targets, or the one that a table without
-    that column is about; "OLD=ID" says which target a name in the table is. `data` may also be Statuspage's
-    JSON, whose partial outages are downtime if `count_partial` is true. Raises ImportRefused with everything
-    that is wrong.
+    `zone` applies to times without an offset. `named` lists additional targets, or the only target of a table
+    without a target column. "OLD=ID" in it maps a name in the table to a target. Statuspage's partial outages
+    are downtime if `count_partial` is true. Raises ImportRefused with all problems found.
     """
     if is_json(data):
         spans, notes, downtime = read_statuspage(data, period, named, known, count_partial)
@@ -148,7 +148,7 @@ def read_outages(
 
 
 class _Reader:
-    """Reads the rows of one table, and collects their `problems`, and the lines of each note."""
+    """Reads the rows of one table, and collects their `problems` and the line numbers for each note."""
 
     def __init__(self, table: Table, zone: str | None, known: KnownTargets) -> None:
         self.problems: list[Problem] = []
@@ -172,7 +172,7 @@ class _Reader:
         return targets
 
     def read_targets(self, row: Row) -> list[str]:
-        """An incident that is no outage may be about anything, so its unknown names are no problem."""
+        """Returns the ids of a row's targets. An unknown name is an error only if the row is an outage."""
         names = [str(row.cells["target"])]
         if self._has_components and not (self._targets.get(names[0]) or self._find_known(names[0])):
             names = re.split(r"\s*[,;\n]\s*", names[0])
@@ -183,8 +183,8 @@ class _Reader:
         return list(filter(None, (self._find_target(one, row.line) for one in names if one)))
 
     def read_entry(self, row: Row, until: int) -> Entry | None:
-        """None for a row that only names a target, is no outage, or has a problem. An incident that is still
-        open lasts `until` the period ends."""
+        """Parses a row, or returns None if it only names a target, is not an outage, or has a problem. An
+        incident that is still open ends at `until`, the end of the period."""
         cells, count = defaultdict(str, row.cells), len(self.problems)
         if cells["no outage"]:
             self.noted_lines["no_outage", cells["no outage"]].append(row.line)

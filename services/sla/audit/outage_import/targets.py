@@ -13,12 +13,12 @@ from shared.targets.names import TargetNames
 from shared.web.refusals import ignore_refusal
 
 _SHOWN_MOST = 100
-"""Characters of a name in a message."""
+"""The maximum number of characters of a target's name that a message shows."""
 
 
 class KnownTargets:
-    """`names` and `hosts` are those of the listed targets, by id. `exists` says whether an id is that of one
-    which is no longer listed."""
+    """Finds targets by what people type. `names` and `hosts` describe the listed targets, by id. `exists`
+    checks whether an id belongs to a target that is no longer listed."""
 
     def __init__(
         self,
@@ -29,13 +29,13 @@ class KnownTargets:
         self._names, self._hosts, self._exists = TargetNames(names), TargetNames(hosts or {}), exists
 
     def find(self, typed: str) -> str | None:
-        """The id of the one target with this id, name or host."""
+        """Returns the id of the target with this id, name or host, or None if none or several match."""
         if self._names.candidates(typed):
             return self._names.find(typed)
         return self._hosts.find(typed) or (typed if self._exists(typed) else None)
 
     def describe_unknown(self, typed: str, line: int = 0) -> Problem:
-        """Why `find` has found none. `line` is 0 for a name that is not in a table."""
+        """Explains why `find` returned None for `typed`. `line` is 0 for a name that is not in a table."""
         shown = " ".join(typed.split())[:_SHOWN_MOST]
         if several := self._names.candidates(typed) or self._hosts.candidates(typed):
             return Problem("several_targets", line, typed=shown, other=", ".join(several))
