@@ -1,1 +1,1 @@
-"""Checkpoints, from which a credit is calculated again without the history before them (docs/adr/0025)."""
+"""Checkpoints: saved states from which a credit is recalculated without a full replay (docs/adr/0025)."""

@@ -40,19 +40,19 @@ from shared.topics import CREDITS
 
 
 class CheckedCheckpoints(Struct):
-    """How many checkpoints were compared, and what is wrong: by the journal offset, or else "catalog",
-    "deltas", "target-events", "facts" or "credits"."""
+    """The number of checkpoints compared, and the errors found. The keys of `wrong` are a checkpoint's
+    journal offset, or "catalog", "deltas", "target-events", "facts" or "credits"."""
 
     compared: int = 0
     wrong: dict[str, str] = {}
 
 
 class CheckpointCheck:
-    """Follows a replay. `result` has what was found so far. A replay that needs the facts itself adds each
-    record to `facts` before it calls `applied`, so that they are built only once."""
+    """Compares the checkpoints with a running replay, and collects its findings in `result`. A replay that
+    needs `facts` too should add each record to it before calling `applied`, so that it is built only once."""
 
     def __init__(self, reader: CheckpointReader, history: History) -> None:
-        """`history` is the empty one that the replay changes."""
+        """Loads the checkpoints. `history` is the empty history that the replay will fill."""
         self.result = CheckedCheckpoints()
         self._reader = reader
         self._history = history
@@ -65,10 +65,10 @@ class CheckpointCheck:
         self._indexed: TargetEvents | None = None
         self.facts = Facts()
         self._saved_facts: Facts | None = None
-        # Whoever may not read the checkpoints cannot be misled by them.
+        # A missing permission is no error: a user who cannot read checkpoints cannot be misled by them.
         with self._noting("catalog"), suppress(*PERMISSION_ERRORS):
             found = reader.find_catalog(history.partition)
-            # Those of another version are never used, and the service replaces them.
+            # Checkpoints of another version are never used, and the service replaces them.
             if found is not None and found[1].version == VERSION:
                 reader.check_catalog(history.partition, found[1])
                 self._catalog = found[1]
@@ -77,7 +77,7 @@ class CheckpointCheck:
         self._compare_state()
 
     def _load(self, catalog: Catalog) -> None:
-        """Reads at once what the next catalog replaces, because a replay can take long."""
+        """Loads up front the data that the next catalog will replace, because a replay can take long."""
         reader, partition = self._reader, self._history.partition
         for listed in catalog.checkpoints:
             self._waiting.setdefault(listed.position, []).append(listed.stored)
@@ -98,7 +98,7 @@ class CheckpointCheck:
             self.result.wrong["credits"] = f"the index of {CREDITS.name} is not what that topic has"
 
     def applied(self, record: Record) -> None:
-        """Compares what is kept for the position of `record`, which was applied just now."""
+        """Compares the data saved for the position of `record` with the replay, which has just applied it."""
         if self._catalog is None or record.offset > self._catalog.journal.offset:
             return
         index_target_event(self._target_events, record)
@@ -111,7 +111,7 @@ class CheckpointCheck:
                 self.result.wrong["facts"] = "the events kept to find late facts are not the journal's"
 
     def compare_target_events(self) -> None:
-        """Compares the index of the targets' events, as far as the replay has come."""
+        """Compares the saved index of target events with the events that the replay has seen so far."""
         if self._indexed is not None:
             passed = {
                 target: entries

@@ -1,8 +1,8 @@
-"""Replaces the catalog of checkpoints unless another writer was first, and deletes what is left over.
+"""Replaces the catalog of checkpoints unless another writer was first, and deletes unused pieces.
 
-A writer may list only its own pieces and those of the catalog that it began from, and its catalog counts only
-if no other was written since. So once a catalog counts, every earlier piece that it does not list can never
-be needed again, even if its writer is still running: that one has lost, and begins anew.
+A writer may list only its own pieces and those of the catalog that it started from. Its catalog is valid only
+if no other was written since. So an earlier piece that a valid catalog does not list is never needed again.
+Even if that piece's writer is still running, it has lost the race and will start over.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ from shared.topics import SLA_STATE
 def replace_catalog(
     reader: CheckpointReader, store: CheckpointStore, partition: int, old: Catalog | None, new: Catalog
 ) -> bool:
-    """Makes `new` count in place of `old`, which `reader` has found. Returns False if another writer's
-    catalog has come since."""
+    """Replaces the catalog `old`, which `reader` found, with `new`. Returns False if another writer has
+    written a catalog since."""
     harmless = {encode_catalog(one) for one in (old, new) if one is not None}
     start = reader.end(SLA_STATE, partition)
     while True:
@@ -40,10 +40,10 @@ def replace_catalog(
 def commit_round(
     reader: CheckpointReader, store: CheckpointStore, partition: int, old: Catalog | None, new: Catalog
 ) -> bool:
-    """Does what `replace_catalog` does, and then deletes the pieces that `new` does not list.
+    """Calls `replace_catalog` and, if it returns True, deletes the pieces that `new` does not list.
 
-    `new.swept` is where the search for them begins. The catalog has 0 there until they are deleted, so that
-    the next writer searches the whole partition if this one is killed.
+    The search for those pieces begins at `new.swept`. Until they are deleted, the stored catalog has
+    `swept=0`, so that the next writer searches the whole partition if this writer is killed.
     """
     end, unswept = reader.present_end(SLA_STATE, partition), replace(new, swept=0)
     if not replace_catalog(reader, store, partition, old, unswept):

@@ -1,7 +1,7 @@
 """What a checkpoint contains, and the two indexes that are kept beside the checkpoints.
 
-The state is kept as one value for each subscription and target. Whoever explains a credit rebuilds only those
-of one subscription and its targets, however many others there are.
+The state is stored as one value per subscription and one per target. Explaining a credit therefore rebuilds
+only one subscription and its targets, however many others there are.
 """
 
 from __future__ import annotations
@@ -26,21 +26,21 @@ from services.sla.projections.promises.deadlines import TicketHistory
 from shared.kafka.blocking_reader import Record
 
 COMMON, SUBSCRIPTION, TIMELINE, TICKETS = "common", "subscription/", "timeline/", "tickets/"
-"""How the names of a state's values begin."""
+"""The prefixes of the names under which a state's values are stored."""
 _NAMES_A_SHARD = 200
 
 Shards: TypeAlias = list[bytes]
-"""Encoded values by name, divided and compressed."""
+"""A map of names to encoded values, split into compressed shards."""
 
 TargetEvents: TypeAlias = dict[str, list[tuple[int, str | None, bytes]]]
-"""By target the entries that `target_event` selects: offset, origin and bytes of each entry."""
+"""The journal entries that `target_event` selects, by target, each as (offset, origin, bytes)."""
 
 CreditOffsets: TypeAlias = dict[str, list[int]]
-"""By the id of a credit, the offsets of its records in a partition of sla.credits."""
+"""The offsets of each credit's records in a partition of sla.credits, by credit id."""
 
 
 class CreditState(Struct, frozen=True):
-    """All of a history that credits depend on, encoded. The same journal always leads to the same bytes."""
+    """The encoded part of a history that credits depend on. The same journal always gives the same bytes."""
 
     common: bytes
     """The history without subscriptions, targets and tickets: position, digest, sources and terms."""
@@ -49,18 +49,18 @@ class CreditState(Struct, frozen=True):
     tickets: dict[str, bytes] = {}
     """By subscription, the tickets that have a late credit or can still earn one."""
     observed: dict[str, int] = {}
-    """Until when each target was observed (ms), for those of the last day. It is left out of their timelines,
-    which would otherwise change every hour."""
+    """Until when each target was observed (ms), for targets observed within the last day. This is kept out of
+    their timelines, which would otherwise change every hour."""
 
 
 class SavedInterval(Struct, frozen=True, array_like=True):
-    """What is new in every checkpoint. The rest of its state is rebuilt from deltas."""
+    """The data that each checkpoint stores in full. The rest of its state is rebuilt from deltas."""
 
     observed: Shards
     events: bytes
-    """What the following entries caused, up to the last credit among them. Compressed: a list with the offset
-    of the entry and the bytes of each event. They are there to calculate the running digest, and need not be
-    trusted: with other bytes, the digest of a published credit would not come out."""
+    """The events emitted after the checkpoint, up to the interval's last credit, as a compressed list of
+    (entry offset, event bytes). They are used to calculate the running digest and need not be trusted: wrong
+    bytes would not give the digest of a published credit."""
 
 
 def credit_state(history: History) -> CreditState:
@@ -68,7 +68,7 @@ def credit_state(history: History) -> CreditState:
     terms = history.terms
     plans = [one for version in terms.accepted for one in version.terms.of_all_plans()]
     if not any(one.credits.caps or (one.uptime and one.uptime.termination) for one in plans):
-        terms = replace(terms, built_in_applied=msgspec.UNSET)  # no other rule depends on it
+        terms = replace(terms, built_in_applied=msgspec.UNSET)  # only caps and termination need it
     common = History(
         history.partition,
         history.position,
@@ -111,9 +111,9 @@ def _encode_subscription(subscription: SubscriptionHistory) -> bytes:
 
 
 def decode_subscription(data: bytes, now: int) -> SubscriptionHistory:
-    """Returns a subscription of a state whose last entry was recorded at `now` (ms)."""
-    # `evaluated_at` depends on which updates without effect were skipped, and so on restarts and releases.
-    # All that was due by `now` has happened, so `now` leads to the same events.
+    """Decodes a subscription from a checkpoint whose last journal entry was recorded at `now` (ms)."""
+    # `evaluated_at` is not saved: it depends on which no-op updates were skipped, and so on restarts and
+    # releases. Everything due by `now` has happened, so using `now` leads to the same events.
     return replace(_subscription.decode(data), evaluated_at=now)
 
 
@@ -133,12 +133,12 @@ def name_values(state: CreditState) -> dict[str, bytes]:
 
 
 def pack_interval(state: CreditState, events: list[tuple[int, bytes]]) -> SavedInterval:
-    """Packs the interval that begins with `state`, and has these events by the offsets of their entries."""
+    """Packs the interval that begins with `state`. `events` are its (entry offset, event bytes) pairs."""
     return SavedInterval(pack_index(state.observed), zlib.compress(msgspec.msgpack.encode(events)))
 
 
 def unpack_observed(interval: SavedInterval) -> dict[str, int]:
-    """Returns `CreditState.observed`."""
+    """Returns until when each recently observed target was observed (ms), as in `CreditState.observed`."""
     packed = unpack_shards(interval.observed)
     return {name: msgspec.msgpack.decode(data, type=int) for name, data in packed.items()}
 
@@ -172,26 +172,26 @@ def pack_index(index: Mapping[str, Any]) -> Shards:
 
 
 def unpack_target_events(shards: Shards, targets: Iterable[str] | None = None) -> TargetEvents:
-    """Returns the events of `targets`, or those of all."""
+    """Returns the indexed events of `targets`, or of all targets if `targets` is None."""
     packed = unpack_shards(shards) if targets is None else look_up(shards, targets)
     return {name: _target_events.decode(data) for name, data in packed.items()}
 
 
 def unpack_credit_offsets(shards: Shards, credits: Iterable[str] | None = None) -> CreditOffsets:
-    """Returns the offsets of `credits`, or those of all."""
+    """Returns the indexed offsets of `credits`, or of all credits if `credits` is None."""
     packed = unpack_shards(shards) if credits is None else look_up(shards, credits)
     return {name: _offsets.decode(data) for name, data in packed.items()}
 
 
 def look_up(shards: Shards, names: Iterable[str]) -> dict[str, bytes]:
-    """Returns the values of those `names` that have one."""
+    """Returns the encoded values of `names`, leaving out the names that the shards do not contain."""
     numbers = {name: shard_of(name, len(shards)) for name in names}
     opened = {number: _shard.decode(zlib.decompress(shards[number])) for number in set(numbers.values())}
     return {name: opened[number][name] for name, number in numbers.items() if name in opened[number]}
 
 
 def pack_shards(values: Mapping[str, bytes]) -> Shards:
-    """Divides and compresses encoded values."""
+    """Splits encoded values into shards by name, and compresses each shard."""
     shards: list[dict[str, bytes]] = [{} for _ in range(len(values) // _NAMES_A_SHARD + 1)]
     for name, value in values.items():
         shards[shard_of(name, len(shards))][name] = value
@@ -199,7 +199,7 @@ def pack_shards(values: Mapping[str, bytes]) -> Shards:
 
 
 def unpack_shards(shards: Shards) -> dict[str, bytes]:
-    """Returns all values."""
+    """Returns all encoded values in the shards, by name."""
     # A name in a wrong shard does not count: a check must see exactly what `look_up` finds.
     return {
         name: value
@@ -210,7 +210,7 @@ def unpack_shards(shards: Shards) -> dict[str, bytes]:
 
 
 def shard_of(name: str, shards: int) -> int:
-    """Returns which of so many `shards` has a name."""
+    """Returns the index of the shard that holds `name`, given the number of `shards`."""
     if not shards:
         raise ValueError("it has no shards")
     return zlib.crc32(name.encode()) % shards

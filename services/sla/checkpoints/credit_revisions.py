@@ -80,14 +80,14 @@ class ReplayedCredit(Struct, frozen=True):
     target_events: dict[str, list[JournalledEvent]]
     """By target: changes of state, corrections, maintenance and batched counts, in journal order."""
     causes: dict[int, RevisionCause]
-    """By the offset of the entry."""
+    """The cause of each revision, by the offset of its journal entry."""
     revisions: list[bytes] | None
     """The bytes of each revision, as the replay gives them; None for a state from a snapshot."""
     checkpoints: tuple[int, ...] = ()
-    """The offsets at which the replay went on from a checkpoint; none for a replay of everything. With
-    them `history` has only the credit's subscription and its targets."""
+    """The offsets at which the replay resumed from a checkpoint, or empty for a full replay. If there are
+    any, `history` has only the credit's subscription and its targets."""
     facts: Facts | None = None
-    """None for a state from a snapshot."""
+    """The events needed to find late facts, or None if the state comes from a snapshot."""
 
 
 def find_revisions(
@@ -104,9 +104,9 @@ def find_revisions(
 def revisions_in(
     records: Iterable[Record], name: str, names: dict[str, None] | None = None, account: str | None = None
 ) -> list[CreditRevision]:
-    """Returns every revision of the credit `name` among records of sla.credits once, in order. Adds the ids
-    of all credits to `names`. With `account` only its credits count: two accounts in different journal
-    partitions can have used the same subscription id."""
+    """Returns the distinct revisions of the credit `name` in `records` of sla.credits, in order. Adds the ids
+    of all credits to `names`. With `account`, other accounts' credits are ignored, because accounts in
+    different journal partitions can have used the same subscription id."""
     revisions: dict[bytes, Credit] = {}
     for record in records:
         data = record.value or b""
@@ -150,8 +150,8 @@ def replay_records(
     applied: Callable[[Record], None] = lambda _: None,
     facts: Facts | None = None,
 ) -> ReplayedCredit:
-    """Replays `records`, a journal partition from its beginning, with the SLA service's own code, up to the
-    entry that caused the last of `revisions`. It changes the empty `history` and `facts`, and calls
+    """Replays a journal partition's `records` from the start to the entry that caused the last of
+    `revisions`, using the SLA service's own code. Fills `history` and `facts`, which must be empty, and calls
     `applied` after each record. Raises JournalCorrupted."""
     last = revisions[-1].credit
     projection = SlaProjection(history or History(partition=last.journal.partition))
@@ -198,7 +198,7 @@ def target_event(record: Record) -> tuple[str, JournalledEvent] | None:
     """Returns the target and the event, if a journal record has a change of state, a correction,
     maintenance, or a count of requests in a batch."""
     if _OBSERVED in (record.value or b""):
-        return None  # most of the journal: that nothing has changed
+        return None  # most of the journal's records only say that nothing has changed
     journalled = _decode_journalled(record)
     if journalled is not None and isinstance(
         journalled.event, TargetStateChanged | DowntimeCorrected | MaintenanceAnnounced | MaintenanceCancelled
@@ -217,7 +217,7 @@ def decode_cause(previous: Record, record: Record) -> RevisionCause:
 
 
 def _decode_journalled(record: Record) -> JournalledEvent | None:
-    """Returns the event in a journal record; None if the projection rejected it."""
+    """Returns the event in a journal record, or None if the event cannot be decoded."""
     entry = decode_entry(record.value or b"")
     try:
         event = decode_event(entry.event)

@@ -12,12 +12,12 @@ from typing import TypeAlias
 import msgspec
 
 _Edit: TypeAlias = tuple[int, int, bytes]
-"""Where bytes are replaced, how many, and by what."""
+"""A replacement of bytes, as (start, number of bytes replaced, new bytes)."""
 
 _ARRAY_HEADER_BYTES = dict.fromkeys(range(0x90, 0xA0), 1) | {0xDC: 3, 0xDD: 5}
 _MAP_HEADER_BYTES = dict.fromkeys(range(0x80, 0x90), 1) | {0xDE: 3, 0xDF: 5}
 _HEADER_BYTES = _ARRAY_HEADER_BYTES | _MAP_HEADER_BYTES
-"""By the first byte of a container."""
+"""The size of a msgpack array's or map's header, by its first byte."""
 
 _items = msgspec.msgpack.Decoder(list[msgspec.Raw])
 _delta = msgspec.msgpack.Decoder(tuple[int, list[_Edit]])
@@ -26,7 +26,7 @@ _delta = msgspec.msgpack.Decoder(tuple[int, list[_Edit]])
 def find_deltas(
     position: int, old: Mapping[str, bytes], new: Mapping[str, bytes]
 ) -> Iterator[tuple[str, bytes]]:
-    """Yields the name and the delta of each value that is another at `position`, or is gone."""
+    """Yields (name, delta) for each value that was added, changed or removed as of `position`."""
     for name in {**old, **new}:
         if (before := old.get(name, b"")) != (after := new.get(name, b"")):
             yield name, msgspec.msgpack.encode((position, list(_find_edits(before, after, 0))))

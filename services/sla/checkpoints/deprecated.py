@@ -1,4 +1,4 @@
-"""Released names that the SLA service itself no longer uses: a checkpoint with a whole state in it."""
+"""Released names for checkpoints that hold a whole state. The SLA service itself no longer uses them."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from services.sla.checkpoints.contents import CreditState, Shards, pack_shards, 
 
 
 class Checkpoint(Struct, frozen=True, array_like=True):
-    """A `CreditState`, and the events that the following entries caused, up to the last credit among them."""
+    """A `CreditState` and the events emitted after it, up to the interval's last credit."""
 
     common: bytes
     subscriptions: Shards
@@ -22,7 +22,7 @@ class Checkpoint(Struct, frozen=True, array_like=True):
 
 
 def pack_checkpoint(state: CreditState, events: list[tuple[int, bytes]]) -> Checkpoint:
-    """Returns the checkpoint with this state, and the events after it by the offsets of their entries."""
+    """Packs `state` into a checkpoint. `events` are the (entry offset, event bytes) pairs that follow it."""
     subscriptions, timelines, tickets = map(
         pack_shards, (state.subscriptions, state.timelines, state.tickets)
     )

@@ -1,7 +1,7 @@
-"""Keeps the checkpoints of the journal partitions that an instance of the SLA service owns up to date.
+"""Keeps the checkpoints up to date for the journal partitions that this SLA service instance owns.
 
-The writer runs as a process of its own, at low priority and only when there is something to write: the
-service neither waits for it nor fails with it.
+The writer runs in a separate process, at low priority and only when there is something to write. The service
+neither waits for the writer nor fails with it.
 """
 
 from __future__ import annotations
@@ -36,23 +36,23 @@ log = structlog.get_logger()
 
 _LOOK_EVERY_S = 5.0
 _FIRST_RETRY_S, _LONGEST_RETRY_S = 300.0, 6 * 3_600.0
-"""The pause doubles with each failure: a killed writer leaves pieces behind, until another succeeds."""
+"""The pause doubles with each failure, because a killed writer leaves pieces until a later one succeeds."""
 _NICE = 10
 _LEAST_BYTES = 128 * 2**20
-"""With less memory to spare, the writer is not started."""
+"""The minimum of spare memory that is needed to start the checkpoint writer."""
 _INTERVALS_BEHIND = 10
-"""How far the writer may fall behind while there is no new credit."""
+"""How many checkpoint intervals the writer may lag behind the journal while there is no new credit."""
 _RECORDS_BEHIND = 8
-"""How many records may follow the catalog before it is repeated."""
+"""How many records may follow the catalog before it is written again at the end of the partition."""
 
 
 async def keep_checkpoints(ownership: PartitionOwnership[Any], settings: KafkaSettings) -> None:
-    """Runs until it is cancelled. Errors are logged, and it tries again."""
+    """Updates the owned partitions' checkpoints until the task is cancelled. Logs errors and retries."""
     seen: dict[int, int] = {}
     pause_s = _FIRST_RETRY_S
     while True:
         await asyncio.sleep(_LOOK_EVERY_S)
-        async with ownership.lock:  # so the credits of all that is applied are published
+        async with ownership.lock:  # under the lock, the credits of all applied entries are published
             positions = {number: one.position for number, one in ownership.partitions.items()}
         moved = [number for number, at in positions.items() if stores.INTERVAL <= at + 1 != seen.get(number)]
         try:
@@ -67,8 +67,8 @@ async def keep_checkpoints(ownership: PartitionOwnership[Any], settings: KafkaSe
 
 
 def find_due(settings: KafkaSettings, partitions: Iterable[int]) -> list[int]:
-    """Returns those `partitions` for which the writer has work, and repeats the catalog of the others where
-    it is far from the end."""
+    """Returns the `partitions` that need new checkpoints. For the others, writes the catalog again if it is
+    far from the end of the partition."""
     with open_range_reader(settings) as connection:
         reader = CheckpointReader(connection)
         return [partition for partition in partitions if not _keep_current(reader, partition)]
@@ -96,8 +96,9 @@ def _keep_current(reader: CheckpointReader, partition: int) -> bool:
 async def _write_behind_snapshots(
     ownership: PartitionOwnership[Any], settings: KafkaSettings, partitions: list[int]
 ) -> None:
-    """A restart, of any release, reads backwards through all that follows the last snapshot. So the service
-    saves another, even where the journal stands still."""
+    """Runs the checkpoint writer, and has the service save snapshots meanwhile and afterwards, even if the
+    journal is idle. Any release that restarts must read backwards through all records after the last
+    snapshot."""
     writing = asyncio.create_task(_run_writer(settings, partitions))
     try:
         while not writing.done():
@@ -119,7 +120,7 @@ async def _run_writer(settings: KafkaSettings, partitions: list[int]) -> None:
     )
     assert writer.stdin is not None  # noqa: S101 - it is a pipe
     try:
-        with suppress(OSError):  # from here, so that it holds for the writer's imports too
+        with suppress(OSError):  # set by the parent, so that the priority applies to the writer's imports too
             os.setpriority(os.PRIO_PROCESS, writer.pid, os.getpriority(os.PRIO_PROCESS, 0) + _NICE)
         writer.stdin.write(pickle.dumps((settings, partitions, spare)))
         if status := await writer.wait():
@@ -148,7 +149,7 @@ def _write_for_service() -> None:
 
 
 def _end_with_service() -> None:
-    """The pipe closes when the service stops, even if it is killed."""
+    """Exits the writer's process when its stdin closes, which happens when the service stops or is killed."""
     os.read(sys.stdin.fileno(), 1)
     os._exit(1)
 

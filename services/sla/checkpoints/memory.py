@@ -10,14 +10,14 @@ from pathlib import Path
 
 _CGROUP = Path("/sys/fs/cgroup")
 _LIMIT_AND_USE = (("memory.max", "anon"), ("memory/memory.limit_in_bytes", "total_rss"))
-"""In cgroups v2 and v1: the file with the limit, and the line of `memory.stat` without the page cache."""
+"""For cgroups v2 and v1: the file with the limit, and the `memory.stat` key for use without page cache."""
 _NO_LIMIT = 2**60
 _RESERVED_PERCENT = 15
-"""Of the limit, for the service to grow while the writer runs."""
+"""The share of the memory limit that is reserved for the service to grow while the writer runs."""
 
 
 def spare_bytes(cgroup: Path = _CGROUP) -> int | None:
-    """Returns what another process may use; None where no limit is known."""
+    """Returns how many bytes of memory another process may use, or None if no container limit is known."""
     for name, used in _LIMIT_AND_USE:
         with suppress(OSError, ValueError, KeyError):  # without a limit, v2 has "max"
             if (limit := int((cgroup / name).read_text())) < _NO_LIMIT:

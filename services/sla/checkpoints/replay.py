@@ -1,10 +1,10 @@
-"""Calculates a credit again from the checkpoint before each of its revisions.
+"""Recalculates a credit from the checkpoint before each of its revisions.
 
-Two things must hold. The running digest, continued from the checkpoint over the journal's entries, is the one
-in the published revision: so these are the entries that it was published after. And the projection, given the
-subscription's state in the checkpoint and these entries, emits the published bytes.
+Two things are checked. First, the running digest, continued from the checkpoint over the journal's entries,
+must equal the published revision's digest. This proves that the revision followed these entries. Second, the
+projection must emit the published bytes, given the subscription's checkpointed state and these entries.
 
-That does not show that the state in the checkpoint is right: `check.py` does, in a replay from the beginning.
+This does not prove that the checkpoint's state is right. `check.py` proves that with a full replay.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ from shared.topics import CREDITS, JOURNAL
 _history = state_decoder(History)
 _tickets = state_decoder(dict[str, TicketHistory])
 _ONLY_TIME = events.TargetsObserved((), Instant(0))
-"""It changes nothing. A `ClockAdvanced` could end the wait for an import."""
+"""A no-op event that only lets time pass. `ClockAdvanced` would not do: it can end the wait for an import."""
 
 
 def replay_from_checkpoints(
@@ -103,8 +103,8 @@ def replay_from_checkpoints(
 def load_latest_state(
     settings: KafkaSettings, credit: events.Credit
 ) -> tuple[History, dict[str, list[JournalledEvent]]]:
-    """Returns the latest state that is kept with the checkpoints of a credit's partition, and the events of
-    the subscription's targets up to it. Raises CheckpointUnusable, and like `read_topic`."""
+    """Returns the latest checkpointed state of the credit's partition, and the events of the subscription's
+    targets up to that state. Raises CheckpointUnusable and the errors of `read_topic`."""
     with open_range_reader(settings) as connection, decoding():
         reader, partition = CheckpointReader(connection), credit.journal.partition
         if (found := reader.find_catalog(partition)) is None:
@@ -117,7 +117,7 @@ def load_latest_state(
 
 
 def _read_credit(reader: CheckpointReader, catalogs: dict[int, Catalog], name: str) -> Iterator[Record]:
-    """Yields the records of sla.credits that the indexes have for a credit, and all after the indexes."""
+    """Yields the credit's indexed records in sla.credits, and all records that are not indexed yet."""
     for partition, end in reader.ends[CREDITS].items():
         reach, offsets = reader.load_credit_offsets(partition, catalogs.get(partition), (name,))
         for offset in offsets.get(name, ()):
@@ -200,8 +200,8 @@ def _check_calculation(
     records: Sequence[Record],
     published: Sequence[CreditRevision],
 ) -> None:
-    """Adds the credit's subscription, its targets and its tickets to `history`, and applies `records` to
-    them alone: nothing else has a bearing on a credit."""
+    """Raises CheckpointUnusable unless applying `records` reproduces the `published` revisions. Loads only
+    the credit's subscription, targets and tickets into `history`, because nothing else affects a credit."""
     credit, position = published[-1].credit, history.position
     entries = [_decode(record) for record in records]
     targets = _named_targets(entries, credit.subscription)
@@ -220,7 +220,7 @@ def _check_calculation(
         for event, _ in projection.apply(record.offset, b"", narrowed):
             if isinstance(event, events.CreditGranted) and event.credit == credit.credit:
                 calculated.append(event)
-    # Index and digest depend on the events of the others; `_check_digests` has checked them.
+    # Index and digest depend on other subscriptions' events, so `_check_digests` has checked them.
     if len(calculated) != len(published) or any(
         event.journal.offset != one.credit.journal.offset
         or encode(replace(event, journal=one.credit.journal)) != one.data
@@ -230,8 +230,8 @@ def _check_calculation(
 
 
 def _decode(record: Record) -> DecodedEntry:
-    """An event that cannot be decoded is rejected, and only lets time pass. Raises Undecodable for a record
-    that is no entry."""
+    """Decodes a journal entry. An undecodable event, which the projection rejects, becomes a no-op that only
+    lets time pass. Raises Undecodable if the record is not a journal entry."""
     if (decoded := decode_entry_with_event(record.value or b"")) is not None:
         return decoded
     entry = decode_entry(record.value or b"")
@@ -253,7 +253,7 @@ def _named_targets(entries: Sequence[DecodedEntry], subscription: str) -> set[st
 
 
 def _narrow(event: events.Event, subscription: str, targets: set[str]) -> events.Event:
-    """Returns what `event` means to a subscription with these `targets`."""
+    """Returns the part of `event` that concerns the subscription and its `targets`, or else a no-op event."""
     match event:
         case events.TargetsObserved():
             own = tuple(filter(targets.__contains__, event.targets))
@@ -267,7 +267,7 @@ def _narrow(event: events.Event, subscription: str, targets: set[str]) -> events
         case events.WorkLogged() | events.WorkCorrected():
             return _ONLY_TIME
         case _ if isinstance(event, events.TicketEvent):
-            return event  # without its subscription, another's ticket is uncovered or unknown
+            return event  # harmless: another subscription's ticket is uncovered or unknown here
         case _:
             return event if getattr(event, "target", None) in targets else _ONLY_TIME
 

@@ -1,4 +1,4 @@
-"""The `Facts` that are kept with a partition's checkpoints, which spare readers the whole journal."""
+"""Loads the `Facts` that are saved with the checkpoints, so that readers need not read the whole journal."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ _facts = state_decoder(Facts)
 
 
 def load_facts(reader: CheckpointReader, partition: int, catalog: Catalog) -> Facts:
-    """The facts as far as a checked catalog reaches. Raises CheckpointUnusable."""
+    """Loads the `Facts` saved with `catalog`, which must have been checked. Raises CheckpointUnusable."""
     facts = load_unfiled_facts(reader, partition, catalog)
     facts.filed.update(SegmentReader(reader, partition, catalog.filed_facts).load_all())
     return facts
 
 
 def load_account_facts(reader: CheckpointReader, partition: int, catalog: Catalog, account: str) -> Facts:
-    """Like `load_facts`, but only those of the terms, of one account, and of the targets that it names."""
+    """Like `load_facts`, but loads only the events of the terms, of one account, and of its targets."""
     facts = load_unfiled_facts(reader, partition, catalog)
     filed = SegmentReader(reader, partition, catalog.filed_facts)
     facts.filed.update(filed.look_up(("/", f"account/{account}")))
@@ -35,7 +35,7 @@ def load_account_facts(reader: CheckpointReader, partition: int, catalog: Catalo
 
 
 def load_unfiled_facts(reader: CheckpointReader, partition: int, catalog: Catalog) -> Facts:
-    """Like `load_facts`, but with nothing filed: enough to add the following records."""
+    """Like `load_facts`, but leaves the stored events (`filed`) empty. That is enough to add new records."""
     if catalog.facts is None:
         raise CheckpointUnusable("the catalog of checkpoints is damaged")
     data = reader.load(partition, catalog.facts, bytes)

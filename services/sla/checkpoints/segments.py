@@ -1,8 +1,8 @@
-"""Lists by name that only grow, stored in segments: the deltas of the state, and the facts.
+"""Stores named, append-only lists in segments. The lists hold the state's deltas and the facts.
 
-Each round adds a segment, and merges it with the last ones while they are not much larger. So an item is
-stored once, is seldom written again, and there are only a few segments. A segment is divided into shards by
-name, and a reader fetches only the shards of the names that it needs.
+Each write adds a segment, and merges it with the latest segments while they are not much larger. So an item
+is stored once, is seldom written again, and there are only a few segments. A segment is divided into shards
+by name, and a reader fetches only the shards of the names that it needs.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ from services.sla.checkpoints.store import CheckpointReader, CheckpointStore, Se
 Lists: TypeAlias = dict[str, list[bytes]]
 
 _SHARD_BYTES = 512 * 1024
-"""Before compression."""
+"""The approximate size of a shard before compression."""
 _GROWTH = 4
-"""A segment is more than so many times as large as the next."""
+"""Each segment is more than this many times as large as the next one."""
 
 _shard = msgspec.msgpack.Decoder(Lists)
 
@@ -37,7 +37,7 @@ class SegmentReader:
         self._load_once = cache(self._load)
 
     def look_up(self, names: Iterable[str]) -> Lists:
-        """Returns the lists of `names`, empty where there is none."""
+        """Returns the list stored under each of `names`. An unknown name gets an empty list."""
         lists: Lists = {name: [] for name in names}
         with decoding():
             for segment in self._segments:
@@ -47,12 +47,12 @@ class SegmentReader:
         return lists
 
     def load_all(self) -> Lists:
-        """Returns all lists."""
+        """Returns all lists in the segments, by name."""
         lists = Lists()
         for segment in self._segments:
             for number, shard in enumerate(segment.shards):
                 for name, items in self._load(shard).items():
-                    if shard_of(name, len(segment.shards)) == number:  # or `look_up` would not find it
+                    if shard_of(name, len(segment.shards)) == number:  # skip names that `look_up` would miss
                         lists.setdefault(name, []).extend(items)
         return lists
 
@@ -65,8 +65,8 @@ class SegmentReader:
 def extend_segments(
     reader: CheckpointReader, store: CheckpointStore, partition: int, segments: Sequence[Segment], new: Lists
 ) -> tuple[Segment, ...]:
-    """Saves the `new` items behind those in `segments`, and returns the segments that have them all. Raises
-    CheckpointUnusable and KafkaError."""
+    """Appends the `new` items to the lists in `segments`, and returns the segments that hold the result.
+    Raises CheckpointUnusable and KafkaError."""
     if not new:
         return tuple(segments)
     kept, size = list(segments), sum(len(item) for items in new.values() for item in items)

@@ -1,8 +1,8 @@
-"""Keeps the checkpoints of a journal partition on sla.projection.state, beside its snapshots.
+"""Stores a journal partition's checkpoints on sla.projection.state, beside its snapshots.
 
-The catalog lists everything, with the offset and the checksum of each piece, and is written last. Pieces have
-keys that are never used again, so two writers at once cannot spoil each other's. The catalog is found by
-reading backwards, which is why it is repeated when snapshots have piled up behind it.
+Data is written in pieces. A catalog, written last, lists the offset and checksum of each piece. Piece keys
+are never reused, so concurrent writers cannot overwrite each other's pieces. The catalog is found by reading
+backwards, so it is written again when snapshots have piled up after it.
 """
 
 from __future__ import annotations
@@ -35,44 +35,44 @@ from shared.topics import CREDITS, JOURNAL, MAX_RECORD_BYTES, SLA_STATE, Topic
 T = TypeVar("T")
 
 VERSION = (4, STATE_VERSION, RULES_VERSION)
-"""Of the checkpoints' own form, of the state in them, and of the rules that led to it."""
+"""The versions of the checkpoint format, of the state in a checkpoint, and of the rules that produced it."""
 CATALOG_KEY = b"checkpoints"
 PIECE_PREFIX = "checkpoint/"
-"""How the keys of all pieces begin, in every version."""
+"""The prefix of the record keys of all checkpoint pieces, in every version."""
 INTERVAL = 1_000
-"""After how many entries and events a new checkpoint begins. A journal partition with fewer entries has no
-checkpoints."""
+"""The number of journal entries and emitted events after which a new checkpoint begins. A journal partition
+with fewer entries has no checkpoints."""
 _ONLY_AT = "only-at"
-"""The header of a catalog that counts only if its record has this offset: Kafka has no conditional write."""
+"""A header that makes a catalog valid only at the given offset. Kafka itself has no conditional write."""
 _DIGEST_BYTES = sha256().digest_size
 _ACKNOWLEDGED_WITHIN_S = 120
 
 
 class CheckpointUnusable(Exception):
-    """The checkpoints do not serve; the message says why, as a clause."""
+    """The checkpoints are missing, damaged or do not match. The message is a clause that says why."""
 
 
 class Stored(Struct, frozen=True, array_like=True):
-    """Where something is: its pieces have the keys "`key`/0", "`key`/1" and so on."""
+    """A reference to a stored value, whose pieces have the record keys "`key`/0", "`key`/1" and so on."""
 
     key: str
     pieces: tuple[Piece, ...]
 
     @property
     def keys(self) -> list[bytes]:
-        """The keys of its pieces."""
+        """The record keys of the stored value's pieces."""
         return [f"{self.key}/{number}".encode() for number in range(len(self.pieces))]
 
 
 class Segment(Struct, frozen=True, array_like=True):
-    """A part of some lists by name, whose items have `size` bytes: see `segments.py`."""
+    """One segment of the append-only lists of `segments.py`. Its items total `size` bytes."""
 
     size: int
     shards: tuple[Stored, ...]
 
 
 class Listed(Struct, frozen=True, array_like=True):
-    """A checkpoint after the entry at `position`, for the credits that follow up to the one at `until`."""
+    """A catalog's entry for the checkpoint after journal offset `position`, for credits up to `until`."""
 
     position: int
     until: int
@@ -80,7 +80,7 @@ class Listed(Struct, frozen=True, array_like=True):
 
 
 class Reach(Struct, frozen=True, array_like=True):
-    """The last record that was read of a partition. Its checksum tells another history from this one."""
+    """The last record read from a partition. The checksum detects a different history at the same offset."""
 
     offset: int
     sha256: bytes
@@ -88,7 +88,7 @@ class Reach(Struct, frozen=True, array_like=True):
 
 @decoded_in_threads
 class Catalog(Struct, frozen=True, array_like=True):
-    """All that is kept for a journal partition, and for the partition of sla.credits with the same number.
+    """Lists all checkpoint data for a journal partition and for the same partition of sla.credits.
 
     Fields are only ever added at the end, so that an earlier release can read the version.
     """
@@ -98,24 +98,24 @@ class Catalog(Struct, frozen=True, array_like=True):
     checkpoints: tuple[Listed, ...]
     target_events: Stored
     history: Stored
-    """The whole state at the beginning of the last interval: the writer goes on from it."""
+    """The whole state at the beginning of the last interval, from which the writer resumes."""
     credits_end: int
-    """Where sla.credits ended when the writer began; -1 while it has not caught up with the journal."""
+    """The end offset of sla.credits when the writer began, or -1 if the writer lags behind the journal."""
     credits: tuple[Reach, Stored] | None
-    """The index of sla.credits; None if that is empty or may not be read."""
+    """The last indexed record of sla.credits and the index, or None if the topic is empty or unreadable."""
     facts: Stored | None = None
     """The `Facts` up to `journal`, without `filed_facts`; None in the first form of checkpoints."""
     filed_facts: tuple[Segment, ...] = ()
     deltas: tuple[Segment, ...] = ()
-    """They lead to the state of each checkpoint, and last to that of `history`."""
+    """The deltas that rebuild the state of each checkpoint, and finally the state of `history`."""
     state_sha256: bytes = b""
-    """Of that last state: deltas from any other would not fit."""
+    """The checksum of the state that `deltas` end in. New deltas must start from exactly that state."""
     swept: int = 0
-    """Every piece before this offset is listed or deleted."""
+    """Every piece before this offset is either listed in the catalog or deleted."""
 
     @property
     def stored(self) -> set[Stored]:
-        """Everything that it lists."""
+        """All stored values that the catalog refers to."""
         index = () if self.credits is None else (self.credits[1],)
         facts = () if self.facts is None else (self.facts,)
         shards = (shard for segment in (*self.filed_facts, *self.deltas) for shard in segment.shards)
@@ -124,14 +124,14 @@ class Catalog(Struct, frozen=True, array_like=True):
 
 
 def encode_catalog(catalog: Catalog) -> bytes:
-    """Returns the value of its record."""
+    """Encodes a catalog as a record value: its SHA-256 checksum followed by its msgpack."""
     data = msgspec.msgpack.encode(catalog)
     return sha256(data).digest() + data
 
 
 @contextmanager
 def decoding() -> Iterator[None]:
-    """Raises CheckpointUnusable where what was stored cannot be unpacked."""
+    """Converts the errors of unpacking stored data into CheckpointUnusable."""
     try:
         yield
     except (msgspec.DecodeError, zlib.error, ValueError, LookupError, TypeError, ArithmeticError) as error:
@@ -139,22 +139,22 @@ def decoding() -> Iterator[None]:
 
 
 class CheckpointReader:
-    """Reads checkpoints, the journal and sla.credits, as far as they reached when it was made."""
+    """Reads checkpoints, the journal and sla.credits, up to their end offsets at the reader's creation."""
 
     def __init__(self, reader: RangeReader) -> None:
         self.settings = reader.settings
         self.read = reader.read
         self._reader = reader
-        # The journal is asked last: then it has the cause of everything on the others.
+        # Fetch the journal's ends last, so that they include the cause of every record on the other topics.
         self.ends = reader.ends(SLA_STATE, CREDITS) | reader.ends(JOURNAL)
         self._starts = reader.starts(SLA_STATE, self.ends[SLA_STATE])
 
     def end(self, topic: Topic, partition: int) -> int:
-        """The offset at which a partition ends; 0 if it does not exist."""
+        """A partition's end offset when the reader was created, or 0 if the partition does not exist."""
         return self.ends[topic].get(partition, 0)
 
     def present_end(self, topic: Topic, partition: int) -> int:
-        """The offset at which a partition ends by now."""
+        """Fetches a partition's current end offset from the broker."""
         return self._reader.ends(topic)[topic].get(partition, 0)
 
     def state_start(self, partition: int) -> int:
@@ -180,20 +180,20 @@ class CheckpointReader:
         """Raises CheckpointUnusable if a catalog is damaged, of another version, or of another journal."""
         if catalog.version != VERSION:
             raise CheckpointUnusable("the checkpoints are of another version")
-        if any(one.position < -1 for one in catalog.checkpoints):  # no replay would come by to compare it
+        if any(one.position < -1 for one in catalog.checkpoints):  # a replay would never check it
             raise CheckpointUnusable("the catalog of checkpoints is damaged")
         if not self.has(JOURNAL, partition, catalog.journal):
             raise CheckpointUnusable("the checkpoints are of another journal")
 
     def has(self, topic: Topic, partition: int, reach: Reach) -> bool:
-        """Whether this very record is in a partition."""
+        """Whether the partition has a record with the offset and the checksum in `reach`."""
         if not 0 <= reach.offset < self.end(topic, partition):
             return False
         records = self.read(topic, partition, reach.offset, reach.offset + 1)
         return [sha256(one.value or b"").digest() for one in records] == [reach.sha256]
 
     def load(self, partition: int, stored: Stored, kind: type[T]) -> T:
-        """Returns what was stored. Raises CheckpointUnusable."""
+        """Reads the pieces of `stored` and decodes them as `kind`. Raises CheckpointUnusable."""
         offsets = [piece.offset for piece in stored.pieces]
         start = max(min(offsets, default=0), self.state_start(partition))
         end = min(max(offsets, default=-1) + 1, self.end(SLA_STATE, partition))
@@ -207,8 +207,8 @@ class CheckpointReader:
     def load_credit_offsets(
         self, partition: int, catalog: Catalog | None, names: Iterable[str] | None = None
     ) -> tuple[Reach | None, CreditOffsets]:
-        """Returns how far the index of sla.credits reaches, and the offsets of the credits `names` or of all.
-        Without a usable index it reaches nowhere."""
+        """Returns the last indexed record of sla.credits, and the offsets of the credits `names` (by default,
+        of all credits). Returns (None, {}) if there is no usable index."""
         if catalog and catalog.version == VERSION and catalog.credits:
             reach, stored = catalog.credits
             with suppress(CheckpointUnusable), decoding():
@@ -218,22 +218,22 @@ class CheckpointReader:
 
 
 def is_catalog(record: Record) -> bool:
-    """Whether a record is a catalog that counts."""
+    """Whether a record is a valid catalog. A conditional write that landed at another offset is not valid."""
     return record.key == CATALOG_KEY and record.headers.get(_ONLY_AT) in (None, str(record.offset))
 
 
 class CheckpointStore:
-    """Writes to one partition. Each method returns once the broker has acknowledged, or raises KafkaError."""
+    """Writes checkpoints to one partition. Each method waits for the broker's ack, or raises KafkaError."""
 
     def __init__(self, settings: KafkaSettings, producer: Any, partition: int) -> None:
         self._topic = settings.topic(SLA_STATE)
         self._producer = producer
         self._partition = partition
         self.unlisted: set[Stored] = set()
-        """What was saved since the last catalog was sent."""
+        """The values that were saved since the last catalog was sent."""
 
     def save(self, value: Any) -> Stored:
-        """Writes `value` in pieces. It counts once a catalog lists it."""
+        """Writes `value` in pieces and returns a reference to it. Readers find it once a catalog lists it."""
         key, data = PIECE_PREFIX + uuid4().hex[:16], msgspec.msgpack.encode(value)
         pieces = [data[start : start + PIECE_BYTES] for start in range(0, len(data), PIECE_BYTES)]
         stored = Stored(
@@ -247,17 +247,17 @@ class CheckpointStore:
         return stored
 
     def save_catalog(self, catalog: Catalog, only_at: int | None = None) -> bool:
-        """Makes `catalog` the one that counts; with `only_at`, only if the partition ends at that offset.
-        Returns False if it may not count."""
-        self.unlisted.clear()  # first: a catalog that is not acknowledged may be written all the same
+        """Writes `catalog` as the current catalog. With `only_at`, it is valid only if it lands at that
+        offset, and the result is False if it may not have."""
+        self.unlisted.clear()  # clear first: an unacknowledged catalog may still have been written
         return only_at in (self._send(CATALOG_KEY, encode_catalog(catalog), only_at), None)
 
     def delete(self, unlisted: Iterable[Stored]) -> None:
-        """Lets Kafka drop what no catalog lists any more."""
+        """Writes tombstones for the pieces of values that no catalog lists."""
         self.delete_keys(key for stored in unlisted for key in stored.keys)
 
     def delete_keys(self, keys: Iterable[bytes]) -> None:
-        """Lets Kafka drop the pieces with these keys."""
+        """Writes tombstones for the pieces with these keys, so that Kafka can drop them."""
         for key in keys:
             self._send(key, None)
 
@@ -273,8 +273,8 @@ class CheckpointStore:
 
 @contextmanager
 def open_store(settings: KafkaSettings, partition: int) -> Iterator[CheckpointStore]:
-    """Opens a connection to write the checkpoints of a partition. After an error, it deletes what no
-    catalog lists. Raises KafkaError."""
+    """Opens a connection for writing a partition's checkpoints. If the block raises, the values saved since
+    the last catalog are deleted. Raises KafkaError."""
     options = {"acks": "all", "retries": 10, "max_request_size": MAX_RECORD_BYTES}
     with closing(KafkaProducer(**blocking_arguments(settings), **options)) as producer:
         store = CheckpointStore(settings, producer, partition)

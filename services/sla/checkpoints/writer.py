@@ -1,10 +1,10 @@
-"""Brings the checkpoints of a journal partition up to date, by a replay of its own.
+"""Brings the checkpoints of a journal partition up to date by replaying the journal.
 
-It goes on where it stopped last, or begins at the first entry: after an upgrade, a restore, or where it
-cannot use what it finds. It never takes the state from the service's snapshots.
+The writer resumes where it last stopped. It starts from the first entry after an upgrade or a restore, or if
+the existing checkpoints are unusable. It never takes the state from the service's snapshots.
 
 The journal is divided into intervals of `INTERVAL` entries and events. Only an interval with a credit gets a
-checkpoint, at its beginning. Its state is stored as deltas from the one before.
+checkpoint, at its beginning. Each checkpoint's state is stored as deltas from the previous checkpoint.
 """
 
 from __future__ import annotations
@@ -57,13 +57,13 @@ from shared.topics import CREDITS, JOURNAL
 log = structlog.get_logger()
 
 _INTERVALS_A_ROUND = 100
-"""For how many intervals' entries the writer works before it saves a catalog: a restart loses no more."""
+"""The writer saves a catalog after this many times `INTERVAL` entries, which limits what a restart loses."""
 _history = state_decoder(History)
 
 
 def update_checkpoints(settings: KafkaSettings, partition: int, rewrite: bool = False) -> None:
-    """Writes what is missing up to the present end of a journal partition; with `rewrite`, replaces all that
-    is there. Raises JournalCorrupted, OperatorError and KafkaError."""
+    """Writes the missing checkpoints up to the current end of a journal partition. With `rewrite`, replaces
+    all existing checkpoints. Raises JournalCorrupted, OperatorError and KafkaError."""
     from_beginning = rewrite
     while True:
         with open_range_reader(settings) as connection:
@@ -90,7 +90,7 @@ def update_checkpoints(settings: KafkaSettings, partition: int, rewrite: bool = 
 
 
 class _Intervals:
-    """A replay from the beginning of an interval on, which saves a checkpoint for each one with a credit."""
+    """Replays the journal interval by interval, and saves a checkpoint for each interval with a credit."""
 
     def __init__(
         self, store: CheckpointStore, history: History, listed: list[Listed], values: dict[str, bytes]
@@ -106,10 +106,10 @@ class _Intervals:
     def _begin(self) -> None:
         self.position = self._projection.history.position
         self.history = encode_state(self._projection.history)
-        """As it was at the beginning of the interval."""
+        """The encoded history at the beginning of the current interval."""
         self._events: list[tuple[int, bytes]] = []
         self._needed = 0
-        """How many of the events lead up to the last credit."""
+        """The number of `_events` up to and including the last credit."""
 
     def apply(self, record: Record) -> None:
         for event, data in self._projection.apply(record.offset, record.value or b""):
@@ -135,8 +135,8 @@ class _Intervals:
 def _write_round(
     reader: CheckpointReader, store: CheckpointStore, partition: int, rewrite: bool
 ) -> Catalog | None:
-    """Returns the new catalog, or None if another writer was first. Raises CheckpointUnusable, but never with
-    `rewrite`."""
+    """Writes the next checkpoints and returns their catalog, or None if another writer was first. Raises
+    CheckpointUnusable, but never with `rewrite`."""
     old = None
     with suppress(CheckpointUnusable) if rewrite else nullcontext():
         if (found := reader.find_catalog(partition)) is not None:
