@@ -1,1 +1,1 @@
-"""Figures that no event has yet: those of open periods, of one customer, of a whole year."""
+"""Figures that are computed on request and not published as events: open periods, customers, whole years."""

@@ -50,8 +50,8 @@ _STATED: dict[TimelineState, State] = {
 
 
 def read_account_month(replica: JournalReplica, account: str, month: date | None, now: int) -> AccountMonth:
-    """The figures of the month that begins on `month`, or of the present one, as of `now` (ms). Raises
-    NotFound for an account without any subscription or ticket, and Unavailable."""
+    """Returns an account's figures as of `now` (ms) for `month` (its first day), or else the current month.
+    Raises NotFound for an account without any subscription or ticket, and Unavailable."""
     with replica.reading() as histories:
         owned = [(histories[number], ids) for number, ids in replica.ids_of(account).items()]
         if not owned:
@@ -208,10 +208,8 @@ def _outage(
 
 
 def _corrections(view: SubscriptionView, start: int, end: int) -> list[CorrectedTime]:
-    """What people stated about [start, end), of the targets that the subscription had then.
-
-    Only the last word on each time: an import says "up" for its whole period, and then its outages.
-    """
+    """Returns the corrected spans in [start, end) of the targets that the subscription had at the time. Where
+    corrections overlap, the latest wins: an import first says "up" for its period, then adds its outages."""
     found = [
         _corrected_time(view, name, begins, ends, _STATED[state])
         for since, until, names in (target_periods(view, start, end) if start < end else ())
@@ -233,10 +231,10 @@ def _corrected_time(view: SubscriptionView, target: str, start: int, end: int, s
 def _notable_corrections(
     view: SubscriptionView, corrections: list[CorrectedTime], outages: list[Outage], start: int, end: int
 ) -> Iterator[CorrectedTime]:
-    """The corrected times of [start, end) without those that repeat an outage. Available time is left out
-    only where an import alone says so, and contradicts neither measured nor imported downtime."""
+    """Yields the corrections worth showing, leaving out those that only repeat a listed outage. An "up" span
+    is left out only if it comes from an import alone and contradicts no measured or imported downtime."""
     repeated = {("down", max(one.starts_at, start), min(one.ends_at, end)) for one in outages}
-    disputed = {}  # by target, a timeline that is down wherever "available" has to be shown
+    disputed = {}  # by target, a timeline that is down wherever an "up" correction must be shown
     for name in {one.target for one in corrections}:
         stated = (one for one in view.timeline(name).corrections if not (one.imported and one.state == "up"))
         disputed[name] = replace(view.timeline(name), corrections=[replace(x, state="down") for x in stated])

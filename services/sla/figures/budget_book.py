@@ -1,5 +1,5 @@
-"""Every current error budget. One is computed again only when an event concerns it, while a target is
-down, and when time alone changes it; and then once for all subscriptions that differ only in price."""
+"""Caches all current error budgets. A budget is recomputed only when an event concerns it, a target is down,
+or the passing of time changes it. Subscriptions that differ only in price share one computation."""
 
 from __future__ import annotations
 
@@ -29,9 +29,9 @@ from shared import calendar
 
 _SLICE_S = 0.01
 _WHILE_UNMEASURED_MS = 10 * MINUTE
-"""Unmeasured time takes from a budget only the share that the terms allow of it: seconds in so long."""
+"""How often a budget with an unmeasured target is recomputed. It shrinks by only seconds in this time."""
 _WHILE_GROWING_MS = 5 * MINUTE
-"""How often to follow an overdue ticket that uses a cap, or a count of requests that ends in the future."""
+"""How often to recompute a budget while an overdue ticket uses a cap or a request count ends after now."""
 _ABOUT_A_TARGET = (
     events.TargetStateChanged,
     events.DowntimeCorrected,
@@ -55,14 +55,14 @@ class _Cohort:
         self.key, self.partition, self.dates, self.targets = key, partition, dates, tuple(targets)
         self.members: dict[str, Payer] = {}
         self.payers: list[Payer] = []
-        """The members in order; empty after they have changed."""
+        """The `members` sorted by subscription id. The list is emptied whenever they change."""
         self.group: BudgetGroup | None = None
         self.until = 0
-        """Until when `group` holds if no event concerns it (ms)."""
+        """Until when `group` stays valid if no event concerns it (ms)."""
         self.watched: tuple[str, ...] = ()
-        """The targets whose silence can change `group`."""
+        """The targets whose overdue probe reports can change `group`."""
         self.overdue_at = NEVER
-        """When the next report about one of them is overdue, as far as was known (ms)."""
+        """When the next probe report on a watched target becomes overdue, as of the last check (ms)."""
 
     @property
     def due_at(self) -> int:
@@ -70,7 +70,7 @@ class _Cohort:
 
 
 class SortedGroups(list[BudgetGroup]):
-    """All groups at one moment, the tightest first. It never changes, so any thread can read it."""
+    """An immutable, thread-safe list of all budget groups at one moment, the most used budget first."""
 
     def __init__(self, groups: Iterable[BudgetGroup]) -> None:
         super().__init__(sorted(groups, key=_tightness))
@@ -78,7 +78,7 @@ class SortedGroups(list[BudgetGroup]):
 
     @cached_property
     def causes(self) -> list[list[BudgetGroup]]:
-        """`group_by_cause` of all."""
+        """The groups, bundled by the target that uses their budget, the most urgent first."""
         return group_by_cause(self)
 
     @cached_property
@@ -91,8 +91,8 @@ class SortedGroups(list[BudgetGroup]):
         return sharing
 
     def list_tight(self, used_percent: int, *, or_down: bool) -> list[BudgetGroup]:
-        """Those that have used so much, then with `or_down` the others whose target is down. It is quick
-        however many are left out."""
+        """Returns the groups that have used at least `used_percent`, followed with `or_down` by the other
+        groups whose target is down. Its speed does not depend on how many groups are left out."""
         end = bisect_right(self, -used_percent, key=lambda group: -group.time_budget.used_percent)
         return self[:end] + [
             one for one in self._down if or_down and one.time_budget.used_percent < used_percent
@@ -100,7 +100,7 @@ class SortedGroups(list[BudgetGroup]):
 
 
 class BudgetBook:
-    """One thread calls `update` every few seconds; any thread can ask for `groups`."""
+    """All current error budgets. One thread calls `update` every few seconds, and any may call `groups`."""
 
     def __init__(self, replica: JournalReplica) -> None:
         self._replica = replica
@@ -112,8 +112,8 @@ class BudgetBook:
         replica.listen(self._note_entry)
 
     def groups(self) -> SortedGroups:
-        """All budgets, the tightest first: the same object for as long as none has changed. It does not wait.
-        Raises Unavailable."""
+        """Returns all budget groups without blocking, the most used first. The same object is returned until
+        a budget changes. Raises Unavailable."""
         groups, is_current = self._groups, self._generation == self._replica.generation
         if groups is None or not is_current or self._replica.problem:
             problem = self._replica.problem or "they are still being computed"
@@ -121,12 +121,12 @@ class BudgetBook:
         return groups
 
     def update(self, now: int) -> None:
-        """Brings the budgets to `now` (ms). It lets others read in between. Raises Unavailable."""
+        """Updates the budgets to `now` (ms), pausing to let others read the replica. Raises Unavailable."""
         self.as_of = now
         try:
             self._update(now)
         except Exception:
-            self._generation = None  # what is half done would pass for current, so the next one begins anew
+            self._generation = None  # a half-done update would look current, so the next one starts over
             raise
 
     def _update(self, now: int) -> None:
@@ -147,7 +147,7 @@ class BudgetBook:
                 histories_now.update(histories)
                 pause_at = time.monotonic() + _SLICE_S
                 is_done = all(time.monotonic() < pause_at for _ in steps)
-            time.sleep(0 if is_done else _SLICE_S / 5)  # a lock is not fair to those who wait
+            time.sleep(0 if is_done else _SLICE_S / 5)  # the lock is not fair, so let its waiters in
         found = [cohort.group for cohort in self._cohorts.values() if cohort.group is not None]
         if self._groups is None or set(found) != set(self._groups):
             for group in found:
@@ -195,7 +195,7 @@ class BudgetBook:
             cohort.until = self._next_due = 0
 
     def _steps(self, histories: Mapping[int, History], now: int) -> Iterator[None]:
-        """Does what is due. Entries can be applied wherever it yields: they are noted for the next update."""
+        """Recomputes the budgets that are due. Entries applied at a `yield` are noted for the next update."""
         self._next_due = 0
         dates: dict[Hashable, tuple[date, date]] = {}
         time_budgets: dict[Any, TimeBudget] = {}
@@ -248,7 +248,7 @@ class BudgetBook:
     def _compute(
         self, cohort: _Cohort, history: History, now: int, time_budgets: dict[Any, TimeBudget]
     ) -> Iterator[None]:
-        """It gives up at a member that has changed meanwhile, which cannot stand for the others."""
+        """Recomputes a cohort's budgets. Gives up if a representative member has changed meanwhile."""
         if (cohort.partition, cohort.payers[0].subscription) in self._unplaced:
             return
         group = compute_budgets(history, cohort.payers, cohort.dates, now, time_budgets)
@@ -265,7 +265,7 @@ class BudgetBook:
         cohort.group = group
 
     def _watch_reports(self, cohort: _Cohort, history: History, now: int) -> bool:
-        """Notes when the next report is overdue. Returns whether none is."""
+        """Sets the cohort's `overdue_at`, and returns True if no watched target's probe report is overdue."""
         cohort.overdue_at, are_all_probed = NEVER, True
         for name in cohort.watched:
             timeline = history.targets.get(name)
@@ -278,13 +278,14 @@ class BudgetBook:
 
 
 def _targets_and_plans(subscription: SubscriptionHistory) -> Hashable:
-    """The first of each also count before their day."""
+    """Returns a key for the targets and plans over time, ignoring the start date of the first of each."""
     targets, plans = subscription.targets, subscription.plans
     return *targets.values, *targets.days[1:], plans and (*plans.values, *plans.days[1:])
 
 
 def _holds_until(group: BudgetGroup | None, history: History, now: int) -> int:
-    """When time alone changes the budgets (ms). Prices, targets, plans and terms change at midnight."""
+    """Returns when the budgets next change without an event (ms): at midnight at the latest, when prices,
+    targets, plans and terms can change."""
     zone = history.terms.zone
     midnight = calendar.next_day_start(calendar.local_date(now, zone), zone)
     if group is None:
@@ -297,7 +298,7 @@ def _holds_until(group: BudgetGroup | None, history: History, now: int) -> int:
     late = (each.source for each in group.payers if each.is_limited and each.source.late_tickets)
     if any(growing_since(SubscriptionView(each, {}, history.terms)) < now for each in late):
         instants.append(now + _WHILE_GROWING_MS)
-    # From then on, an outage that begins would not be over in time to cost the same.
+    # After these instants, a new outage would run past `limit` and so cost a different amount.
     limit = midnight if isinstance(time_budget.promise.credit, PerDay) else time_budget.ends_at
     instants += [now + limit - each.until + 1 for each in (time_budget.breach, time_budget.next_step) if each]
     for timeline in filter(None, map(history.targets.get, group.states)):

@@ -1,4 +1,4 @@
-"""Budgets summed up by the target that uses them: one line for a cause, however many customers it has."""
+"""Sums up error budgets by their cause, the target that uses them, across all its customers."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ _MAX_NAMED = 5
 
 
 def group_by_cause(groups: Iterable[BudgetGroup]) -> list[list[BudgetGroup]]:
-    """The most urgent first: targets that are down, then by the tightest budget that can still be kept, then
-    those whose budgets are all gone, and last what nothing has used."""
+    """Bundles the groups by the target that uses their budget, most urgent first: targets that are down, then
+    by the most used budget that can still be met, then missed budgets, and last unused budgets."""
     by_cause: dict[str | None, list[BudgetGroup]] = defaultdict(list)
     for group in groups:
         by_cause[group.cause].append(group)
@@ -22,13 +22,13 @@ def group_by_cause(groups: Iterable[BudgetGroup]) -> list[list[BudgetGroup]]:
 
 
 def sum_up(groups: Sequence[BudgetGroup]) -> BudgetCause:
-    """What groups with the same cause amount to."""
+    """Returns the totals of budget groups that have the same cause."""
     return _sum_up_unused(tuple(groups)) if groups[0].cause is None else _sum_up(groups)
 
 
 @lru_cache(maxsize=2)
 def _sum_up_unused(groups: tuple[BudgetGroup, ...]) -> BudgetCause:
-    """Where each customer has a server, these are thousands of groups, and they seldom change."""
+    """Sums up unused budgets. Cached, because there can be thousands of them and they seldom change."""
     return _sum_up(groups)
 
 
@@ -55,7 +55,7 @@ def _sum_up(groups: Sequence[BudgetGroup]) -> BudgetCause:
 
 
 def sum_stakes(groups: Iterable[BudgetGroup]) -> list[Stake]:
-    """The money in these budgets, by currency."""
+    """Returns the credits at stake in these budgets, summed by currency."""
     by_currency: dict[str, list[tuple[int, int, int]]] = defaultdict(list)
     for group in groups:
         for currency, amounts in group.stakes.items():

@@ -1,6 +1,6 @@
-"""The money in a budget. A credit is proportional to the price until it is rounded, so the projection's
-functions compute it once for all subscriptions whose daily rates differ by a factor. Only caps and a minimum
-are applied to each subscription by itself."""
+"""Prices the credits at stake in an error budget. A credit is proportional to the price until it is rounded,
+so it is computed once for all subscriptions whose daily rates differ only by a factor. Only caps and the
+minimum are applied to each subscription separately."""
 
 from __future__ import annotations
 
@@ -28,40 +28,40 @@ from shared.terms.plans import ByDate
 from shared.terms.versions import TermsVersions
 
 UnitCredits = tuple[Fraction, ...]
-"""Credits at the prices of a `Payer.unit`: hundredths, exact."""
+"""Unrounded credits, in hundredths, at the prices of a `Payer.unit`."""
 
 
 class Payer(Struct, frozen=True, gc=False):
-    """A subscription whose daily rates are `factor` times those of its `unit`."""
+    """A subscription prepared for pricing credits. Its daily rates are `factor` times those of `unit`."""
 
     account: str
     subscription: str
     currency: str
     factor: int
     rates: tuple[Hashable, ...]
-    """Equal for payers whose units have the same daily rates. It begins with the prices if they change or
-    have usage fees added."""
+    """A key that is equal for payers whose units have the same daily rates. Its first item holds the prices
+    if they change or usage fees are added."""
     source: SubscriptionHistory
     is_limited: bool = False
-    """Whether a cap or a minimum can lower its credits. It then shares its `rates` with nobody."""
+    """Whether a cap or a minimum can lower the payer's credits. If so, no other payer has its `rates`."""
     unlimited: Payer | None = None
     """For a limited payer: the same subscription without limits, whose `rates` other payers can share."""
     cap_cache: CapCache = {}
-    """The amounts of its caps. They stay valid: a payer is replaced when its subscription or terms change."""
+    """The cached amounts of the payer's caps. A payer is replaced when its subscription or terms change."""
 
     @property
     def unit(self) -> SubscriptionHistory:
-        """The subscription at a price of one hundredth, unless `rates` has its prices. Read it within
-        `reading`."""
+        """The subscription at a price of one hundredth, or at its real prices if `rates` includes them. Read
+        this property within `JournalReplica.reading`."""
         return self.source if self.rates[0] else replace(self.source, prices=ByDate([date.min], [Amount(1)]))
 
     def total(self, credits: UnitCredits) -> int:
-        """What these credits are at its own price (hundredths). Each is rounded by itself."""
+        """Returns the sum of `credits` at this payer's price (hundredths), rounding each separately."""
         return sum(round_half_up(each if self.factor == 1 else each * self.factor) for each in credits)
 
 
 def payer_under(terms: TermsVersions, subscription: SubscriptionHistory, first: date, end: date) -> Payer:
-    """The subscription as a payer of the dates in [first, end), under these terms."""
+    """Builds the `Payer` for the dates in [first, end), marked as limited if a cap or minimum applies."""
     payer = payer_between(subscription, first, end)
     if not has_credit_limits(terms, subscription):
         return payer
@@ -69,7 +69,7 @@ def payer_under(terms: TermsVersions, subscription: SubscriptionHistory, first: 
 
 
 def payer_between(subscription: SubscriptionHistory, first: date, end: date) -> Payer:
-    """The subscription as a payer of the dates in [first, end), without a cap or a minimum."""
+    """Builds the subscription's `Payer` for the dates in [first, end), ignoring caps and the minimum."""
     day = first = max(first, subscription.starts_on)
     lengths: list[tuple[date, int]] = []
     while day < end:
@@ -101,16 +101,16 @@ def within_caps(
     granted: dict[CreditKey, Amount] | None = None,
     cache: CapCache | None = None,
 ) -> UnitCredits:
-    """What the caps leave of the `earned` credits, beside those that are granted or `pending`."""
+    """Returns the `earned` credits after caps, which the granted and `pending` credits use up too."""
     capped = apply_caps(view, pending | earned, granted, cache) if earned else {}
     return tuple(Fraction(capped[key].total) for key in earned)
 
 
 def pending_credits(view: SubscriptionView, now: int) -> dict[CreditKey, CreditAmount]:
-    """Credits that will use the caps although they may not be granted yet: those of months that have ended
-    and are still open, and of overdue tickets, as if they were answered at `now` (ms)."""
+    """Returns the credits that will use the caps but may not be granted yet: those of ended months that are
+    still open, and those of overdue tickets, as if they were answered at `now` (ms)."""
     pending: dict[CreditKey, CreditAmount] = {}
-    # No cap reaches back further. Months close out of order where their terms wait for different times.
+    # No cap spans more months. Months can close out of order if their terms have different delays.
     for month in recent_months(now, view.zone)[:-1]:
         is_open = month not in view.subscription.months and has_window(view, month)
         if is_open and view.terms_of(month).terms.uptime:

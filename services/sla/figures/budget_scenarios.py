@@ -1,4 +1,4 @@
-"""How an open period would close if an outage lasted from now until some instant, and all after it was up."""
+"""Forecasts how an open period would close if an outage lasted from now until a given instant."""
 
 from __future__ import annotations
 
@@ -33,20 +33,20 @@ _MAX_ESTIMATES = 8
 
 
 class Closing(Struct, frozen=True):
-    """The period at its close, before any price, after an outage `until` an instant (ms)."""
+    """A forecast of the period at its close, without prices, if an outage lasts from now to `until` (ms)."""
 
     until: int
     month: date
-    """The one with which the period closes."""
+    """The month with which the period closes."""
     measured_ms: int
     down_spans: list[DownSpan]
-    """What counts in the period."""
+    """The downtime that counts in the period."""
     shortfall: Shortfall | None
-    """None where the promise is kept, unless the rule pays even then."""
+    """The basis of the period's credit. None if the promise is kept, unless the rule pays even then."""
     long_outages: list[list[DownSpan]]
-    """Those that touch the period and earn a credit of their own."""
+    """The outages that touch the period and earn a credit of their own."""
     spans: list[Span] = []
-    """The availability as the terms count it. Only the closing without further downtime keeps it."""
+    """The availability as the terms count it. It is set only in the forecast without further downtime."""
     by_target: Sequence[Closing] = ()
     """Under `uptime.targets: worst`, the closing of each target. The other fields describe one of them."""
 
@@ -56,7 +56,7 @@ class Closing(Struct, frozen=True):
         return Fraction(total_ms(self.down_spans), self.measured_ms) if self.measured_ms else Fraction(-1)
 
     def allowed_ms(self, percent: Decimal) -> int:
-        """The most downtime with which the uptime is not below `percent`."""
+        """Returns the most downtime that still leaves an uptime of at least `percent`."""
         return allowed_downtime(self.measured_ms, percent) // 1
 
     def credits(self, view: SubscriptionView) -> list[CreditAmount]:
@@ -79,8 +79,8 @@ def _highest_credit(view: SubscriptionView, month: date, shortfalls: list[Shortf
 
 
 class Scenarios:
-    """The ways in which the period that closes with `month` can go on from `now`. `up` and `down` are the
-    availability if the targets are up from then on, and if they are down."""
+    """Forecasts of how the period that closes with `month` can continue from `now`. `up` is the availability
+    if the targets are up from then on, and `down` if they are down."""
 
     shown = 0
     """The index in `present.by_target` of the target that `present` describes."""
@@ -95,11 +95,12 @@ class Scenarios:
         self.promise: UptimeTerms = promise
         outages = (each.down_spans for each in find_outages(down, True))
         self.outage: list[DownSpan] = next((each for each in outages if each[-1][1] >= now), [])
-        """The outage that goes on, or begins now, with all the time that it can still take."""
+        """The ongoing outage, or one that begins now, extended as far as it can last."""
         self.present = self.closing(now)
 
     def closing(self, until: int, long_outages: list[list[DownSpan]] | None = None) -> Closing:
-        """A target that is judged alone needs the `long_outages` of its whole subscription."""
+        """Forecasts the period's close if the outage lasts until `until` (ms). For a target that is judged
+        alone, pass the `long_outages` of its whole subscription."""
         view = self._view
         spans = join_equal(
             [(begins, min(ends, until), state) for begins, ends, state in self._down if begins < until]
@@ -126,7 +127,7 @@ class Scenarios:
         return total_ms(clip(self.outage, self._now, closing.until))
 
     def first_below(self, percent: Decimal) -> Closing | None:
-        """The shortest outage with which the uptime falls below `percent`; None if the period ends first."""
+        """Forecasts the shortest outage that takes uptime below `percent`. None if the period ends first."""
         if not self.outage:
             return None
         own = counted_downtime(self._view, so_far) if (so_far := self.outage_until(self._now)) else []
@@ -159,7 +160,7 @@ class Scenarios:
         return exceeding(shortest) if shortest in lengths else None
 
     def next_step(self, missed: Closing, behind_ms: int = 0) -> Closing | None:
-        """The next outage after that of a `missed` period with which the rule of its credit gives more.
+        """Forecasts the shortest outage that earns a higher credit than `missed`, or returns None.
 
         If `missed` is about another target, `behind_ms` is how much more downtime that target has.
         """
@@ -185,7 +186,7 @@ class Scenarios:
         return clip(self.outage, 0, until)
 
     def counts_more_at(self, down_ms: int) -> int | None:
-        """The first instant at which more than `down_ms` of the outage count; None if it ends before."""
+        """Returns the first instant at which the outage counts for over `down_ms`, or None if never."""
         needed_ms = down_ms + 1
         if (rules := terms_of_outage(self._view, self.outage[0][0]).terms.uptime) is not None:
             needed_ms += -needed_ms % (rules.step_minutes * MINUTE or 1)
@@ -236,7 +237,7 @@ class WorstTargetScenarios(Scenarios):
         return self._earliest(each.first_below(percent) for each in self._targets)
 
     def next_step(self, missed: Closing, behind_ms: int = 0) -> Closing | None:
-        """A target adds to the credit only once it has overtaken the worst target."""
+        """Forecasts the next higher credit. A target raises it only after overtaking the worst target."""
         worst = max(missed.by_target, key=lambda each: each.down_share)
         return self._earliest(
             each.next_step(worst, behind_ms + max(total_ms(worst.down_spans) - total_ms(own.down_spans), 0))

@@ -71,7 +71,7 @@ from shared import calendar
 from shared.terms.credit_periods import read_period
 from shared.terms.rules import pays_even_if_met
 
-# A page has up to a thousand budgets, so these skip the lookup of their models.
+# A page has up to a thousand budgets, so resolve the pydantic models once.
 _Budget: type[Budget] = pydantic_model(Budget)
 _TargetDowntime: type[TargetDowntime] = pydantic_model(TargetDowntime)
 _NextCredit: type[NextCredit] = pydantic_model(NextCredit)
@@ -80,8 +80,8 @@ _LONG_AGO = date(1970, 1, 1)
 
 
 class Credits(Struct, frozen=True):
-    """What the period earns as things stand, after the smallest breach, and at the next step; and what the
-    ongoing outage earns by itself."""
+    """The credits at stake in a budget: the period's credits without further downtime, after the smallest
+    breach, and at the next higher step, and the ongoing outage's own credit."""
 
     expected: UnitCredits
     breach: UnitCredits
@@ -90,7 +90,7 @@ class Credits(Struct, frozen=True):
 
 
 class TimeBudget:
-    """All of a budget that follows from availability and terms, whatever the targets' names and the price."""
+    """The part of an error budget that depends only on availability and terms, not on names or prices."""
 
     def __init__(self, view: SubscriptionView, month: date, now: int, scenarios: Scenarios) -> None:
         present, self.promise = scenarios.present, scenarios.promise
@@ -106,9 +106,9 @@ class TimeBudget:
         self.is_missed = self.used_ms > self.allowed_ms
         failing = ((begins, ends) for begins, ends, state in present.spans if state is Availability.FAILING)
         self.failing = clip(failing, self.starts_at, self.ends_at)
-        """The downtime that stands for failed requests."""
+        """The spans of downtime that represent failed requests."""
         self.failed_requests_ms = total_ms(self.failing)
-        # The days after the service lie ahead, so they are no part of the uptime so far.
+        # The days after the service ends are still ahead, so they do not count in the uptime so far.
         endless = replace(view, subscription=replace(view.subscription, ends_on=None))
         _, self._idle_ms = idle_time(endless, month, self.promise)
         self.used_percent = self.used_ms * 100 // self.allowed_ms if self.allowed_ms else 100 * self.is_missed
@@ -133,12 +133,12 @@ class TimeBudget:
                     view, scenarios.outage_until(max(self.earns_credit_at, now))
                 )
         self.credits: dict[Hashable, Credits] = {}
-        """By `Payer.rates`."""
+        """The credits at stake, by `Payer.rates`."""
         self._unit_credits: dict[Hashable, list[list[tuple[CreditKey, CreditAmount, Fraction]]]] = {}
 
     def uptime_until(self, now: int, accounts: list[str]) -> CurrentUptime | None:
-        """The period's uptime until `now` (ms), which is the lowest if targets are judged alone. None
-        while nothing is measured."""
+        """Returns the period's uptime until `now` (ms), or None while nothing is measured. If targets are
+        judged alone, the lowest uptime is returned."""
         # After `as_of` the spans are a forecast, in which an ongoing outage has ended.
         bounds = self.starts_at, min(self.as_of if self.outage else now, self.ends_at)
         found = [
@@ -160,8 +160,8 @@ class TimeBudget:
         )
 
     def add_rates(self, history: History, payer: Payer, cache: dict[Any, Any] | None = None) -> None:
-        """Computes the credits for the payer and all with its rates. The payers of a group can share a
-        `cache`."""
+        """Computes and stores the credits for all payers with this payer's `rates`. The payers of a group can
+        share a `cache`."""
         if payer.rates in self.credits:
             return
         view = SubscriptionView(payer.unit, history.targets, history.terms, {} if cache is None else cache)
@@ -182,7 +182,7 @@ class TimeBudget:
         return [*earned, {outage_key(own[0][0]): outage_credit(view, own)} if own else {}]
 
     def _earn_at_price(self, view: SubscriptionView, payer: Payer) -> list[dict[CreditKey, CreditAmount]]:
-        """The totals of `_earn`, from one computation for all payers with the same rates."""
+        """Like `_earn`, but scales a result that is cached for all payers with the same rates."""
         if (units := self._unit_credits.get(payer.rates)) is None:
             units = self._unit_credits[payer.rates] = [
                 [*zip(each, each.values(), before_rounding(each.values()), strict=True)]
@@ -198,7 +198,7 @@ class TimeBudget:
 
 
 class BudgetGroup:
-    """The budgets of `payers`, which differ only in money. It never changes, so any thread can read it."""
+    """The error budgets of `payers`, which differ only in price. It is immutable and so thread-safe."""
 
     def __init__(
         self,
@@ -220,9 +220,9 @@ class BudgetGroup:
         self.failed_at = failed_at
         """By target, when its failed requests last used the budget (ms)."""
         self.states = states
-        """Those of the targets that the subscriptions have now."""
+        """The current state of each target that the subscriptions have now."""
         self.used_by = sorted((+used_by).items(), key=lambda each: (-each[1], each[0]))
-        """Targets with their downtime that counts (ms), the one with the most first."""
+        """Pairs of a target and its counted downtime (ms), the most downtime first."""
         self.down_targets = [name for name, state in states.items() if state is TimelineState.DOWN]
         self.is_down = bool(self.down_targets) and not is_in_maintenance and not is_excluded
         suspects = self.down_targets if self.is_down else list(+used_by)
@@ -233,7 +233,7 @@ class BudgetGroup:
         self.runs_out_at = time_budget.breach.until - 1 if time_budget.breach and self.down_targets else None
 
     def left_ms(self, target: str) -> int:
-        """The time left of the budget that a current target uses."""
+        """Returns the downtime (ms) left in the budget that `target`, a current target, draws on."""
         if not self.judged_alone:
             return self.time_budget.left_ms
         own = self.time_budget.present.by_target[self.judged_alone.index(target)]
@@ -293,7 +293,7 @@ class BudgetGroup:
 
     @cached_property
     def stakes(self) -> dict[str, tuple[int, int, int]]:
-        """By currency, the sums of a `Stake` in its order (hundredths)."""
+        """The total (expected, breach, first) credit by currency, in hundredths, as in `Stake`."""
         sums: dict[str, tuple[int, int, int]] = {}
         for payer in self.payers:
             expected, breach, further = self._amounts(payer)
@@ -310,8 +310,8 @@ class BudgetGroup:
 
 
 def dates_that_matter(history: History, subscription: SubscriptionHistory, now: int) -> tuple[date, date]:
-    """The first date on which anything can bear on the budget at `now` of a subscription with these targets
-    and plans, whenever it began, and the first date after all that is looked ahead to."""
+    """Returns the dates [first, end) that can affect the budget at `now`, including the forecast. They depend
+    on the subscription's targets and plans, but not on when it began."""
     timelines = {name: lasting_until(each, now) for name, each in _timelines(history, subscription).items()}
     view = SubscriptionView(replace(subscription, starts_on=_LONG_AGO, months={}), timelines, history.terms)
     month = calendar.month_of(calendar.local_date(now, view.zone))
@@ -327,7 +327,7 @@ def dates_that_matter(history: History, subscription: SubscriptionHistory, now: 
 
 
 def _limit_counts_from(view: SubscriptionView, month: date) -> date:
-    """The first month whose maintenance can have used a limit that still holds in `month`."""
+    """Returns the first month whose maintenance counts against a limit that still applies in `month`."""
     firsts = {
         "week": calendar.add_months(month, -1),
         "month": month,
@@ -344,10 +344,10 @@ def compute_budgets(
     now: int,
     shared: dict[Any, TimeBudget],
 ) -> BudgetGroup | None:
-    """The budgets of payers with the same targets, plans and service window within the `dates` that matter;
-    None where they have no uptime promise at `now`. `add_rates` has yet to be called for each payer.
+    """Computes the budgets of payers with the same targets, plans and service window within `dates`. Returns
+    None if they have no uptime promise at `now`. The caller must then call `add_rates` for each payer.
 
-    Calls with the same `now` can share `shared`: most servers of their own have seen the same.
+    `shared` is a cache for calls with the same `now`: most dedicated servers have identical availability.
     """
     subscription, zone = payers[0].source, history.terms.zone
     today, timelines = calendar.local_date(now, zone), _timelines(history, subscription)
@@ -396,8 +396,8 @@ def compute_budgets(
 
 
 def read_account_budgets(replica: JournalReplica, account: str, now: int) -> list[Budget]:
-    """Those of an account's subscriptions that have one, the tightest first. Raises NotFound for an account
-    without any subscription or ticket, and Unavailable."""
+    """Returns the error budgets of an account's subscriptions, the most used first. Raises NotFound for an
+    account without any subscription or ticket, and Unavailable."""
     with replica.reading() as histories:
         if not (owned := replica.ids_of(account)):
             raise NotFound(f"account {account} has no subscription and no ticket")
@@ -410,8 +410,8 @@ def read_account_budgets(replica: JournalReplica, account: str, now: int) -> lis
 
 
 def budget_of(history: History, subscription: SubscriptionHistory, now: int) -> Budget | None:
-    """None for a subscription that is not in service at `now`, or has no uptime promise or no target in the
-    period."""
+    """Returns a subscription's error budget at `now`. Returns None if it is not in service then, or has no
+    uptime promise or no target in the period."""
     dates = dates_that_matter(history, subscription, now)
     payer = payer_under(history.terms, subscription, *dates)
     if (group := compute_budgets(history, [payer], dates, now, {})) is None:

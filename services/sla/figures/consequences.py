@@ -1,4 +1,4 @@
-"""What a month leads to besides credits: the right to terminate, and credits that came to nothing."""
+"""Finds the rights to terminate that a month gave, and the credits that a cap or minimum reduced to zero."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from shared.terms.versions import TermsVersions
 
 
 def read_consequences(replica: JournalReplica, account: str, now: int) -> list[Consequences]:
-    """Lists the account's subscriptions that have any at `now` (ms). Raises Unavailable."""
+    """Lists each subscription's recent right to terminate and zeroed credits, if any. Raises Unavailable."""
     found = []
     with replica.reading() as histories:
         for number, ids in replica.ids_of(account).items():
@@ -61,7 +61,7 @@ def period_credit(view: SubscriptionView, month: date, now: int) -> dict[CreditK
 
 
 def awaits_usage(subscription: SubscriptionHistory, period: calendar.CalendarPeriod) -> bool:
-    """Whether the subscription had usage before the period's end, and a month of the period has none yet."""
+    """Whether usage fees are still expected: the subscription had some, but a month of `period` has none."""
     usage = subscription.usage or {}
     return any(one.amount for month, one in usage.items() if month < period.end) and any(
         month not in usage and days_in_service(subscription, month, calendar.next_month(month))
@@ -77,7 +77,7 @@ def has_credit_limits(terms: TermsVersions, subscription: SubscriptionHistory) -
 
 
 def termination_right(view: SubscriptionView, month: date) -> TerminationRight | None:
-    """The right that the period which ends with `month` has given the customer, once it is closed."""
+    """Returns the right to terminate, if any, given by the closed period that ends with `month`."""
     closed = view.subscription.months.get(month)
     if closed is None or not (found := right_to_terminate(view, month, closed.figures)):
         return None
@@ -91,7 +91,7 @@ def termination_right(view: SubscriptionView, month: date) -> TerminationRight |
 
 
 def zero_credits(view: SubscriptionView, month: date) -> list[ZeroCredit]:
-    """The month's credits of which a cap or the minimum has left nothing. No event tells of those."""
+    """Returns the month's credits that a cap or the minimum reduced to zero. No event reports them."""
     subscription, promise = view.subscription, view.terms_of(month).terms.uptime
     if month < calendar.month_of(subscription.starts_on) or not has_credit_limits(view.terms, subscription):
         return []

@@ -31,7 +31,7 @@ _MEASURED_DOWN = (*availability.DOWN_STATES, *availability.EXCUSED_STATES, Avail
 
 
 class ExcludedDowntime(Struct, frozen=True):
-    """The whole outages of a target that one exclusion touches, and the part of them that it excludes."""
+    """One exclusion's effect: the target's outages that it touches (`down_*`), and the part it excludes."""
 
     subscription: str
     target: str
@@ -48,7 +48,7 @@ class ExcludedDowntime(Struct, frozen=True):
 
 
 def find_measured_outages(spans: list[Span], window_is_over: bool) -> list[tuple[Outage, int]]:
-    """Like `find_outages`, but each outage includes its excluded downtime, and comes with that time (ms)."""
+    """Like `find_outages`, but counts excluded downtime as down. Returns (outage, excluded ms) pairs."""
     excused = {span[:2] for span in spans if span[2] is Availability.EXCUSED_DOWN}
     measured = [(*span[:2], Availability.DOWN) if span[:2] in excused else span for span in spans]
     return [(one, total_ms(excused & {*one.down_spans})) for one in find_outages(measured, window_is_over)]
@@ -70,7 +70,7 @@ def find_excluded(
         for id, one in view.timeline(target).exclusions.items():
             if one.applies_to(name) and (part := clip(outages, *(stated := (one.starts_at, one.ends_at)))):
                 down = [outage for outage in outages if clip([outage], *stated)]
-                # Failed requests have a length but no time of their own, so the exclusion dates them.
+                # Failed requests have a duration but no exact time, so use the exclusion's times.
                 known = max(start, spans[0][0]), min(end, spans[-1][1])
                 around = clip(failing, *stated) and clip([stated], *known)
                 times = *_extent(down, around), *_extent(part, around)
@@ -83,8 +83,8 @@ def _extent(spans: list[tuple[int, int]], around: list[tuple[int, int]]) -> tupl
 
 
 def compute_cost(view: SubscriptionView, month: date, start: int, end: int, now: int) -> ExclusionCost:
-    """The credits for the uptime period of `month` and for the outages in [start, end), with and without the
-    exclusions. An open period is closed as its error budget would close it at `now` (all ms)."""
+    """Compares the credits with and without exclusions, for the period of `month` and the outages in [start,
+    end). An open period is forecast from `now`, as for its error budget. Times are in ms."""
     period, currency, totals = view.period(month), view.subscription.currency, []
     # Earlier months that are still open will use the caps first.
     months = {*recent_months(start, view.zone), *period.months} - view.subscription.months.keys()

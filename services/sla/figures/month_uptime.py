@@ -39,7 +39,7 @@ from shared.terms.rules import excluded_is_up, measured_time, pays_even_if_met
 
 
 class Measurement(NamedTuple):
-    """The availability of a subscription or of one of its targets up to now, and what counts of it."""
+    """The availability of a subscription or one of its targets up to now, and the downtime that counts."""
 
     view: SubscriptionView
     spans: list[Span]
@@ -65,7 +65,7 @@ def measure_targets(
     for name, own in (target_views(view, month) or {"": view}).items():
         _, since, findings = findings_since(own, month_bounds(view, month)[0], now)
         spans = availability_between(own, since, now)
-        if not is_closed:  # the projection counts an outage only once it has ended, or its month has
+        if not is_closed:  # the projection counts an outage only once it has ended or its month has closed
             findings = count_outages(own, spans, [each.down_spans for each in find_outages(spans, True)])
         measured[name] = Measurement(own, spans, findings)
     return measured
@@ -78,7 +78,7 @@ def month_uptimes(
     subscription, period, (start, end) = view.subscription, view.period(month), month_bounds(view, month)
     closed = subscription.months[month].figures if month in subscription.months else None
     final = closed if closed is None or period.length == "month" else closed.longer
-    # The days after the service count as up only once the figures have come that far.
+    # The days after the service ends count as up only once the figures reach that end.
     is_over = (closed and closed.longer) or min(now, end) >= view.window_end
     so_far = view if is_over else replace(view, subscription=replace(subscription, ends_on=None))
     month_idle_ms, period_idle_ms = idle_time(so_far, month, promise)
@@ -114,7 +114,7 @@ class _Range(NamedTuple):
         return min(by_target, key=lambda name: rank(0, self.figures(by_target[name]), self.promise))
 
     def uptime(self, spans: list[Span], closed: MonthFigures | QuarterFigures | None) -> Uptime:
-        """The figures with which the period was `closed`, or else those of `spans`."""
+        """Returns the uptime from the `closed` figures or, for an open period, from `spans`."""
         figures, bounds = closed or self.figures(spans), (self.start, self.end)
         failing = [(begins, ends) for begins, ends, state in spans if state is Availability.FAILING]
         return Uptime(
@@ -134,8 +134,8 @@ class _Range(NamedTuple):
 
 
 def claim_deadline(history: History, view: SubscriptionView, month: date, now: int) -> ClaimDeadline | None:
-    """Returns the deadline of the whole period that contains `month`, as it stands at `now` (ms), or None if
-    there is nothing to claim. The subscription must have a target in `month`."""
+    """Returns the deadline, as of `now` (ms), for claiming the credit of the period that contains `month`, or
+    None if there is nothing to claim. The subscription must have a target in `month`."""
     terms, period = view.terms_of(month).terms, view.period(month)
     claim, promise = terms.credits.claim, terms.uptime
     if claim is None or promise is None:

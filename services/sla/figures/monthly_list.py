@@ -26,8 +26,8 @@ from shared.terms.credit_periods import is_credit_promised, is_for_month
 def list_month(
     account: str, owned: Sequence[tuple[History, Iterable[str]]], month: date | None
 ) -> MonthlyList:
-    """The list of the month that begins on `month`, or of all months. `owned` has the account's journal
-    partitions, each with the ids of its subscriptions there."""
+    """Lists an account's outages, verdicts and credits for `month` (its first day), or for all months if it
+    is None. `owned` pairs each of the account's journal partitions with its subscription ids there."""
     through = max(history.recorded_at for history, _ in owned)
     views = [
         SubscriptionView(history.subscriptions[name], history.targets, history.terms.as_promised())

@@ -1,4 +1,4 @@
-"""From the period in a credit's id back to the months that it is about."""
+"""Maps the period in a credit's id to its months and their figures."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from shared.terms.credit_periods import period_dates, period_length
 
 
 def period_figures(view: SubscriptionView, period: str) -> MonthFigures:
-    """The figures of a month, quarter or year that has had a credit. A quarter or year that has no verdict
-    any more has the sums of its closed months."""
+    """Returns the figures of a month, quarter or year that has had a credit. If a quarter or year no longer
+    has a verdict, its closed months are summed."""
     length, closed = period_length(period), view.subscription.months
     months = [one.figures for month, one in closed.items() if period_containing(month, length).name == period]
     if length == "month":
@@ -40,20 +40,20 @@ def period_figures(view: SubscriptionView, period: str) -> MonthFigures:
 
 
 def month_of_credit(credit: Credit, zone: str, ends_on: date | None = None) -> str:
-    """The month that a credit is counted in, like "2026-11": the last of its period before the subscription
-    `ends_on` a date, or the one in which its outage began or its ticket was due."""
+    """Returns the month that a credit is counted in, like "2026-11": the month in which its outage began or
+    its ticket was due, or else its period's last month before the subscription's end, `ends_on`."""
     return month_name(month_of_period(credit.period, zone, ends_on))
 
 
 def month_of_period(period: str, zone: str, ends_on: date | None = None) -> date:
-    """The same by the period in the credit's id, as the month's first date."""
+    """Like `month_of_credit`, but takes the period in the credit's id and returns the month's first day."""
     if (dates := period_dates(period)) is None:
         return month_of(local_date(parse_instant(period), zone))
     return max(month_of(min(dates[1], ends_on or date.max) - timedelta(days=1)), dates[0])
 
 
 def rights_to_terminate(history: History) -> set[tuple[str, str, str]]:
-    """The account, the subscription and the last month of each period that gives a right to terminate."""
+    """Returns (account, subscription, last month) for each period that gives a right to terminate."""
     return {
         (subscription.account, name, month_name(month))
         for name, subscription in history.subscriptions.items()

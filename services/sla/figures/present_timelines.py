@@ -1,5 +1,5 @@
-"""Timelines up to this instant. The journal hears of a target when its state changes and once an hour, so its
-own end up to an hour ago."""
+"""Extends targets' timelines to the present. A target is reported only when its state changes and once an
+hour, so the journal's timelines end up to an hour ago."""
 
 from __future__ import annotations
 
@@ -19,19 +19,19 @@ from services.sla.projections.measures.timeline import (
 )
 
 REPORT_OVERDUE_MS = 90 * MINUTE
-"""A target that is probed is reported when its state changes, and once an hour."""
+"""After this long without a report, a target is no longer being probed. Reports come at least hourly."""
 _LONGER_THAN_ANY_PERIOD_MS = (max(TERM_MONTHS[length] for length in get_args(PeriodLength)) + 1) * 31 * DAY
 """The longest period that terms can judge, and the month after it, into which an outage can last."""
 
 
 def lasting_until(timeline: Timeline, now: int) -> Timeline:
-    """A copy in which the last reported state lasts until `now` (ms), unless reports are overdue."""
+    """Returns a copy of `timeline` whose last state lasts until `now` (ms), unless reports are overdue."""
     is_probed = timeline.observed_until > now - REPORT_OVERDUE_MS
     return replace(timeline, through=max(timeline.through, now) if is_probed else timeline.through)
 
 
 def staying_up(timeline: Timeline, now: int) -> Timeline:
-    """A copy in which the last reported state lasts until `now`, and the target is up from then on."""
+    """Returns a copy of `timeline` whose last state lasts until `now`, and which is up from then on."""
     future = replace(lasting_until(timeline, now), corrections=list(timeline.corrections))
     until = Instant(now + _LONGER_THAN_ANY_PERIOD_MS)
     add_correction(future, DowntimeCorrected("", Instant(now), until, "up", "", "", Instant(NEVER)))
@@ -39,8 +39,8 @@ def staying_up(timeline: Timeline, now: int) -> Timeline:
 
 
 def measurement_overdue_at(timeline: Timeline) -> int:
-    """When the target counts as no longer measured (ms), unless it is reported up or down again. Corrections
-    do not move this: they say nothing about the future."""
+    """Returns when the target will count as unmeasured (ms) unless it is reported up or down again.
+    Corrections do not affect this time, because they say nothing about the future."""
     is_in_gap = timeline.states[-1:] == ["unmeasured"]
     return (
         observation_reaches_back_to(timeline) if is_in_gap else timeline.observed_until
@@ -54,7 +54,7 @@ def forecast_timeline(timeline: Timeline, now: int) -> Timeline:
 
 
 class PresentTimelines(Mapping[str, Timeline]):
-    """The `timelines` as `lasting_until` gives them, for a `SubscriptionView`."""
+    """A mapping for `SubscriptionView` in which each timeline is extended to `now` by `lasting_until`."""
 
     def __init__(self, timelines: Mapping[str, Timeline], now: int) -> None:
         self._timelines, self._now = timelines, now

@@ -1,6 +1,6 @@
-"""A copy of the SLA projection that is only read: it applies the journal and publishes nothing.
+"""A read-only copy of the SLA projection, which applies the journal and publishes nothing.
 
-One thread applies entries while others ask, so all reading happens within `reading`.
+One thread applies entries while others query, so all reads must happen within `JournalReplica.reading`.
 """
 
 from __future__ import annotations
@@ -29,8 +29,8 @@ from shared.kafka.blocking_reader import Record
 log = structlog.get_logger()
 
 Listener = Callable[[History, DecodedEntry | None, Sequence[EmittedEvent]], None]
-"""Gets a partition's history after an entry, the entry, and the events that it caused. The entry is None
-where its event cannot be decoded. Corrections that were held come a second time when they take effect."""
+"""A callback that receives a partition's history after an entry, the entry (None if undecodable), and the
+events it caused. A correction that was held back for a batch is passed again when it takes effect."""
 
 
 class AccountIds(Struct):
@@ -41,8 +41,8 @@ class AccountIds(Struct):
 
 
 class JournalReplica:
-    """`problem` says why the replica cannot answer; None while it can. `generation` rises whenever it begins
-    anew, or a listener fails: what was computed from it before is void then."""
+    """A read-only copy of the SLA projection. `problem` says why it cannot answer, or is None. `generation`
+    rises when it restarts or a listener fails, which invalidates everything computed from it before."""
 
     def __init__(self) -> None:
         self.problem: str | None = "the journal is still being read"
@@ -57,12 +57,12 @@ class JournalReplica:
         self._listeners: list[Listener] = []
 
     def listen(self, listener: Listener) -> None:
-        """Calls `listener` for every entry from now on, old ones too. Nobody can read meanwhile, so it has to
-        be quick."""
+        """Registers `listener` for every entry applied from now on, including replayed ones. It blocks all
+        readers, so it must be quick."""
         self._listeners.append(listener)
 
     def restart(self, histories: Iterable[History] = (), facts: Mapping[int, Facts] | None = None) -> None:
-        """Begins with these histories and facts; other partitions begin before their first entry."""
+        """Resets the replica to these histories and facts. Other partitions start empty."""
         with self._lock:
             self.generation += 1
             self._projections = {history.partition: SlaProjection(history) for history in histories}
@@ -76,8 +76,8 @@ class JournalReplica:
                     self._add_ticket(ticket.account, number, name, ticket.received_at)
 
     def apply(self, partition: int, offset: int, data: bytes, record: Record | None = None) -> None:
-        """Applies a record of the journal, unless it was applied before. Without the `record` and its
-        headers, a state counts as the probes' own. Raises JournalCorrupted."""
+        """Applies a journal entry, unless it was applied before. Without `record` and its headers, a target's
+        state is assumed to come from the probes. Raises JournalCorrupted."""
         entry = decode_entry_with_event(data)
         with self._lock:
             if record is None:
@@ -106,7 +106,7 @@ class JournalReplica:
         for listener in self._listeners:
             try:
                 listener(history, entry, emitted)
-            except Exception as error:  # the history is whole, but what the listener keeps is not
+            except Exception as error:  # the history is intact, but the listener's state is not
                 self.generation += 1
                 log.error(
                     "replica.listener.failed", offset=history.position, error=str(error), exc_info=error
@@ -114,8 +114,8 @@ class JournalReplica:
 
     @contextmanager
     def reading(self, patience_s: float = -1) -> Iterator[Mapping[int, History]]:
-        """The histories by their partition, which must not be changed. Entries and other readers wait until
-        the block ends. Raises Unavailable, also after waiting for `patience_s`, if that is given."""
+        """Locks the replica and yields its histories by partition, which must not be modified. Raises
+        Unavailable if the replica has a `problem`, or if the lock is not free within `patience_s`."""
         if self.problem is not None:
             raise Unavailable(f"Customers' figures are not available: {self.problem}. Try again in a minute.")
         if not self._lock.acquire(timeout=patience_s):
@@ -126,17 +126,17 @@ class JournalReplica:
             self._lock.release()
 
     def ids_of(self, account: str) -> Mapping[int, AccountIds]:
-        """What an account has, by journal partition. Call it within `reading`."""
+        """Returns an account's subscription and ticket ids by partition. Call it within `reading`."""
         return self._accounts.get(account, {})
 
     def accounts_sharing(self, received_at: int) -> Collection[str]:
-        """Those with a ticket that was received at an instant (ms), if there are several such tickets, as
-        after a move. Call it within `reading`."""
+        """Returns the accounts of the tickets received at `received_at` (ms), but only if there are several
+        such tickets, as after a move. Call it within `reading`."""
         return self._sharing.get(received_at, ())
 
     def facts_of(self, account: str) -> Iterator[tuple[History, AccountIds, list[Fact]]]:
-        """For each partition of an account, the facts that its history has applied. Call it within
-        `reading`."""
+        """Yields (history, the account's ids, its applied events) for each journal partition of an account.
+        Call it within `reading`."""
         for number, ids in self.ids_of(account).items():
             history, facts = self._projections[number].history, self._facts[number].of_account(account)
             yield history, ids, [one for one in facts if one.offset <= history.position]

@@ -1,4 +1,4 @@
-"""The report of a period: its total, its months, and its customers by what needs attention."""
+"""Builds the report of a period: its total, its months, and its customers, the most urgent first."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from services.sla.projections.measures.periods import month_name
 from shared.calendar import add_months
 
 _REFRESH_S = 0.02
-"""How long a request may spend on what has just changed."""
+"""How long a request may spend on refreshing the accounts that have just changed."""
 
 
 class CustomerPage(NamedTuple):
-    """Which customers a report lists: with a `search`, those that have it in their account, and those of
-    `also`. It does not narrow months and total."""
+    """Selects the customers that a report lists. With a `search`, these are the accounts whose id contains
+    it, plus those in `also`. The report's months and total still cover all customers."""
 
     search: str = ""
     also: frozenset[str] = frozenset()
@@ -91,7 +91,7 @@ def encode_report(
 
 
 def _months_of_period(first: date | None, last: date | None, present: date) -> list[date]:
-    """Unless told, the twelve months before the present one. No period goes beyond that one."""
+    """Lists the report's months, by default the last twelve full ones, and never a future month."""
     if first is not None and first > present:
         raise InvalidRequest(
             f"{month_name(first)} has not begun; start with {month_name(present)} or earlier"
@@ -109,7 +109,7 @@ def _months_of_period(first: date | None, last: date | None, present: date) -> l
 def _rank_accounts(
     accounts: Mapping[str, StoredAccount], period: list[date], page: CustomerPage
 ) -> list[str]:
-    """Those with any figure in the period."""
+    """Returns the accounts that match `page` and have figures in the period, the most urgent first."""
     start, end, search = month_number(period[0]), month_number(period[-1]) + 1, page.search.casefold()
     urgencies = {
         name: urgency

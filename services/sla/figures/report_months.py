@@ -1,4 +1,4 @@
-"""What one customer adds to each month of the report, read from what the projection has decided."""
+"""Tallies one customer's contribution to each month of the report from the projection's results."""
 
 from __future__ import annotations
 
@@ -31,10 +31,10 @@ Months = dict[date, Tally]
 
 
 def tally_account(replica: JournalReplica, account: str, present: date) -> Months:
-    """An account's months up to the `present` one. Raises Unavailable.
+    """Returns an account's tally for each month up to `present`. Raises Unavailable.
 
-    Entries may be applied between its subscriptions, so that a large account keeps nobody waiting. Whoever
-    listens to the replica learns of those, and asks again.
+    The replica is unlocked between subscriptions, so that a large account keeps nobody waiting. Entries may
+    be applied meanwhile, so the caller should listen to the replica and tally again.
     """
     months: Months = defaultdict(lambda: Tally(customer_months=1))
     with replica.reading() as histories:
@@ -59,7 +59,7 @@ def tally_account(replica: JournalReplica, account: str, present: date) -> Month
 
 
 def _parts_of_months(first: date, end: date) -> Iterator[tuple[date, date, date]]:
-    """Each month that has a date of [first, end), with its first such date and the one after its last."""
+    """Splits the dates [first, end) by month, yielding (month, first date, exclusive end date)."""
     while first < end:
         month = calendar.month_of(first)
         until = min(calendar.next_month(month), end)
@@ -96,7 +96,7 @@ def _add_uptime(months: Months, view: SubscriptionView, present: date) -> None:
 
 
 def _add_fees(months: Months, subscription: SubscriptionHistory, present: date) -> None:
-    """The running sum is rounded, not each month: the months of a term then add up to its price."""
+    """Adds each month's fees. Rounds the running sum, so that a billing period adds up to its price."""
     exact, counted = Fraction(0), 0
     for month, day, end in _in_service(subscription, present):
         exact += fee_between(subscription, day, end, "days")

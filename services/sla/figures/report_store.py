@@ -1,4 +1,4 @@
-"""Every customer's months and their sums, kept ready: only accounts that an entry concerns are read again."""
+"""Caches every customer's monthly figures and their totals. Only accounts that changed are read again."""
 
 from __future__ import annotations
 
@@ -29,13 +29,13 @@ def month_number(month: date) -> int:
 
 
 class StoredAccount(NamedTuple):
-    """An account's months. They are bytes, which take far less memory, since few are ever shown."""
+    """An account's monthly tallies, kept encoded to save memory because few of them are ever shown."""
 
     encoded: bytes
     first: int
-    """The `month_number` of its first month."""
+    """The `month_number` of the account's first month."""
     urgency_before: tuple[int, ...]
-    """The running sum of `_urgency` before each month from that one on, and after its last."""
+    """Prefix sums of `_urgency`: item n is the sum over the account's first n months."""
 
     @property
     def months(self) -> Months:
@@ -51,7 +51,7 @@ class StoredAccount(NamedTuple):
 
 
 class StoredReport(NamedTuple):
-    """The store at one instant. `totals` have only their lowest percentage."""
+    """A snapshot of the `ReportStore`. Each month in `totals` keeps only its lowest uptime in `percents`."""
 
     accounts: dict[str, StoredAccount]
     totals: Months
@@ -61,7 +61,7 @@ class StoredReport(NamedTuple):
 
 
 class ReportStore:
-    """Any thread may call it."""
+    """A thread-safe cache of every account's monthly figures for the report, and of their totals."""
 
     def __init__(self, replica: JournalReplica) -> None:
         self._replica = replica
@@ -77,22 +77,22 @@ class ReportStore:
     def _note_entry(
         self, history: History, entry: DecodedEntry | None, emitted: Sequence[EmittedEvent]
     ) -> None:
-        """Of a target's entry only what it causes matters: months and credits, which name their account."""
+        """Marks the accounts that the entry or its emitted events concern as outdated."""
         if entry is not None and isinstance(entry.event, TermsPublished):
             self._terms_changed = True
         if entry is not None and (ticket := history.tickets.get(getattr(entry.event, "ticket", ""))):
-            # The two halves of a move come in any order.
+            # The withdrawal and the opening that make up a ticket's move can come in either order.
             self._outdated.update(self._replica.accounts_sharing(ticket.received_at))
         for event in (entry and entry.event, *emitted):
             if (account := getattr(event, "account", None)) is not None:
                 self._outdated.add(account)
 
     def has_work(self, now: int) -> bool:
-        """Whether `refresh` would do anything at `now` (ms). It waits for nothing."""
+        """Whether `refresh` would do anything at `now` (ms). This check never blocks."""
         return self._replica.problem is None and (bool(self._outdated) or self._is_all_outdated(now))
 
     def refresh(self, now: int, seconds: float) -> None:
-        """Reads outdated accounts again, for about so many `seconds`. Raises Unavailable."""
+        """Reads outdated accounts again, for about `seconds` at most. Raises Unavailable."""
         ends = time.monotonic() + seconds
         if not self._refreshing.acquire(timeout=seconds):
             return
@@ -109,7 +109,7 @@ class ReportStore:
             self._refreshing.release()
 
     def read(self) -> StoredReport:
-        """Raises Unavailable until every account has been read once."""
+        """Returns a snapshot of the store. Raises Unavailable until every account has been read once."""
         with self._changing:
             if not self._is_complete or self._generation != self._replica.generation:
                 raise Unavailable("The report is still being prepared. Try again in a minute.")
@@ -159,8 +159,8 @@ def _store_account(months: Months) -> StoredAccount:
 
 
 def _urgency(tally: Tally) -> int:
-    """One number, in whose sum over any months each count outweighs all that follow it: 10,000 customers are
-    then ranked for any period within milliseconds. It is never 0."""
+    """Packs a month's problem counts into one number, never 0, for ranking. Even summed over months, each
+    count outweighs the later ones, so 10,000 customers are ranked for any period within milliseconds."""
     late = tally.count_responses("late") + tally.count_responses("missed")
     late += tally.resolutions.get("late", 0) + tally.resolutions.get("missed", 0)
     urgency = 0

@@ -1,4 +1,4 @@
-"""The report's figures as whole numbers that can be added and taken away again, and their percentages."""
+"""Keeps the report's figures as integers that can be added and subtracted, and derives their percentages."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ COUNTED_OUTCOMES = ("met", "late", "missed", "waiting")
 
 
 class Tally(Struct, array_like=True, gc=False):
-    """A month of one customer, or the sum of such months. No dictionary keeps a zero."""
+    """One customer's figures for a month, or a sum of such months. The dictionaries omit zero values."""
 
     customer_months: int = 0
     down_ms: int = 0
@@ -32,16 +32,16 @@ class Tally(Struct, array_like=True, gc=False):
     included_minutes: int = 0
     years_exceeded: int = 0
     measured_ms: dict[str, int] = {}
-    """By the promised percentage."""
+    """The measured time (ms), by promised uptime percentage."""
     percents: dict[str, int] = {}
-    """How many months had each uptime. The lowest alone could not be taken away when it is corrected."""
+    """The number of months by uptime percentage, so that the lowest is still known after a correction."""
     fees: dict[str, int] = {}
-    """Hundredths by currency, like `credits`."""
+    """The fees by currency, in hundredths like `credits`."""
     credits: dict[str, int] = {}
     responses: dict[str, int] = {}
-    """By severity and outcome, such as "down late"."""
+    """The number of first responses by severity and outcome, with keys such as "down late"."""
     resolutions: dict[str, int] = {}
-    """By outcome."""
+    """The number of resolution deadlines by outcome."""
     late_credits: dict[str, int] = {}
     """The part of `credits` that is for late responses."""
     termination_rights: int = 0
@@ -71,7 +71,7 @@ def add_count(counts: dict[str, int], key: str, number: int) -> None:
 
 
 def sum_tallies(tallies: Iterable[Tally]) -> Tally:
-    """Adds field by field, which is several times quicker than `Tally.add` for each tally."""
+    """Sums the tallies field by field, which is several times faster than calling `Tally.add` on each."""
     columns = zip(*map(astuple, tallies), strict=True)
     return Tally(*[sum(one) if isinstance(one[0], int) else _sum_counts(one) for one in columns])
 
@@ -85,7 +85,7 @@ def _sum_counts(column: Iterable[dict[str, int]]) -> Any:
 
 
 def figures_of(tally: Tally) -> dict[str, Any]:
-    """The fields of `ReportFigures`."""
+    """Returns the tally as validated keyword arguments for `ReportFigures`."""
     return dict(ReportFigures(**dump_figures(tally)))
 
 

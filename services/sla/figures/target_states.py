@@ -10,7 +10,7 @@ _STATES: dict[TimelineState, State] = {TimelineState.UP: "up", TimelineState.DOW
 
 
 def present_states(view: SubscriptionView, start: int, end: int, now: int) -> dict[str, State]:
-    """By target, in the last millisecond before `now`; nothing unless that is within [start, end)."""
+    """Returns each target's state just before `now`, or {} if that instant is outside [start, end)."""
     if not start < now <= end:
         return {}
     return {

@@ -1,4 +1,4 @@
-"""What the journal says about tickets and the projection forgets: moves, and changes of severity."""
+"""Reads the ticket history that the projection does not keep: moves, and changes of severity."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ _MOVE_MS = 5 * MINUTE
 
 
 class _Ticket(Struct, eq=False):
-    """A ticket's facts, beginning with its `opening`. `opened` and `withdrawn` are when these were recorded
-    (ms); `is_void`: it was withdrawn as of its receipt."""
+    """A ticket's journal events, beginning with its `opening`. `opened` and `withdrawn` are the times of
+    recording (ms). `is_void` means that the withdrawal is dated at the ticket's receipt."""
 
     history: History
     opening: TicketOpened
@@ -42,18 +42,19 @@ class _Account(Struct):
 
 
 class TicketJournal:
-    """Call it within `replica.reading`. It decodes each account's facts once, so make one for each answer."""
+    """Reads tickets' moves and severity changes from the replica. Use it within `replica.reading`, and create
+    one per request, because it caches each account's events."""
 
     def __init__(self, replica: JournalReplica) -> None:
         self._replica, self._accounts = replica, dict[str, _Account]()
 
     def has_moved(self, account: str, name: str) -> bool:
-        """Whether another ticket stands for this one now, usually another customer's."""
+        """Whether a move has replaced this ticket with another, usually under another customer."""
         return (own := self._read(account).named.get(name)) is not None and self._is_replaced(own)
 
     def read_changes(self, account: str, name: str) -> TicketChanges | None:
-        """None where neither severity nor deadline has changed. A ticket that came back to its customer, or
-        went to another of their subscriptions, keeps what it had under its earlier ids."""
+        """Returns the ticket's changes of severity and deadline, or None if it has none. Changes under its
+        earlier ids are included if it came back to its customer or moved between their subscriptions."""
         if (own := self._read(account).named.get(name)) is None:
             return None
         its = self._read(account).received[own.opening.received_at]
@@ -74,9 +75,9 @@ class TicketJournal:
         return TicketChanges(first_deadlines=first, severities=changes) if first or changes else None
 
     def _is_replaced(self, old: _Ticket) -> bool:
-        """No event says "moved". A move opens a ticket with the same receipt and response, and withdraws the
-        old one as of its receipt; release 0.3.0 and earlier ones often dated that at the move. A withdrawal
-        alone, or a move to nobody, must not make a missed deadline vanish."""
+        """Infers whether `old` was moved, as no event says so. A move opens a ticket with the same receipt
+        and response, and withdraws the old one as of its receipt (up to release 0.3.0, often as of the move).
+        A mere withdrawal, or a move to no customer, is not enough: it must not hide a missed deadline."""
         received_at = old.opening.received_at
         return any(
             (old.is_void and not new.is_void and (account != old.opening.account or new.opened > old.opened))
@@ -111,7 +112,7 @@ def _has_response_of(new: _Ticket, old: _Ticket) -> bool:
 
 
 def _replay_severities(ticket: _Ticket) -> Iterator[tuple[SeverityChange | None, dict[str, int]]]:
-    """The promised deadlines (ms) at the opening, and each change of severity with those after it."""
+    """Yields (None, deadlines at the opening), then (severity change, deadlines after it), all in ms."""
     history, before = ticket.history, ticket.opening.severity
     state = history.tickets[ticket.opening.ticket]
     terms = Tickets(history).terms_of(state) if state.covered else None
