@@ -1,4 +1,4 @@
-"""The events of a journal partition with what the projection forgets: when each was recorded, and by whom."""
+"""Keeps a journal partition's events with details that the projection drops: recording time and author."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _FILED_UNDER: dict[type, str] = {
     for kind in get_args(events.Event)
     if not issubclass(kind, events.ProbeEvent | events.ClockAdvanced | _Observation)
 }
-"""By the type of every event that results depend on, but for observations: the field that names its owner."""
+"""The field that names an event's owner, for each event type that affects results, except observations."""
 
 
 class Fact(Struct, array_like=True, gc=False):
@@ -39,7 +39,7 @@ class Fact(Struct, array_like=True, gc=False):
     recorded_at: int
     event: events.Event
     stated: bool | None = None
-    """Whether a state or an observation is not the probes' own. None leaves it to `ProbeWatch`."""
+    """True if a state or observation does not come from the probes. None lets `ProbeWatch` decide."""
     author: str = ""
 
 
@@ -47,14 +47,14 @@ _fact = state_decoder(Fact)
 
 
 class ProbeWatch:
-    """Tells the probes' own events from those that a person or another program has stated."""
+    """Distinguishes the probes' own events from those that a person or another program published."""
 
     def __init__(self) -> None:
         self._confirmed: dict[str, tuple[int, str]] = {}
 
     def is_stated(self, event: events.Event, origin: str | None = _PROBES) -> bool:
-        """Takes each event in order, with its `origin` header. Any producer can set that header, but probes
-        never go back on a change between up and down."""
+        """Whether a state or observation does not come from the probes. Call it on each event in order. Any
+        producer can forge the `origin` header, so a change dated at or before the last one is not trusted."""
         if not (origin or "").startswith(_PROBES):
             return isinstance(event, _UPTIME)
         if isinstance(event, events.TargetStateChanged):
@@ -67,21 +67,21 @@ class ProbeWatch:
 
 
 class Facts(Struct):
-    """Facts stay encoded until somebody asks. Of the hourly observations, only the furthest are kept."""
+    """A journal partition's events, encoded and by owner. Only the furthest hourly observations are kept."""
 
     position: int = -1
     recorded_at: int = 0
     _sources: dict[tuple[str, int, int], int] = {}
     _filed: dict[str, list[bytes]] = {}
     _probed_lists: dict[tuple[str, ...], int] = {}
-    """The same lists come every hour, so they are taken apart only now and then."""
+    """Until when each list of targets was probed (ms). Lists repeat hourly, so they are rarely expanded."""
     _probed: dict[str, int] = {}
     _stated: dict[str, Fact] = {}
     _keeps_closings: bool = False
-    """Closing a ticket changes nothing under the earlier forms of the terms."""
+    """Whether to keep closings and reopenings of tickets, which matter only after a `TermsPublishedV3`."""
 
     def add_record(self, record: Record, entry: events.DecodedEntry | None = None) -> None:
-        """Adds a record of the journal. `entry` is what it decodes to, where the caller has that."""
+        """Adds a journal record. Pass its decoded `entry`, if at hand, to avoid decoding it again."""
         offset, headers = record.offset, record.headers
         entry = entry or decode_entry_with_event(record.value or b"")
         stated = None if headers.get(ORIGIN, "").startswith(_PROBES) else True
@@ -123,7 +123,7 @@ class Facts(Struct):
 
     @property
     def filed(self) -> dict[str, list[bytes]]:
-        """The encoded facts by "target/NAME", "account/NAME", or "/" for the terms: the part that grows."""
+        """The encoded events, keyed by "target/NAME", "account/NAME", or "/" for the terms."""
         return self._filed
 
     def _add_probed(self, targets: tuple[str, ...], through: int) -> None:
@@ -145,7 +145,8 @@ class Facts(Struct):
         return self._probed.get(target, -NEVER)
 
     def of_target(self, target: str) -> list[Fact]:
-        """The target's events in order; then an observation that reaches past the probes' own."""
+        """Returns the target's events in order, followed by any observation that did not come from the probes
+        and reaches further than theirs."""
         facts = [one for one in self._read(f"target/{target}") if not _is_rejected(one.event)]
         watch = ProbeWatch()
         for fact in facts:
@@ -156,7 +157,7 @@ class Facts(Struct):
         return facts
 
     def of_account(self, account: str) -> list[Fact]:
-        """The events of its subscriptions and of its tickets, in order."""
+        """The events of the account's subscriptions and tickets, in order."""
         return self._read(f"account/{account}")
 
     def of_terms(self) -> list[Fact]:
@@ -168,12 +169,12 @@ class Facts(Struct):
 
 
 def _is_rejected(event: events.Event) -> bool:
-    """Whether the projection rejects a target's event, which must then be no part of a late fact."""
+    """Whether the projection rejects this event of a target. A rejected event is never a late fact."""
     if isinstance(event, events.DowntimeCorrected | events.DowntimeExcluded | events.MaintenanceAnnounced):
         return event.ends_at < event.starts_at
     return isinstance(event, events.RequestsCounted) and check_count(event) is not None
 
 
 def observed_through(fact: Fact | None) -> int:
-    """How far an observation reaches (ms); -NEVER for anything else."""
+    """Returns until when an observation reaches (ms), or -NEVER if `fact` is not an observation."""
     return fact.event.through if fact and isinstance(fact.event, events.TargetsObserved) else -NEVER

@@ -36,21 +36,21 @@ from services.sla.projections.measures.subscriptions import SubscriptionHistory,
 from shared import calendar
 
 _MOST_NAMED = 5
-"""Targets, authors and reasons of one late fact: an import has a reason for each outage."""
+"""The most targets, authors or reasons that one late fact lists. An import has a reason per outage."""
 
 
 def find_late_facts(facts: Facts, history: History, account: str | None = None) -> list[LateFact]:
     """The late facts as of `history`, oldest first: all, or those of one account.
     `facts` may be ahead of `history`."""
     accounts = [account or ""]
-    if account is None:  # those who share their targets follow one another, and share the work
+    if account is None:  # sort accounts with the same targets together, so that they share cached work
         in_order = sorted(history.subscriptions.values(), key=lambda one: sorted(all_targets(one)))
         accounts = list(dict.fromkeys(one.account for one in in_order))
     shared = SharedFacts(facts, history)
     latest: dict[object, int] = {}
 
     def place(one: LateFact) -> int:
-        """The facts of a month stay in the order of their steps, since each builds on the one before."""
+        """Returns a sort key that keeps a month's late facts in order, as each builds on the last."""
         key = one.subscription, one.month, one.ticket
         latest[key] = max(latest.get(key, 0), one.recorded_at)
         return latest[key]
@@ -86,7 +86,7 @@ def _of_account(shared: SharedFacts, account: str) -> Iterator[LateFact]:
 
 
 class _Finder:
-    """Finds the late facts of a subscription with the facts `own`, and of its `tickets`."""
+    """Finds the late facts of a subscription, whose events are `own`, and of its `tickets`."""
 
     def __init__(
         self,
@@ -182,7 +182,7 @@ class _Finder:
         candidates: Step,
         outcomes: Callable[[frozenset[int]], Mapping[date, Outcome]],
     ) -> Iterator[LateFact]:
-        """Withholds all candidates, and admits them step by step."""
+        """Yields a late fact for each outcome that changes as the candidates are applied step by step."""
         withheld = offsets_of(candidates)
         after = outcomes(withheld) if candidates else {}
         for step in group_steps(candidates):
@@ -197,8 +197,8 @@ class _Finder:
     def _part_about(self, step: Step, month: date) -> Step:
         """Returns the part of a step that concerns `month`, because a step can span years.
 
-        These are the candidates that state a time in the month. Without any, they are the corrections that
-        reach into the month, and without those, the last candidate before it.
+        That part is the candidates dated in the month. If there are none, it is the corrections that reach
+        into the month, or else the last candidate before the month.
         """
         start, end = (calendar.day_start(day, self._zone) for day in (month, calendar.next_month(month)))
         earlier = [one for one in step if one.stated_at < end] or step[:1]

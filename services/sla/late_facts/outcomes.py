@@ -1,4 +1,4 @@
-"""What a rebuilt subscription or a replayed ticket comes to, by the projection's own functions.
+"""Computes the results of a rebuilt subscription or a replayed ticket with the projection's own functions.
 
 Every field of every event that these functions emit is a result, unless `_NO_RESULTS` names it. So a new
 promise is compared without a change here.
@@ -46,35 +46,35 @@ _NO_RESULTS = {
     # These say what an event is about, and which revision it is.
     *("account", "subscription", "ticket", "month", "year_starts_on", "credit", "cause", "period"),
     *("currency", "revision", "amount", "journal", "terms"),
-    # These only lead to a result. Where they change none, nobody has gained or lost.
+    # These are only inputs to a result. If no result changes, nobody has gained or lost.
     *("window_ms", "excluded_ms", "unmeasured_ms", "uptime_percent", "quarter", "year", "calculation"),
     *("percent", "severity", "deadline", "due_at", "at_risk_at", "at", "late_by_ms"),
     # `Outcome` has a field for each of these.
     *("down_ms", "met", "total"),
 }
 _ABSENT = (("within_days", UNSET), ("runs_from", "period"), ("claim_until", ""))
-"""The values by which a claim says that it does not use a field."""
+"""The (field, value) pairs which mean that a claim does not use that field."""
 
 Fields = frozenset[tuple[str, str, FieldValue]]
-"""The credit that each belongs to, if any; the name of the field; and its value."""
+"""A set of results, each as (credit id or "", field name, value)."""
 
 
 class Outcome(NamedTuple):
-    """All of a month, or of a ticket, that a late fact can change."""
+    """The results of a month or a ticket that a late fact can change."""
 
     is_missed: bool = False
     down_ms: int = 0
     counted_ms: int = 0
     """The downtime after the terms' minimum and step, once the month is closed."""
     credits: frozenset[tuple[str, int]] = frozenset()
-    """The id and the total of each."""
+    """The credits, as (id, total) pairs."""
     is_resolution_missed: bool = False
     fields: Fields = frozenset()
     """All other results, such as rights and conditions of payment."""
 
 
 def find_changes(old: Outcome, new: Outcome) -> tuple[FieldChange, ...]:
-    """The `fields` that differ. The conditions of a credit that comes or goes are no change of their own."""
+    """Returns the `fields` that differ, ignoring those of a credit that only one of the outcomes has."""
     before, after = ({(credit, name): value for credit, name, value in one.fields} for one in (old, new))
     lasting = {"", *dict(old.credits).keys() & dict(new.credits).keys()}
     return tuple(
@@ -85,7 +85,7 @@ def find_changes(old: Outcome, new: Outcome) -> tuple[FieldChange, ...]:
 
 
 def _last_fields(structs: Iterable[Struct], credit: str = "") -> Fields:
-    """The last value of each result. What is false or null counts as absent."""
+    """Returns the last value of each result field in `structs`, omitting False and None."""
     last = {name: value for one in structs for name, value in _flatten(one)}
     return frozenset(
         (credit, name, value) for name, value in last.items() if value is not None and value is not False
@@ -120,8 +120,8 @@ def quota_fields(
     terms: TermsVersions,
     now: int,
 ) -> dict[date, Fields]:
-    """The results of quota years as of `now` (ms), by their first month. It opens these `years` in the
-    subscription, and counts the work on `tickets`."""
+    """Returns the results of the quota `years` as of `now` (ms), by first month. Modifies `subscription`: it
+    resets these years and counts the work on `tickets` again."""
     subscription.quota_years = {day: QuotaYear(-1, "") for day in years}
     subscription.worked_tickets = dict.fromkeys(subscription.quota_years, dict.fromkeys(tickets))
     emitted = update_quota(subscription, tickets, terms, date.min, now)
@@ -132,7 +132,7 @@ def quota_fields(
 
 
 def month_outcomes(view: SubscriptionView, now: int) -> dict[date, Outcome]:
-    """The outcomes as of `now` (ms), by month. It closes the subscription's months."""
+    """Returns each month's outcome as of `now` (ms). Modifies the subscription by closing its months."""
     subscription = view.subscription
     down_ms, closed = _downtime_by_month(view, now)
     subscription.months = {month: ClosedMonth(0, NO_FIGURES) for month in closed}
@@ -154,7 +154,8 @@ def month_outcomes(view: SubscriptionView, now: int) -> dict[date, Outcome]:
             month, own = date.fromisoformat(f"{event.month}-01"), _last_fields([event])
         fields[month] = own.union(fields.get(month, ()))
     outcomes = {}
-    for month, down in (dict.fromkeys(credits, 0) | down_ms).items():  # a deadline can follow the service
+    # a ticket's deadline can fall after the service's end
+    for month, down in (dict.fromkeys(credits, 0) | down_ms).items():
         figures = subscription.months[month].figures if month in subscription.months else NO_FIGURES
         is_missed, earned = (figures.longer or figures).met is False, frozenset(credits.get(month, ()))
         judged_ms = max(_downtime_of_targets(view, month, now), default=down)
@@ -165,8 +166,8 @@ def month_outcomes(view: SubscriptionView, now: int) -> dict[date, Outcome]:
 
 
 def _downtime_of_targets(view: SubscriptionView, month: date, now: int) -> Iterator[int]:
-    """Where targets are judged alone, yields the downtime (ms) of each target that the month's figures can
-    be from. While the month is open, that is every target."""
+    """If targets are judged alone, yields the downtime (ms) of each target that may have determined the
+    month's figures. While the month is open, that is every target."""
     closed = view.subscription.months.get(month)
     for own in target_views(view, month).values():
         counted = closed and findings_since(own, own.window_start, now)[2].of_month(own, month)[0].down_ms

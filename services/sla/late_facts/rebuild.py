@@ -1,7 +1,8 @@
-"""Rebuilds timelines, subscriptions and terms from their facts, with some facts withheld.
+"""Rebuilds timelines, subscriptions and terms from their events, with some events withheld.
 
-A withheld fact counts only from when it was recorded; an exclusion, or an uptime that is not the probes' own,
-not at all. With nothing withheld, the result is the projection's: events that it rejects are skipped, too.
+A withheld event counts only from when it was recorded. A withheld exclusion, or a withheld uptime that does
+not come from the probes, does not count at all. With nothing withheld, the result equals the projection's,
+because events that the projection rejects are skipped here too.
 """
 
 from __future__ import annotations
@@ -34,13 +35,13 @@ from shared.terms.versions import TermsRejected, TermsVersions, publish_terms
 
 T = TypeVar("T")
 Withheld = Container[int]
-"""The offsets of facts."""
+"""The journal offsets of the events to withhold, that is, to treat as if they were not backdated."""
 
 
 def rebuild_timeline(
     facts: Iterable[Fact], withheld: Withheld, through: int, probed_through: int
 ) -> Timeline:
-    """A target that is observed until `through` (ms), and by the probes until `probed_through`."""
+    """Rebuilds a target's timeline, observed until `through` (ms) and probed until `probed_through`."""
     target = Timeline(through=through)
     for fact in facts:
         counts, recorded_at = fact.offset not in withheld, Instant(fact.recorded_at)
@@ -67,11 +68,11 @@ def rebuild_timeline(
 
 
 def rebuild_subscription(facts: Iterable[Fact], withheld: Withheld, zone: str) -> SubscriptionHistory:
-    """A subscription without months and credits. `facts` begin with its start. A withheld start counts from
-    the day on which it was recorded, because it can take nothing away; all else from the day after.
+    """Rebuilds a subscription, without months and credits, from `facts`, which begin with its start.
 
-    A withheld lowering of a usage fee leaves its month at least the earlier amount. Otherwise a small rise
-    after it, which is never withheld, would hide it.
+    A withheld start counts from the day of its recording, because it can take nothing away. Other withheld
+    events count from the next day. If the lowering of a usage fee is withheld, the month keeps at least the
+    earlier amount. Otherwise a small rise afterwards, which is never withheld, would hide the lowering.
     """
     first, *others = facts
     lowered_from: list[tuple[date, Amount]] = []
@@ -127,14 +128,14 @@ def _splice(before: ByDate[T], after: ByDate[T], day: date) -> ByDate[T]:
 
 
 def rebuild_terms(facts: Iterable[Fact], withheld: Withheld, true: TermsVersions) -> TermsVersions:
-    """The versions of the terms. One that is withheld takes effect on the day after it was recorded."""
+    """Rebuilds the terms' versions. A withheld version cannot apply until the day after it was recorded."""
     terms, dated, withheld_at = TermsVersions(), [], None
     for fact in facts:
         assert isinstance(fact.event, events.TermsPublished)  # noqa: S101
         with suppress(TermsRejected):
             publish_terms(terms, fact.event, fact.recorded_at)
             new = terms.accepted[-1]
-            # A customer's file repeats a publication for each further plan, and the repeat waits with it.
+            # An evidence file repeats a publication for each further plan. Withhold the repeats with it.
             withheld_at = fact.recorded_at if fact.offset in withheld else withheld_at
             earliest = _day_after(fact, terms.zone) if fact.recorded_at == withheld_at else date.min
             dated.append((max(earliest, new.effective_on), new))

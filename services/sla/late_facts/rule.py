@@ -1,14 +1,14 @@
-"""The one rule for late facts.
+"""Defines which events are late facts.
 
-An event is late if it changes a result, and either was recorded over a quarter of an hour after a time that
-it states, or states an uptime that is not the probes' own. Some timely events are treated alike, because the
-vendor alone can undo a promise with them: an exclusion, a count of requests that overrules measured downtime,
-the lowering of a severity or of a usage fee, and the closing of an unanswered ticket. Any other usage fee is
+An event is late if it changes a result, and either was recorded over 15 minutes after a time that it states,
+or states an uptime that does not come from the probes. Some timely events also count, because they let the
+vendor undo a promise unilaterally: an exclusion, a request count that overrules measured downtime, the
+lowering of a severity or of a usage fee, and the closing of an unanswered ticket. Any other usage fee is
 never late, because it is known only after its month.
 
-Events that are late if they change anything are *candidates*. History is computed as if none of them reached
-back before it was recorded, and again with one more each time. So an effect that shows only when the month
-closes is found, two events cannot cover for each other, and the effects add up.
+An event that would be late if it changed a result is a *candidate*. The history is first computed as if no
+candidate were backdated, and then again with one more candidate each time. This finds effects that show only
+when the month closes, keeps two events from hiding each other, and makes the effects add up.
 """
 
 from __future__ import annotations
@@ -43,18 +43,18 @@ _TICKET_KINDS: dict[type, LateKind] = {
 
 
 class Candidate(NamedTuple):
-    """A fact that is late if it changes anything."""
+    """An event that is a late fact if it turns out to change a result."""
 
     kind: LateKind
     stated_at: int
     fact: Fact
     detail: str = ""
-    """As in `LateFact`."""
+    """A more specific description than `kind`, such as "lowering". See `LateFact.detail`."""
     is_outside: bool = False
-    """Whether it is an observation, or a state from before or after the subscription had the target."""
+    """Whether the event is an observation, or a state from a time when the subscription lacked the target."""
     cause: str = ""
     not_before: int = 0
-    """If this offset is higher than the candidate's own, the candidate is judged as if it had it."""
+    """A journal offset. If it is after the candidate's own, the candidate is judged as if recorded there."""
 
     @property
     def delay_ms(self) -> int:
@@ -69,19 +69,19 @@ def _counted_at(count: events.RequestsCounted) -> int:
 
 
 Step = list[Candidate]
-"""Candidates that are judged and shown as one."""
+"""Candidates that are applied together and shown as one late fact."""
 
 
 def offsets_of(candidates: Iterable[Candidate]) -> frozenset[int]:
-    """The offsets by which candidates are withheld."""
+    """Returns the candidates' journal offsets, which is the form in which events are withheld."""
     return frozenset(one.fact.offset for one in candidates)
 
 
 def find_candidates(
     facts: Iterable[Fact], zone: str, outages: list[DownSpan] | None = None
 ) -> list[Candidate]:
-    """The candidates among the facts of one target, subscription or ticket, or of the terms. `outages` are
-    the target's, in order, as they were reported.
+    """Returns the possible late facts among the events of one target, subscription or ticket, or of the
+    terms. For a target, `outages` are its reported outages in order.
 
     The probes' own states are never candidates, however long an agent has kept its results on disk.
     """
@@ -91,7 +91,8 @@ def find_candidates(
         if isinstance(event := fact.event, events.SubscriptionStarted):
             starts_on = event.starts_on
         elif isinstance(event, events.SubscriptionCancelled) and (event.ends_on or date.max) >= starts_on:
-            if ends_on < (event.ends_on or date.max):  # it reaches back to the end that it replaces
+            # an extension changes the time from the previous end on
+            if ends_on < (event.ends_on or date.max):
                 found, detail = ("end", day_start(ends_on, zone)), "extension"
             ends_on = event.ends_on or date.max
         elif isinstance(event, events.UsageCharged) and detail:
@@ -155,7 +156,8 @@ def _overlaps(spans: list[DownSpan], start: int, end: int) -> list[DownSpan]:
 
 
 def _statement(fact: Fact, zone: str) -> tuple[LateKind, int] | None:
-    """What kind of thing an event states, and about which time at the earliest. A date begins at midnight."""
+    """Returns an event's `LateKind` and the earliest time (ms) that it concerns, or None if it has no
+    kind."""
     match event := fact.event:
         case events.TargetStateChanged(at=at) | events.TargetsObserved(through=at):
             return ("state", at) if fact.stated else None
@@ -189,11 +191,11 @@ def _statement(fact: Fact, zone: str) -> tuple[LateKind, int] | None:
 
 
 def group_steps(candidates: Iterable[Candidate]) -> list[Step]:
-    """Groups candidates of one kind that were recorded together, such as an import, and the running reports
-    of another monitor. One that goes back on its group begins a new step, lest the two cancel out unseen.
+    """Groups candidates into steps: those of one kind that were recorded together, such as an import, or the
+    ongoing reports of another monitor.
 
-    The start of a subscription comes first, and another monitor's states next: nothing has an effect without
-    them.
+    A candidate that revises its own group starts a new step, so that the two cannot cancel out unseen. The
+    subscription's start comes first and another monitor's states next, as nothing has an effect without them.
     """
     steps: list[Step] = []
     latest: dict[object, tuple[Step, dict[str | None, list[DownSpan]]]] = {}
@@ -227,8 +229,10 @@ def _continues(one: Candidate, last: Candidate) -> bool:
 
 
 def _goes_back(one: Candidate, stated: list[DownSpan]) -> bool:
-    """`stated` is what the group has about the same target or ticket: the intervals of its counts, which may
-    come in any order, or else the last time. An import states its whole period and then its outages."""
+    """Whether a candidate revises what its group has already `stated` about the same target or ticket.
+    `stated` holds the intervals of the group's request counts, in any order of arrival, or else its last
+    time. An imported outage never revises: an import states its whole period first and its outages
+    afterwards."""
     match event := one.fact.event:
         case events.RequestsCounted():
             return bool(_overlaps(stated, event.since, event.until))

@@ -1,5 +1,5 @@
-"""When a subscription has had each target. A customer's file has nothing of a target outside these times, so
-a late fact must not depend on anything else: the file and the journal would disagree about it."""
+"""Tracks when a subscription had each target. A customer's evidence file has no data on a target outside
+these times, so a late fact must not depend on such data, or the file and the journal would disagree."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from shared.calendar import local_date
 from shared.terms.versions import TermsVersions
 
 Times = dict[str, list[tuple[int, int]]]
-"""By target, ascending spans (ms)."""
+"""The spans (ms) in which a subscription had each target, in ascending order, by target."""
 
 
 def cut_out(spans: list[tuple[int, int]], start: int, end: int) -> list[tuple[int, int]]:
@@ -29,8 +29,8 @@ def cut_out(spans: list[tuple[int, int]], start: int, end: int) -> list[tuple[in
 def extend_times(
     times: Times, recorded_at: int, subscriptions: Iterable[SubscriptionHistory], terms: TermsVersions
 ) -> Times:
-    """The times after an event has left the subscriptions as they are. A target that it took off keeps the
-    time before the event was recorded."""
+    """Returns `times` updated for an event recorded at `recorded_at`, given the `subscriptions` after it. A
+    target that the event removed keeps its time up to that recording."""
     times = {target: clip(spans, -NEVER, recorded_at) for target, spans in times.items()}
     for target, span in (one for subscription in subscriptions for one in _periods(subscription, terms)):
         times[target] = merge_overlaps([*times.get(target, ()), span])
@@ -50,8 +50,8 @@ def hide_other_times(
 ) -> frozenset[events.DowntimeCorrected]:
     """Returns corrections that hide each target wherever `rebuilt` has it outside its `times`.
 
-    A withheld removal leaves a target in the subscription until the next midnight. But the customer's file
-    has nothing about it after the removal was recorded.
+    A withheld removal leaves a target in the subscription until the next midnight. But the customer's
+    evidence file has no data on the target after the removal was recorded.
     """
     hidden = set()
     for target, span in _periods(rebuilt, terms):
@@ -68,7 +68,8 @@ def hide_other_times(
 
 
 def cut_to_times(candidates: Iterable[Candidate], spans: list[tuple[int, int]]) -> Iterator[Candidate]:
-    """The candidates of a target, as far as they are about its times."""
+    """Restricts a target's candidates to the `spans` in which the subscription had the target. Corrections
+    and counts outside the spans are dropped. States outside them, and all observations, get `is_outside`."""
     for one in candidates:
         match event := one.fact.event:
             case (
@@ -103,8 +104,9 @@ def sift_exclusions(
     subscription: SubscriptionHistory,
     by_requests: bool,
 ) -> Iterator[Candidate]:
-    """Yields a target's candidates, with its exclusions as one subscription sees them: without those made for
-    others, and as withdrawn where an event replaces its own exclusion by somebody else's."""
+    """Yields a target's candidates, with the exclusions as they apply to one subscription. Exclusions for
+    other subscriptions are dropped. An exclusion that is changed to no longer cover this one counts as
+    withdrawn."""
     own: dict[str, Candidate] = {}
     measured = [one for one in candidates if by_requests or one.kind != "requests"]
     for one in candidates:
@@ -130,6 +132,6 @@ def _adds_downtime(one: Candidate, spans: list[tuple[int, int]]) -> bool:
     match one.fact.event:
         case events.DowntimeCorrected(state="down", ends_at=end) | events.RequestsCounted(until=end):
             return bool(clip(spans, one.stated_at, end))
-        case events.TargetStateChanged(state="down") if not one.is_outside:  # a file lacks the others
+        case events.TargetStateChanged(state="down") if not one.is_outside:  # evidence files lack the others
             return one.stated_at < spans[-1][1]
     return False

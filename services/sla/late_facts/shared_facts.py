@@ -1,4 +1,4 @@
-"""The facts that subscriptions share, those of targets and terms, and what is rebuilt from them."""
+"""Caches the events of targets and terms, which subscriptions share, and the state rebuilt from them."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _CACHED = 128
 
 
 class SharedFacts:
-    """The facts of a partition as of `history`. It keeps its results for the next subscription."""
+    """A partition's events up to the position of `history`. Results are cached across subscriptions."""
 
     def __init__(self, facts: Facts, history: History) -> None:
         self._facts, self.history, self.zone = facts, history, history.terms.zone
@@ -36,7 +36,7 @@ class SharedFacts:
         return self._so_far(self._facts.of_account(account))
 
     def candidates_of(self, target: str) -> list[Candidate]:
-        """The candidates among a target's facts."""
+        """Returns the target's events that are late facts if they change a result."""
         return self._target(target)[1]
 
     def terms_after(self, offset: int, withheld: frozenset[int] = frozenset()) -> TermsVersions:
@@ -53,7 +53,7 @@ class SharedFacts:
         if any(isinstance(one.event, events.RequestsCounted) for one in facts):
             through = (self.history.targets.get(name) or Timeline()).through
             states = [one for one in facts if isinstance(one.event, events.TargetStateChanged)]
-            # With and without the stated states, so that those and a count cannot cover for each other.
+            # Include the outages with and without non-probe states, so that such a state cannot hide a count.
             for withheld in (), {one.offset for one in states if one.stated}:
                 reported = rebuild_timeline(states, withheld, through, through)
                 spans = spans_between(reported, 0, reported.observed_until, self._bridge_ms)
@@ -72,7 +72,8 @@ class SharedFacts:
     def _rebuild_view(
         self, targets: frozenset[str], withheld: frozenset[int], hidden: frozenset[events.DowntimeCorrected]
     ) -> tuple[dict[str, Timeline], TermsVersions, dict[Any, Any]]:
-        """The timelines, the terms and the cache of a view. The corrections `hidden` overrule all facts."""
+        """Returns (timelines, terms, empty cache) for a view. The `hidden` corrections overrule all
+        events."""
         timelines = {name: self.history.targets.get(name) or Timeline() for name in targets}
         for name, true in timelines.items():
             facts, candidates = self._target(name)

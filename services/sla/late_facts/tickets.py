@@ -35,7 +35,7 @@ from services.sla.projections.promises.quota import count_work
 
 
 class ReplayedTicket(NamedTuple):
-    """A ticket, what it comes to, and what its subscription has noted about a late response."""
+    """A replayed ticket, its outcome, and its entry in the subscription's `late_tickets`, if any."""
 
     ticket: TicketHistory
     outcome: Outcome
@@ -43,11 +43,12 @@ class ReplayedTicket(NamedTuple):
 
 
 class TicketFacts:
-    """The `facts` of a ticket, from its opening on, under the subscription `true` with the facts `own`.
+    """A ticket's events (`facts`, beginning with its opening), ready to be replayed with some withheld.
 
-    `contract` has the candidates of the subscription and of the terms. `moved` has the openings of tickets
-    that were withdrawn as of their receipt, by that instant. A move opens the new ticket with the severity
-    that the old one was lowered to, so that opening counts as a lowering.
+    `true` is the subscription as it really is, and `own` are the subscription's events. `contract` has the
+    candidates of the subscription and the terms. `moved` has the openings of tickets that were withdrawn as
+    of their receipt, by time of receipt. A move opens the new ticket with the old ticket's lowered severity,
+    so that opening counts as a lowering.
     """
 
     def __init__(
@@ -86,7 +87,7 @@ class TicketFacts:
         self._offsets = offsets_of(self.candidates)
 
     def replay(self, withheld: frozenset[int]) -> ReplayedTicket:
-        """The ticket as it stands today if the facts at these offsets are withheld."""
+        """Replays the ticket up to the present, with the events at the `withheld` offsets withheld."""
         withheld &= self._offsets
         if withheld not in self._replayed:
             shared, name, offset = self._shared, self.opened.ticket, self._facts[0].offset
@@ -104,7 +105,7 @@ class TicketFacts:
         return self._replayed[withheld]
 
     def can_change_months(self) -> bool:
-        """Whether its candidates can change a credit or a quota."""
+        """Whether withholding the ticket's candidates can change a credit or a quota."""
         offsets = sorted(self._offsets)
         replays = (self.replay(frozenset(offsets[index:])) for index in range(len(offsets) + 1))
         has_work = any(one.detail == "work" for one in self.candidates)
@@ -121,9 +122,9 @@ def replay_ticket(
     tickets: Tickets | None = None,
     severity: events.Severity | None = None,
 ) -> list[events.EmittedEvent]:
-    """Adds the ticket to `history`, as of its time, and returns the events that it causes, but for credits.
-    `facts` begin with the opening, and `history` has the subscription and the terms that were known then.
-    `severity` replaces that of the opening.
+    """Replays a ticket into `history` up to the history's time, and returns the events caused, except
+    credits. `facts` begin with the opening, and `history` has the subscription and terms that were known
+    then. `severity` overrides the opening's severity.
 
     A withheld event happens when it was recorded. A withheld lowering of the severity does not happen at all,
     and a withheld closing of the unanswered ticket waits for the first response.
@@ -149,7 +150,7 @@ def replay_ticket(
         if is_withheld := fact.offset in withheld:
             event = replace(event, at=max(event.at, fact.recorded_at))
         if isinstance(event, events.SeverityChanged) and (is_withheld or detail != "lowering"):
-            # Only a rise counts: without the lowering before it, a later rise may lead downwards.
+            # Apply only rises: if an earlier lowering is withheld, a later "rise" may be a lowering.
             if not is_higher(event.severity, history.tickets[name].severity):
                 continue
         elif is_withheld and detail == "unanswered":
@@ -168,7 +169,7 @@ def replay_ticket(
 def rebuild_ticket(
     facts: Iterable[Fact], withheld: Withheld, terms: ResponseTerms, now: int
 ) -> TicketHistory:
-    """A ticket's deadlines under given `terms` at `now` (ms). `facts` begin with its opening."""
+    """Replays a ticket up to `now` (ms) under the given `terms`. `facts` begin with its opening."""
 
     class UnderTerms(Tickets):
         def terms_of(self, *_: object, **__: object) -> ResponseTerms:
