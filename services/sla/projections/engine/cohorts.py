@@ -98,10 +98,10 @@ def _key(subscription: SubscriptionHistory, ended_at: int) -> Hashable:
     These functions run for one member only, and their answer is used for the whole cohort.
     """
     return (
-        ended_at,  # an end that is yet to come shows in `uptime_due` in time
+        ended_at,  # a future end need not be here: `uptime_due` reflects it in time
         subscription.uptime_due,
         next(reversed(subscription.months), None),
         next(reversed(subscription.outage_credits), None),
         *subscription.targets.values,
-        *subscription.targets.days[1:],  # the first targets also count before their day
+        *subscription.targets.days[1:],  # the first targets also apply before their start date
     )

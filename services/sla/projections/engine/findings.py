@@ -121,7 +121,7 @@ def _first_month_affected(view: SubscriptionView, since: int) -> tuple[date, int
         start = month_bounds(view, month)[0]
         if start <= first:
             return month, start
-        if view.uses.windows:  # every month can begin in one
+        if view.uses.windows:  # every month could begin in a weekly maintenance window
             before = availability_between(view, start - 7 * DAY, start)
             before = [span for span in before if span[2] is not Availability.EXCLUDED] or before
         else:
@@ -138,7 +138,7 @@ def _findings(view: SubscriptionView, start: int, now: int) -> Findings:
     """
     window_is_over, closed_end = now >= view.window_end, _judged_until(view)
     end = max(known_until(view), now, closed_end or now) + 1
-    if view.uses.windows or view.uses.requests:  # a report with a mistyped year would bring decades of them
+    if view.uses.windows or view.uses.requests:  # a mistyped year could add decades of spans
         end = min(end, now + 366 * DAY)
     spans = availability_between(view, start, end)
     key = id(spans), window_is_over, closed_end  # `spans` stays in the cache, so its id is not used again

@@ -95,7 +95,7 @@ def unaffected_until(view: SubscriptionView, target: str, now: int) -> int:
     others = [name for name in targets.values[index] if name != target and name in view.targets]
     if others and target in targets.values[index]:
         if timeline.states[-1] == "down":
-            return now  # further downtime can join outages of the others
+            return now  # further downtime can merge with outages of the other targets
         until = min(until, *(_steady_until(view, view.timeline(name), now) for name in others))
     return min(until, view.subscription.uptime_due or NEVER)
 
@@ -103,5 +103,5 @@ def unaffected_until(view: SubscriptionView, target: str, now: int) -> int:
 def _steady_until(view: SubscriptionView, timeline: Timeline, now: int) -> int:
     until, weeks = steady_until(timeline, now), view.uses.windows
     if until > now and weeks and time_in_windows(weeks, timeline.through - 1, timeline.through, view.zone):
-        return now  # an outage that ended in a standing window is concluded after it
+        return now  # an outage that ended in a weekly window is credited only after the window
     return until

@@ -26,9 +26,9 @@ def changes_nothing(view: SubscriptionView, since: int) -> bool:
     """
     end, uses = known_until(view) + 1, view.uses
     if uses.requests and end <= (closed_until(view) or 0) + 1 <= since:
-        return True  # a count in an open month, of targets that nobody has probed since the last close
+        return True  # a request count in an open month, for targets not probed since the last close
     since = min(since, end)
-    # Standing windows can last for days, and no instant in them is calm.
+    # Weekly maintenance windows can last for days, and no instant in them separates two outages.
     start = max(since - (7 * DAY if uses.windows else DAY), _concluded_until(view))
     if start >= since or _targets_changed_lately(view, since, end):
         return False

@@ -153,7 +153,7 @@ class SlaProjection:
 
     def _is_new(self, source: Source) -> bool:
         partition = f"{source.topic}/{source.partition}"
-        if source.repair:  # its records lie before those that were applied, and have an order of their own
+        if source.repair:  # a repair's records have older offsets, so track them separately
             partition += f"/repair/{source.repair}"
         if source.offset <= self.history.sources.get(partition, -1):
             return False
@@ -384,7 +384,7 @@ class SlaProjection:
         emitted: list[EmittedEvent] = [*self._notify_accounts(event)] if event.major else []
         for subscription in _in_order(history.subscriptions.values()):
             since = event.effective_on
-            if history.terms.zone != zone:  # every date begins at another instant
+            if history.terms.zone != zone:  # a new time zone moves the start of every date
                 since = subscription.starts_on
                 quota.redate_work(subscription, history.tickets, history.terms.zone)
             emitted += self._update_subscription(subscription, since)

@@ -44,7 +44,7 @@ class Timers:
         self._current: tuple[dict[str, int], ...] = ({}, {}, {}, {})
 
     def set(self, timer: TimerFields) -> None:
-        """Sets `timer`, in place of an earlier one of the same kind and name."""
+        """Sets `timer`, replacing any timer of the same kind for the same subscription or ticket."""
         at, _, subscription, kind, ticket = timer
         self._current[kind][ticket or subscription] = at
         heapq.heappush(self._heap, timer)

@@ -21,10 +21,10 @@ from shared import calendar
 
 
 def judge_month(view: SubscriptionView, month: date, now: int, since: int | None = None) -> Verdict:
-    """Returns the figures of a closed month at `now` (ms), the shortfall of the period that ends with the
-    month, and the target that decides. The result is right under all terms.
+    """Returns a closed month's figures at `now` (ms), the shortfall of the period that ends with the month,
+    and the deciding target. It works under any terms, not only those with this module's two rules.
 
-    A caller that judges several months saves time by passing the start of the first (ms) as `since`.
+    A caller that judges several months saves time by passing the first month's start (ms) as `since`.
     """
     key = "verdicts", view.coverage, month, now, next(reversed(view.subscription.months), None)
     if (verdicts := view.cache.get(key)) is None:

@@ -137,18 +137,19 @@ class SubscriptionView(Struct, frozen=True):
 
     @property
     def window_start(self) -> int:
-        """The first instant of the service window (ms)."""
+        """The instant at which the subscription's service begins (ms)."""
         return calendar.day_start(self.subscription.starts_on, self.terms.zone)
 
     @property
     def window_end(self) -> int:
-        """The instant at which the service window ends (ms), or NEVER."""
+        """The instant at which the subscription's service ends (ms), or NEVER."""
         ends_on = self.subscription.ends_on
         return NEVER if ends_on is None else calendar.day_start(ends_on, self.zone)
 
     @property
     def coverage(self) -> Hashable:
-        """A key that is equal for subscriptions with the same window, targets, plans and exclusions."""
+        """A key that is equal for subscriptions with the same service dates, targets, plans and
+        exclusions."""
         return self.service_key, self.own_exclusions, *self.subscription.targets.values
 
     @property
@@ -198,12 +199,13 @@ class SubscriptionView(Struct, frozen=True):
 
     def timeline(self, target: str) -> Timeline:
         """Returns the target's timeline, which is empty for an unknown target. Callers must not change it."""
-        if (found := self.cache.get(target)) is None:  # a store decodes it each time
+        # cached, because a `TimelineStore` decodes on each lookup
+        if (found := self.cache.get(target)) is None:
             found = self.cache[target] = self.targets.get(target, _NO_TIMELINE)
         return found
 
     def first_day(self, month: date) -> date:
-        """The first local date of the month that lies in the service window."""
+        """The month's first day, or the subscription's start date if that is later."""
         starts_on = self.subscription.starts_on
         return month if month > starts_on else starts_on
 
@@ -213,8 +215,9 @@ class SubscriptionView(Struct, frozen=True):
         return version if plans is None else version.for_plan(plans.on(day))
 
     def terms_of(self, month: date) -> TermsVersion:
-        """The terms for a month: those in force on the first day in service of the month's `period`."""
-        has_longer = (self.cache.get(TermsUse) or self.uses).longer_periods  # every month asks: saves a call
+        """The terms for a month: those in force on the first day of service in the month's uptime period."""
+        # Read the cache directly: this runs for every month of every subscription.
+        has_longer = (self.cache.get(TermsUse) or self.uses).longer_periods
         return self.terms_on(self.first_day(self.period(month).first if has_longer else month))
 
     def period(self, month: date) -> calendar.CalendarPeriod:
@@ -307,7 +310,7 @@ def _limit_maintenance(view: SubscriptionView, spans: list[Span]) -> list[Span]:
     start, budget = spans[0][0], MaintenanceBudget(view.zone, view.terms_of)
     first = calendar.day_start(calendar.local_date(start, view.zone).replace(month=1, day=1), view.zone)
     if "week" in (periods := view.uses.limit_periods):
-        # A week lies across the end of a year, so among other limits it links each year to the one before.
+        # A week can span two years, so combined with other limits it makes each year depend on the last.
         first = start - 8 * DAY if len(periods) == 1 else view.window_start
     for begins, ends, state in availability_without_limit(view, first, start):
         if state in _BEYOND_LIMIT:
@@ -320,7 +323,7 @@ def _limit_maintenance(view: SubscriptionView, spans: list[Span]) -> list[Span]:
         else:
             limited.append((begins, ends, state))
     limited = join_equal(limited)
-    return spans if limited == spans else limited  # the same list is the key to what others have computed
+    return spans if limited == spans else limited  # if equal, keep the list: its id is a cache key
 
 
 def availability_without_limit(view: SubscriptionView, start: int, end: int) -> list[Span]:
@@ -382,7 +385,7 @@ def _measure_targets(view: SubscriptionView, start: int, end: int, names: tuple[
     timelines, zone, uses = [view.timeline(name) for name in names], view.zone, view.uses
     since, until = start, end
     if has_counts := uses.requests and any(timeline.counts for timeline in timelines):
-        # Whole dates, so that the pieces of a count do not depend on who asks.
+        # Use whole dates, so that a count is split the same way whatever range is requested.
         since = calendar.day_start(calendar.local_date(start, zone), zone)
         until = calendar.next_day_start(calendar.last_date_begun(end - 1, zone), zone)
     states = [spans_between(timeline, since, until, view.bridge_ms) for timeline in timelines]

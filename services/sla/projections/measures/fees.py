@@ -43,12 +43,8 @@ class FeePart(Struct, frozen=True):
 
 
 def fee_basis(subscription: SubscriptionHistory, basis: FeeBasis) -> FeeBasis:
-    """Returns the method by which the fee for one day is computed, given the terms' setting `credits.fee` as
-    `basis`.
-
-    The result is `basis` itself, except that a subscription with monthly billing gets "days" in place of
-    "twelfth".
-    """
+    """Returns how one day's fee is computed. This is `basis`, the terms' setting `credits.fee`, except that a
+    subscription with monthly billing gets "days" in place of "twelfth"."""
     return "days" if basis == "twelfth" and subscription.term_months == 1 else basis
 
 
@@ -99,7 +95,7 @@ def by_share(
     fee, basis = fee_between(view.subscription, *period, basis), fee_basis(view.subscription, basis)
     fields = {"percent_of_fee": str(share.percent_of_fee), "fee": format_exact(fee)}
     usage = usage_between(view.subscription, *period) if view.subscription.usage else 0
-    if is_monthly:  # a part of a month counts as that part, or a few days more would lower the credit
+    if is_monthly:  # partial months count pro rata, or a few more days would lower the credit
         parts = fee_parts(view.subscription, *period, "price")
         months = max(sum(Fraction(part.days, part.of_days) for part in parts), 1)
         fee, usage = Fraction(fee, months), Fraction(usage, months)

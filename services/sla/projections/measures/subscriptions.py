@@ -51,7 +51,7 @@ class GrantedCredit(Struct, omit_defaults=True, gc=False):
     claim: Claim | None = None
     is_forfeited: bool = False
     claim_until: str = ""
-    """The latest deadline that was published, if the claim has `within_months` or `from: outage`."""
+    """The latest claim deadline published so far, kept if the claim has `within_months` or `from: outage`."""
 
 
 class Usage(Struct, frozen=True, array_like=True, gc=False):
@@ -199,7 +199,7 @@ def daily_rate(subscription: SubscriptionHistory, day: date, times: int = 1) -> 
 
 
 def days_in_service(subscription: SubscriptionHistory, first: date, end: date) -> int:
-    """The number of dates in [first, end) that lie in the service window."""
+    """The number of dates in [first, end) on which the subscription is in service."""
     return max((min(end, subscription.ends_on or end) - max(first, subscription.starts_on)).days, 0)
 
 
@@ -223,6 +223,6 @@ def all_targets(subscription: SubscriptionHistory) -> set[str]:
 
 
 def is_active(subscription: SubscriptionHistory, day: date) -> bool:
-    """Whether `day` lies in the service window."""
+    """Whether the subscription is in service on `day`."""
     ended = subscription.ends_on is not None and day >= subscription.ends_on
     return subscription.starts_on <= day and not ended

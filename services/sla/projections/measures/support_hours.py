@@ -34,7 +34,7 @@ class WeeklyHours:
         self._zone_name = zone_name
         self._zone = calendar.zone(zone_name)
         self._week = [_merge(getattr(week, name)) for name in WEEKDAYS]
-        # Of two holidays for one date the one listed later counts.
+        # If two holidays have the same date, the one listed later wins.
         self._holidays = {day.toordinal(): hours for day, hours in map(_holiday, holidays)}
         self._days: dict[int, tuple[list[Span], int]] = {}
 
@@ -107,8 +107,7 @@ class WeeklyHours:
         return self._week[(ordinal - 1) % 7] if holiday is None else holiday
 
     def _clock_changes(self, start: int, end: int) -> Iterator[int]:
-        """Yields the instant in (start, end] at which the zone's UTC offset changes, if it does, to the
-        second.
+        """Yields the instant in (start, end], exact to the second, at which the UTC offset changes, if any.
 
         The range must be at most a day long. It then has at most one change: since 1970, no zone has changed
         its offset twice within six days.

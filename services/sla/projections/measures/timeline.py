@@ -29,7 +29,7 @@ class TimelineState(IntEnum):
 
     UP = 0
     UNMEASURED = 1
-    """Reported as unmeasured."""
+    """The target was reported as unmeasured."""
     NO_DATA = 2
     """The instant lies before the target's first report or after its last report."""
     NO_DATA_SINCE_DOWN = 3
@@ -39,7 +39,7 @@ class TimelineState(IntEnum):
     """Downtime that represents the failed requests of a counted interval."""
     EXCUSED_DOWN = 6
     EXCUSED_FAILING = 7
-    """Downtime under an exclusion. `spans_between` returns the measurement, and never these two states."""
+    """Downtime under an exclusion. `spans_between` never returns the two EXCUSED states."""
 
 
 TimelineSpan = tuple[int, int, TimelineState]
@@ -324,7 +324,7 @@ def _correct(spans: list[TimelineSpan], corrections: list[TimelineCorrection]) -
     """Applies `corrections` to `spans`. Where corrections overlap, the last one in the list wins."""
     edges = sorted({edge for each in corrections for edge in (each.starts_at, each.ends_at)})
     waiting = sorted(((each.starts_at, -rank) for rank, each in enumerate(corrections)), reverse=True)
-    begun: list[int] = []  # a heap with the one that counts on top: imported history has thousands
+    begun: list[int] = []  # a heap with the winning correction on top: imports have thousands
     for start, end, state in spans:
         instants = [start, *edges[bisect_right(edges, start) : bisect_left(edges, end)], end]
         for begins, ends in pairwise(instants):

@@ -48,8 +48,8 @@ def apply_caps(
     """Returns the `earned` credits in order of time, each reduced to fit its caps.
 
     Granted credits that are not in `earned` also use up the caps, with their current totals. A caller that
-    tries several forecasts can pass the `granted_totals`, and a `cache` of this subscription's `cap_on`.
-    Pass no cache for events: they quote a cap as written, and the cache takes 30.0 percent for 30.
+    tries several forecasts can pass the `granted_totals`, and a `cache` of this subscription's `cap_on`. Pass
+    no cache when emitting events: they quote a cap as written, but the cache treats 30.0 % as 30 %.
     """
     granted = granted_totals(view) if granted is None else granted
     capped, sums = dict[CreditKey, CreditAmount](), [(0, 0)]

@@ -1,4 +1,4 @@
-"""Finds the outage from whose end the time for a claim runs, under `claim: {from: outage}`."""
+"""Finds the outage whose end starts the claim period, under `claim: {from: outage}`."""
 
 from __future__ import annotations
 

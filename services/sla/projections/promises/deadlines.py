@@ -86,8 +86,8 @@ class WorkEntry(Struct, array_like=True, gc=False):
 class Resolution(Struct, array_like=True, gc=False):
     """The state of the deadline by which a ticket must be closed. Times are in ms.
 
-    `resolved_at` is when the ticket was closed, or NEVER while it is open. `TicketHistory` has the other
-    fields too, for the first response, and documents them.
+    `resolved_at` is when the ticket was closed, or NEVER while it is open. The other fields mean the same as
+    the first-response fields of `TicketHistory`, where they are documented.
     """
 
     due_at: int = NEVER
@@ -273,7 +273,7 @@ def pass_timer(deadline: TicketHistory | Resolution) -> bool:
 
 def next_timer(deadline: TicketHistory | Resolution, terms: ResponseTerms) -> int | None:
     """When a running deadline will next become at risk or missed (ms); None if there is no deadline."""
-    if deadline.due_at in deadline.risks_published:  # what was done in time may be recorded a little later
+    if deadline.due_at in deadline.risks_published:  # a timely action may be recorded a little later
         return deadline.due_at + terms.terms.news_grace_minutes * MINUTE + 1
     return deadline.at_risk_at if deadline.due_at < NEVER else None
 

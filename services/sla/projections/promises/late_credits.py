@@ -56,7 +56,7 @@ def late_credits(view: SubscriptionView, start: int, now: int) -> dict[CreditKey
     """Returns the credits, as of `now`, of the late tickets that were due at `start` or later (both ms)."""
     earned: dict[CreditKey, CreditAmount] = {}
     judged_until, tickets = _judged_until(view, now), view.subscription.late_tickets or {}
-    misses: dict[str, date] = {}  # those that count towards the next credit for repeated misses
+    misses: dict[str, date] = {}  # the misses that count towards the next credit for repeated misses
     for key in sorted(response_key(name, ticket.due_at) for name, ticket in tickets.items()):
         ticket = tickets[key.name]
         version, _, rule = _terms_of(view, ticket)
@@ -104,7 +104,7 @@ def _late_credit(
 def _terms_of(view: SubscriptionView, ticket: LateTicket) -> tuple[TermsVersion, SupportTerms, LateCredit]:
     version = view.terms.numbered(ticket.terms).for_plan(ticket.plan)
     support = cast(SupportTerms, version.terms.support)
-    return version, support, cast(LateCredit, support.late_credit)  # or the ticket would not be noted
+    return version, support, cast(LateCredit, support.late_credit)  # late tickets always have this rule
 
 
 def unanswered_since(view: SubscriptionView, judged_until: int = -NEVER) -> int:

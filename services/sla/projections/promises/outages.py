@@ -148,7 +148,7 @@ def outage_credit(
             "down_ms": total_ms(down_spans),
             "longer_than_ms": rule.longer_than_ms,
             **rates,
-            # Of an outage that was cut off at a month's end, this is the first date of the next month.
+            # For an outage that was cut off at a month's end, this date is the first of the next month.
             **credit_conditions(version, calendar.local_date(ended_at or down_spans[-1][1], view.zone)),
         },
         version.terms.credits,

@@ -77,7 +77,7 @@ def month_figures(view: SubscriptionView, month: date, spans: list[Span], terms:
     the period's last month in service also carries the figures of the whole period.
     """
     uptime = view.terms_of(month).terms.uptime
-    if uptime is None:  # it was closed before its promise was taken away
+    if uptime is None:  # the month was closed before its uptime promise was removed
         return MonthFigures(0, 0, 0, 0, None, None, terms)
     month_idle_ms, period_idle_ms = idle_time(view, month, uptime)
     figures = figures_between(spans, *month_bounds(view, month), uptime, month_idle_ms)
@@ -228,7 +228,7 @@ def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) 
 
 def last_date_of_period(view: SubscriptionView, month: date, uptime: UptimeTerms) -> date:
     """The date from which the time to claim the credit of the period that contains `month` normally runs."""
-    if uptime.period == "year":  # also for a month, the SLA page gives until the year's end
+    if uptime.period == "year":  # under a yearly promise, even a month's claim runs from the year's end
         return calendar.period_containing(month, "year").end - _DAY
     return period_of(view, month)[1] - _DAY
 
@@ -328,6 +328,6 @@ def _next_day_with_targets(view: SubscriptionView, first: date) -> date | None:
 
 
 def closed_until(view: SubscriptionView) -> int | None:
-    """The end of the last closed month (ms)."""
+    """The end of the last closed month (ms), or None if no month has closed."""
     months = view.subscription.months
     return month_bounds(view, next(reversed(months)))[1] if months else None

@@ -53,8 +53,8 @@ def rank(
 ) -> tuple[Fraction | int, ...]:
     """Returns a key that sorts the worst target first: the highest credit `total`, then the lowest uptime.
 
-    A target of which nothing was measured comes last, so that it cannot hide the figures of the others. The
-    key ends with the remaining figures, because no result may depend on a name: evidence renames targets.
+    A target without measurements comes last, so that it cannot hide the others' figures. Ties are broken by
+    the remaining figures and not by name, because evidence files rename the targets.
     """
     measured_ms = measured_time(figures, excluded_is_up(uptime))
     share_down = Fraction(figures.down_ms, measured_ms) if measured_ms else -1

@@ -28,8 +28,8 @@ from services.sla.projections.states.uptime_projection import (
 _BACKSLASH: Final = ord("\\")
 
 
-# The events without any field but their own. Such a record cannot be nested too deep, and to count its
-# brackets takes nearly as long as to decode it. The names are the tags, and appear in traces.
+# These variants reject unknown fields, so their records cannot be nested too deeply. That saves counting
+# brackets, which takes nearly as long as decoding. The class names are the tags, and appear in traces.
 class _CheckOutcome(events.CheckOutcome, frozen=True, forbid_unknown_fields=True):
     pass
 
@@ -85,7 +85,7 @@ def apply_probe_records(
     event: ProbeEvent | Undecodable
     for index, (value, timestamp) in enumerate(zip(values, timestamps, strict=True)):
         try:
-            # One byte is found much faster than six.
+            # Searching for one byte first is much faster than searching for all six.
             may_have_nul = _BACKSLASH in value and b"\\u0000" in value
             event = _decode_any(value) if may_have_nul else _decode_usual(value)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):

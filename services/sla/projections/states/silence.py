@@ -1,4 +1,4 @@
-"""Ends the measuring of targets whose results have stopped, whatever has stopped them.
+"""Marks targets as unmeasured when their probe results stop, for whatever reason. This is an "ending".
 
 A target is otherwise reported only when its state changes and once an hour, so its last minutes would never
 count. No record says that results have stopped. The events of an ending therefore name the last record
@@ -16,12 +16,12 @@ from services.sla.projections.states.target_state import Numbers, TargetState, e
 from services.sla.projections.states.uptime_projection import UptimeEvent
 
 FIRST_ENDING_STEP: Final = 100_000_000
-"""The origins of endings count their steps from here, after all the events that the record itself caused."""
+"""The first step number in the origin of events for silent targets. It follows all the record's own steps."""
 _LOOK_EVERY_MS, _CUT_OFF_AFTER_MS = 5 * SECOND, 30 * SECOND
 
 
 def end_measuring(states: dict[str, TargetState], targets: Iterable[str]) -> list[UptimeEvent]:
-    """Ends the measuring of `targets` in `states`, and returns the events to publish."""
+    """Marks `targets` as unmeasured in `states`, and returns the events to publish."""
     events: list[UptimeEvent] = []
     for target in sorted(states.keys() & targets):
         step = end_target(states[target])
@@ -35,16 +35,17 @@ def end_measuring(states: dict[str, TargetState], targets: Iterable[str]) -> lis
 
 
 class SilenceWatch:
-    """Times the silence of a partition's targets. The timing starts again when the reader lags behind or was
-    cut off from the broker, because results may then be waiting on the topic or at the agents."""
+    """Detects targets whose probe results have stopped. Its timers restart when the consumer lags or was
+    disconnected from the broker, because results may then be waiting on the topic or at the agents."""
 
     def __init__(self) -> None:
         self._looked_at = self._end = 0
         self._unchanged_since: dict[str, tuple[Numbers, int]] = {}
 
     def find_silent(self, states: Mapping[str, TargetState], position: int, end: int, now: int) -> list[str]:
-        """Returns the targets to end. `states` include the record at `position`. The broker last answered at
-        `now` (ms), and gave `end` as the offset of the partition's next record."""
+        """Returns the targets that have been silent for too long. `states` include the record at `position`.
+        The broker last answered at `now` (ms), and gave `end` as the offset of the partition's next
+        record."""
         passed = now - self._looked_at
         if 0 <= passed < _LOOK_EVERY_MS:
             return []

@@ -24,12 +24,12 @@ STATE_VERSION: Final = 2
 
 
 class Endings(Struct, array_like=True):
-    """What a partition remembers about ending the measuring of silent targets."""
+    """A partition's progress in marking silent targets as unmeasured, which is called ending them."""
 
     since: int = 0
-    """Targets without a slot since this instant (ms) are not ended."""
+    """Targets that have had no probe slot since this instant (ms) are not marked as unmeasured."""
     published: int = 0
-    """How many events of endings were published since the last record."""
+    """The number of events about silent targets that were published since the last applied record."""
     unpublished: list[bytes] = []
     """The encoded events that the states already reflect, and that are still to be published."""
 
@@ -106,7 +106,7 @@ def decode_states(data: bytes) -> tuple[dict[str, TargetState], dict[str, int]]:
 
 
 def decode_endings(data: bytes) -> Endings | None:
-    """Returns a snapshot's `endings`; None up to release 0.4.0. Raises msgspec.DecodeError."""
+    """Returns a snapshot's `endings`, which releases up to 0.4.0 did not save. Raises msgspec.DecodeError."""
     return _decoder.decode(data).endings
 
 

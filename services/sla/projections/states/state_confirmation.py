@@ -71,7 +71,7 @@ class TargetStatus(Struct, array_like=True, gc=False):
 
     @property
     def ended_at(self) -> int | None:
-        """When the measuring ended (ms), if no slot has been decided since `end_status`."""
+        """Since when `end_status` made the target unmeasured (ms), or None once a later slot is decided."""
         since = self.unmeasured_since
         return since if since is not None and since > self.last_decided_slot else None
 
@@ -119,17 +119,17 @@ def apply_slot(
         and status.run is None
         and status.missing_since is None
     ):
-        status.last_decided_slot = slot  # nearly every slot: the target is as it was
+        status.last_decided_slot = slot  # the usual case: nothing has changed
         return
 
     if (ended_at := status.ended_at) is not None:
-        if slot < ended_at:  # the ending has published this time, and would override a change in it
+        if slot < ended_at:  # `end_status` has covered this time, and would override a change in it
             return
         _resume(status, ended_at, slot, state, effects.changes)
     if status.last_decided_slot == BEGINNING_OF_TIME:
         status.next_hour = -(-slot // HOUR) * HOUR
     else:
-        # After a change of the interval the longer one counts: no slot was due before it had passed.
+        # After a change of interval, use the longer one: no slot was due before it had passed.
         _notice_absence(status, slot, gap, max(interval, status.interval), effects.changes)
     if state == "unmeasured":
         _apply_unmeasured(status, slot, evidence, effects.changes)
@@ -145,8 +145,8 @@ def apply_slot(
 
 
 def end_status(status: TargetStatus, changes: list[StateChange]) -> None:
-    """Makes a target unmeasured from its first absent slot on, without waiting for a later slot. Ending it
-    twice repeats the change, as a service does that has lost its snapshot."""
+    """Makes a target unmeasured from its first absent slot on, without waiting for a later slot. A second
+    call emits the same change again, just as a service would after losing its snapshot."""
     if status.state != "unmeasured" or status.ended_at is not None:
         status.missing_since = status.unmeasured_since = at = status.last_decided_slot + status.interval
         changes.append(_changed(at, "unmeasured", at, ()))
@@ -154,12 +154,12 @@ def end_status(status: TargetStatus, changes: list[StateChange]) -> None:
 
 def _resume(status: TargetStatus, ended_at: int, slot: int, state: State, changes: list[StateChange]) -> None:
     """Publishes the state at `ended_at` again, now that the next `slot` is known. If the results were only
-    delayed and leave no gap, this takes the ending back."""
+    delayed and leave no gap, this undoes `end_status`."""
     if slot <= ended_at + status.interval:
         status.missing_since = status.unmeasured_since = None
         if slot == ended_at and state == "unmeasured":
             return  # the slot publishes its own change
-        if (run := status.run) is not None:  # once confirmed, its state must override this change, too
+        if (run := status.run) is not None:  # if the run is confirmed, it must override this change too
             status.run = replace(run, pauses=(*run.pauses, Pause(ended_at, ended_at, ())))
     changes.append(_changed(ended_at, status.state, slot, ()))
 
