@@ -1,10 +1,10 @@
-"""Instances that share the partitions of a consumer group, and keep apart from those with other rules.
+"""Divides a consumer group's partitions among the instances, and keeps instances with different versions of
+the SLA rules from working at the same time.
 
-When an instance joins or leaves, no more partitions move than have to. The version of the rules is part of
-the name of the protocol by which members agree on their partitions. Kafka refuses a member that has no
-protocol in common with the others, so two versions never own partitions of one topic at the same time
-(docs/adr/0013). A named instance keeps its partitions while it restarts: whoever joins under a name replaces
-the member that had it before.
+When an instance joins or leaves, as few partitions as possible move. The rules version is part of the name of
+the group's assignment protocol. Kafka refuses a member that has no protocol in common with the others, so two
+versions never own partitions of one topic at the same time (docs/adr/0013). A named instance keeps its
+partitions while it restarts, because a new member replaces the previous member with the same name.
 """
 
 from __future__ import annotations
@@ -37,12 +37,12 @@ _UUID_LENGTH = 36
 
 
 class NameTaken(OperatorError):
-    """Another instance joined under this one's name."""
+    """Another instance has joined the consumer group under this instance's name."""
 
 
 class OwnedPartitions(NamedTuple):
-    """What a member says about itself when it joins: the partitions that it was assigned last. Of two members
-    that name the same partition, the one with the higher `round` had it later."""
+    """The partitions that a member was last assigned, which it reports when it joins the group. If two
+    members report the same partition, the member with the higher `round` owned it more recently."""
 
     round: int = 0
     partitions: tuple[int, ...] = ()
@@ -52,24 +52,24 @@ _owned_partitions = msgspec.msgpack.Decoder(OwnedPartitions)
 
 
 class KeepPartitions(AbstractPartitionAssignor):  # type: ignore[misc]
-    """Shares the partitions of one topic evenly, and leaves each member as many of its own as possible.
+    """An assignor that divides one topic's partitions evenly, and moves as few of them as possible.
 
-    The client's sticky assignor mistakes partitions that a member had long ago for its current ones (aiokafka
-    issue 1176). Each consumer needs a subclass of its own, because the client keeps assignors as classes.
+    aiokafka's sticky assignor mistakes partitions that a member had long ago for its current ones (aiokafka
+    issue 1176). Each consumer needs a subclass of its own, because aiokafka keeps assignors as classes.
     """
 
     owned = OwnedPartitions()
 
     @classmethod
     def metadata(cls, topics: Iterable[str]) -> ConsumerProtocolMemberMetadata:
-        """What this consumer tells the member that shares the partitions."""
+        """Returns this consumer's topics and previous partitions, for the leader of the group."""
         return ConsumerProtocolMemberMetadata(0, list(topics), msgspec.msgpack.encode(cls.owned))
 
     @classmethod
     def assign(
         cls, cluster: ClusterMetadata, members: Mapping[str, ConsumerProtocolMemberMetadata]
     ) -> dict[str, ConsumerProtocolMemberAssignment]:
-        """The partitions of each member, by its id."""
+        """Returns each member's new partitions, by member id."""
         (topic,) = {topic for member in members.values() for topic in member.subscription}
         owned = {name: _owned_partitions.decode(member.user_data) for name, member in members.items()}
         shares = share_partitions(cluster.partitions_for_topic(topic) or (), owned)
@@ -81,7 +81,7 @@ class KeepPartitions(AbstractPartitionAssignor):  # type: ignore[misc]
 
     @classmethod
     def on_assignment(cls, assignment: ConsumerProtocolMemberAssignment) -> None:
-        """Remembers what this consumer was assigned."""
+        """Remembers this consumer's new partitions, so that it can report them at the next rebalance."""
         partitions = tuple(each.partition for each in assignment.partitions())
         cls.owned = OwnedPartitions(msgspec.msgpack.decode(assignment.user_data), partitions)
 
@@ -89,8 +89,8 @@ class KeepPartitions(AbstractPartitionAssignor):  # type: ignore[misc]
 def share_partitions(
     partitions: Collection[int], owned: Mapping[str, OwnedPartitions]
 ) -> dict[str, list[int]]:
-    """Shares `partitions` among members who had `owned` until now: the shares differ by one at most, and no
-    more partitions move than that takes."""
+    """Divides `partitions` evenly among the members, and returns each member's share. `owned` has the
+    members' previous partitions, of which as few as possible move."""
     by_round = sorted(owned.items(), key=lambda member: member[1].round)
     owner = {partition: name for name, each in by_round for partition in each.partitions}
     kept = {name: [each for each in sorted(partitions) if owner.get(each) == name] for name in owned}
@@ -105,7 +105,7 @@ def share_partitions(
 
 
 def member_arguments(instance: str, heartbeat_s: float = 0.5) -> dict[str, Any]:
-    """The arguments of a subscriber that make it a member; `instance` is its name, or "" for none."""
+    """Returns a subscriber's arguments for joining the group. `instance` is its static name, or ""."""
     assignor = type(
         "KeepPartitionsByRules", (KeepPartitions,), {"name": f"keep-rules-{rules_version.RULES_VERSION}"}
     )
@@ -125,7 +125,7 @@ class RulesAwareBroker(KafkaBroker):
     _waiting = False
 
     async def start(self) -> None:
-        """Starts as KafkaBroker does, which starts its subscribers one after another."""
+        """Starts like KafkaBroker, except that the subscribers start concurrently."""
         await self.connect()
         await asyncio.gather(*(self._join(subscriber) for subscriber in self.subscribers))
         metrics.WAITING_FOR_OTHER_RULES.set(0)
@@ -157,26 +157,26 @@ class RulesAwareBroker(KafkaBroker):
 
 
 class Membership(NamedTuple):
-    """The id by which the group knows a consumer, "" for none, and the group's generation: it changes each
-    time that partitions are shared anew."""
+    """A consumer's member id in its group ("" if it is not a member), and the group's generation, which
+    changes with every rebalance."""
 
     member: str
     generation: int
 
     def follows(self, previous: Membership) -> bool:
-        """Whether the consumer was a member all the time since `previous`, and nobody else owned its
-        partitions."""
+        """Whether the consumer has stayed a member and exactly one rebalance has happened since `previous`.
+        If so, no other consumer has owned its partitions in between."""
         return self.member == previous.member and self.generation == previous.generation + 1
 
 
 def membership(consumer: AIOKafkaConsumer) -> Membership:
-    """The membership of a consumer, as far as it knows."""
+    """Returns the consumer's last known membership, without asking the broker."""
     coordinator: Any = consumer._coordinator
     return Membership(str(coordinator.member_id), coordinator.generation)
 
 
 async def is_member(consumer: AIOKafkaConsumer) -> bool:
-    """Asks the group whether it still counts on this consumer. Waits for the broker if that is away."""
+    """Asks the broker whether the consumer is still in its group. Waits while the broker is unreachable."""
     coordinator: Any = consumer._coordinator
     member = membership(consumer).member
     while member and member == membership(consumer).member:
@@ -190,13 +190,11 @@ async def is_member(consumer: AIOKafkaConsumer) -> bool:
 async def check_instance_name(
     settings: KafkaSettings, group: str, instance: str, consumer: AIOKafkaConsumer, member: str
 ) -> None:
-    """Raises NameTaken if another instance has joined under the name `instance`.
-
-    `member` is the id by which the group knew this one.
-    """
+    """Raises NameTaken if another instance has joined the group under the name `instance`. `member` is the
+    member id that this instance had before."""
     if not instance or membership(consumer).member:
         return
-    # The broker makes a member's id of its name and a new UUID.
+    # The broker builds a member id from the instance's name and a new UUID.
     length = len(instance) + 1 + _UUID_LENGTH
     for other in await asyncio.to_thread(_member_ids, settings, group):
         if other.startswith(f"{instance}-") and len(other) == length and other != member:

@@ -20,13 +20,13 @@ from shared.runtime.metrics import end_offsets
 from shared.settings import KafkaSettings
 
 _TARGETS_EVERY_S = 10.0
-"""The targets are counted no more often than this: it walks all of them."""
+"""The minimum time between two counts of the targets, because a count visits every target."""
 _DIGEST_BYTES = 6
-"""A float holds so many bytes of a number exactly."""
+"""How many bytes of the journal's digest a gauge shows. A float holds this many bytes exactly."""
 
 
 class GaugeUpdater:
-    """Sets the gauges of one instance."""
+    """Sets the Prometheus gauges of one instance of the SLA service."""
 
     def __init__(self, uptime: UptimeWorker, sla: SlaWorker, settings: KafkaSettings) -> None:
         self._uptime = uptime
@@ -84,9 +84,9 @@ class GaugeUpdater:
 
 
 def update_target_gauges(partitions: list[dict[str, TargetState]], now_s: float) -> None:
-    """Sets the gauges about all targets together, at `now_s` (s).
+    """Sets the gauges that sum over all targets, as of the time `now_s` (s).
 
-    Targets that no location has reported for a day count as removed: no slot of theirs is waited for.
+    A target without any report for a day is treated as removed, and does not count as undecided or silent.
     """
     by_state = dict.fromkeys(("up", "down", "unmeasured"), 0)
     policies: set[QuorumPolicy] = set()
@@ -116,7 +116,7 @@ def update_target_gauges(partitions: list[dict[str, TargetState]], now_s: float)
 
 
 def _silent_locations(state: TargetState) -> list[str]:
-    """The locations whose votes are not awaited for any check."""
+    """Returns the locations that have been silent for too long on every check of the target."""
     locations = state.policy.locations
     voters_of_first = sum(1 << row * len(locations) for row in range(len(state.policy.checks)))
     return [

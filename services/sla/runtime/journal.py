@@ -1,4 +1,4 @@
-"""A journal that can be replayed, and the one on Kafka."""
+"""The interface of a journal that can be replayed, and its implementation on Kafka."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ OLD_RULES_REFUSAL = (
 
 
 class Journal(Protocol):
-    """A journal that can be replayed: the one on Kafka, or one in an archive.
+    """A journal that can be replayed, either from Kafka or from an archive.
 
     Every partition is a complete history and begins at offset 0, without gaps. Instances are pickled, because
     each partition may be replayed by a process of its own: they hold settings, not connections or open files.
@@ -35,11 +35,11 @@ class Journal(Protocol):
 
 
 class JournalMissing(OperatorError):
-    """There is no journal where it was looked for."""
+    """The Kafka cluster or the archive has no journal."""
 
 
 class KafkaJournal:
-    """The journal of the installation that `settings` name."""
+    """Reads the journal from the Kafka cluster that `settings` describe."""
 
     def __init__(self, settings: KafkaSettings) -> None:
         self.settings = settings
@@ -58,15 +58,19 @@ class KafkaJournal:
 
 
 def has_reached_rules(journal: Journal, version: int) -> bool:
-    """False while the SLA service may still have rules before `version`. A service that ignores a batch
-    applies it one by one, and a replay by today's rules would not give the revisions that it has published.
-    Raises the errors of `journal`."""
+    """Whether the SLA service runs rules `version` or later, judging by the last entry in journal partition
+    0.
+
+    Check this before publishing a batch of events. An older service applies the events one by one, so a
+    replay under the current rules would not give the revisions that it published. Raises the errors of
+    `journal`.
+    """
     last = journal.read_partition(0, max(journal.partition_sizes()[0] - 1, 0))
     return all(int(entry.headers.get(RULES, 1)) >= version for entry in last)
 
 
 def accepts_exclusions(journal: Journal) -> bool:
-    """False while the SLA service may not know the events of exclusions. Raises the errors of `journal`."""
+    """Whether the SLA service is new enough for exclusion events. Raises `journal`'s read errors."""
     try:
         return has_reached_rules(journal, 9)
     except JournalMissing:  # no SLA service has run yet

@@ -1,4 +1,4 @@
-"""How a record of an input topic becomes a record of the journal."""
+"""Converts the records of the input topics into journal entries."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from shared.tracing.context import Cause, add_trace_header, cause_of, new_trace
 
 SOURCE = "/garant/sla/journal"
 RULES = "rules"
-"""The header that says under which version of the rules an entry was recorded, or an event emitted."""
+"""The name of the header that has the rules version under which an entry or an emitted event was written."""
 CLOCK_ADVANCED = encode(ClockAdvanced())
 _TOPIC_BY_TYPE = {record.__name__: topic for topic in TOPICS for record in topic.records}
 
 
 class NewEntry(Struct, frozen=True):
-    """An encoded event for the journal, with the record that it comes from, if any."""
+    """An encoded event to be written to the journal, with the position of its source record, if any."""
 
     data: bytes
     type_name: str
@@ -39,7 +39,8 @@ class NewEntry(Struct, frozen=True):
 def encode_record(
     event: NewEntry, partition: int, recorded_at: int, published: list[tracing.PublishedSpan]
 ) -> OutgoingRecord:
-    """The journal entry of an event in a partition, at `recorded_at` (ms). Adds its span to `published`."""
+    """Builds the Kafka record of a journal entry recorded at `recorded_at` (ms). If tracing is enabled, adds
+    the record's span to `published`."""
     data = encode_entry(recorded_at, event.data, event.source)
     source = event.source
     # `ce_id` names the record that the entry comes from; `origin` stays as its producer has set it.
@@ -67,9 +68,9 @@ def encode_record(
 
 
 def read_entry(record: KafkaRecord, topic: Topic) -> tuple[NewEntry, str | None]:
-    """The event of a record, and why it cannot be in the journal, if so.
+    """Returns the journal entry for an input record, and why the record is unusable (None if it is usable).
 
-    The journal then has a ClockAdvanced with the record's position, so that it is not read again.
+    An unusable record becomes a ClockAdvanced entry with the record's position, so that it is not read again.
     """
     data = record.value or b""
     type_name = type_of(data)
@@ -86,7 +87,7 @@ def read_entry(record: KafkaRecord, topic: Topic) -> tuple[NewEntry, str | None]
 
 
 def find_problem(data: bytes, type_name: str | None, topic: Topic) -> str | None:
-    """Why a record cannot be in the journal; None if it can, even if only to be rejected there."""
+    """Returns why a record cannot be written to the journal, or None. The projection may still reject it."""
     if type_name is None:
         return "not a JSON object"
     if len(data) > MAX_EVENT_BYTES:

@@ -1,8 +1,8 @@
-"""Which journal partitions get a record, whichever partition its producer has chosen.
+"""Decides which journal partitions get an input record, regardless of the partition that its producer chose.
 
 An account's partition is the one that Kafka's Java client chooses for its id; librdkafka and others choose
-differently. Under the first version of the rules an event went to the journal partition with the number that
-its producer had chosen. An account whose subscription began elsewhere that way stays there: to start the
+differently. Under rules version 1, an event went to the journal partition with the same number as its input
+partition. An account whose subscription began in another partition that way stays there, because starting the
 subscription in a second partition would grant its credits twice.
 """
 
@@ -21,14 +21,16 @@ from shared.settings import KafkaSettings
 from shared.topics import JOURNAL, SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS, UPTIME_CHANGES, Topic
 
 ACCOUNT_TOPICS = (SUBSCRIPTION_EVENTS, TICKET_EVENTS)
-"""Each of their events is in the journal partition of its account. Other events are in every partition."""
+"""The topics whose events go only to their account's journal partition. Other events go to all partitions."""
 INPUT_TOPICS = (TERMS_EVENTS, UPTIME_CHANGES, SUBSCRIPTION_EVENTS, TICKET_EVENTS)
-"""In the order in which waiting events are recorded: a ticket is only covered by a subscription before it."""
+"""The journal's input topics, in the order in which their waiting events are recorded. The order matters
+because a subscription covers only tickets that come after it in the journal."""
 _fields = msgspec.json.Decoder(dict[str, object])
 
 
 def account_of(data: bytes | None) -> str | None:
-    """The account that an event names. Its record's key is not asked: that may be missing, or another id."""
+    """Returns an event's `account` field, or None. The record's key is no substitute: it may be missing or be
+    another id."""
     try:
         account = _fields.decode(data or b"").get("account")
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
@@ -37,24 +39,24 @@ def account_of(data: bytes | None) -> str | None:
 
 
 class JournalRoutes:
-    """The routes into a journal of so many `partitions`."""
+    """Maps input records to the partitions of the journal. `partitions` is how many the journal has."""
 
     def __init__(self, partitions: int) -> None:
         self._partitions = partitions
         self._started_in: dict[str, set[int]] = {}
 
     def note_entry(self, entry: Record) -> None:
-        """Notes where an account has a subscription, if this record of the journal starts one."""
+        """If this journal entry starts a subscription, remembers the entry's partition for the account."""
         data = entry.value or b""
         decoded = decode_entry_with_event(data) if b"SubscriptionStarted" in data else None
         if decoded is not None and isinstance(decoded.event, SubscriptionStarted):
             self._started_in.setdefault(decoded.event.account, set()).add(entry.partition)
 
     def partitions_for(self, topic: Topic, partition: int, account: str | None) -> Sequence[int]:
-        """The journal partitions for a record of `account` that is in this partition of `topic`."""
+        """Returns the journal partitions that get a record of `account` from `partition` of `topic`."""
         if topic not in ACCOUNT_TOPICS:
             return range(self._partitions)
-        if account is None:  # it is rejected wherever it is
+        if account is None:  # the event is rejected in any partition
             return (partition,)
         own = partition_of(account.encode(), self._partitions)
         started_in = self._started_in.get(account, {own})
@@ -64,14 +66,14 @@ class JournalRoutes:
 
 
 def read_routes(settings: KafkaSettings) -> JournalRoutes:
-    """The routes of an installation. They never change, as subscriptions only start where they lead. Raises
-    like `read_topic`."""
+    """Reads an installation's journal routes from Kafka. They never change, because new subscriptions start
+    only in the partition that the routes choose. Raises the same errors as `read_topic`."""
     count = settings.partitions(JOURNAL)
     routes = JournalRoutes(count)
     if _has_misplaced(read_topic(settings, SUBSCRIPTION_EVENTS), routes):
         for partition in range(count):
             for entry in read_partition(settings, JOURNAL, partition):
-                if RULES in entry.headers:  # the first rules wrote no such header
+                if RULES in entry.headers:  # rules version 1 did not write this header
                     break
                 routes.note_entry(entry)
     return routes

@@ -1,7 +1,7 @@
-"""Records events from several topics in the journal, each once: their order there is history.
+"""Copies the events of several topics into the journal exactly once, which fixes their order for good.
 
-A journal partition has the events of its accounts, and every event that concerns all accounts. What is in the
-journal already is known from the journal itself, so that no event is lost or recorded twice after a crash.
+A journal partition has the events of its accounts, and every event that concerns all accounts. The writer
+learns from the journal itself which events are recorded, so no event is lost or recorded twice after a crash.
 """
 
 from __future__ import annotations
@@ -55,8 +55,8 @@ def now_ms() -> int:
 
 
 class WrittenPartition:
-    """What the writer knows of a journal partition: `sources` and `origins` say which events are in it,
-    `recorded_at` is the time of its last entry (ms)."""
+    """The writer's state for one journal partition. `sources` and `origins` show which events the partition
+    already has, and `recorded_at` is the time of its last entry (ms)."""
 
     def __init__(
         self, number: int, sources: dict[str, int], origins: dict[str, tuple[int, int]], recorded_at: int
@@ -68,17 +68,17 @@ class WrittenPartition:
         self.last_written_offset = -1
         """Offset of the last entry that this instance wrote."""
         self.lost = False
-        """Whether others own it now. Events that were read for it may be missing here."""
+        """Whether another instance has taken the partition over. This state may then lack events."""
 
     def recorded_offset(self, topic: str, partition: int) -> int:
-        """The offset of the last event of a topic's partition that is in the journal."""
+        """Returns the offset of the last event that was recorded from an input partition, or -1."""
         return self.sources.get(f"{topic}/{partition}", -1)
 
 
 class JournalWriter:
     """Writes the journal partitions that this instance owns.
 
-    `check_membership` raises MembershipLost once others own them: then nothing more is written.
+    Writing stops when `check_membership` raises MembershipLost, which means that another instance owns them.
     """
 
     def __init__(
@@ -105,13 +105,13 @@ class JournalWriter:
         self._routes = JournalRoutes(settings.partitions(JOURNAL))
         self._merge: RecordMerge | None = None
         self._ends: AIOKafkaConsumer | None = None
-        """Only asks where partitions end. On the subscriber's connection that would wait behind a fetch."""
+        """A consumer for end offsets only. On the subscriber's connection they would wait behind a fetch."""
         self._connections = AsyncExitStack()
         self._preparing = asyncio.Lock()
 
     async def prepare(self) -> None:
-        """Reads the routes and connects, unless that is done. It may take long, and no instance with other
-        rules may be writing the journal any more."""
+        """Reads the journal routes and connects to Kafka, on the first call only. This can be slow. Call it
+        only when no instance with another rules version is writing the journal."""
         async with self._preparing:
             if self._ends is None:
                 self._routes = await asyncio.to_thread(read_routes, self._settings)
@@ -122,14 +122,14 @@ class JournalWriter:
                 self._ends = await self._connections.enter_async_context(opening)
 
     async def suspend(self) -> None:
-        """Returns once what is being written is acknowledged. Nothing more is written until `write_to`."""
+        """Suspends writing until `write_to` is called. Returns once the current write is acknowledged."""
         if not self._suspended:
             await self._lock.acquire()
             self._suspended = True
 
     async def write_to(self, partitions: Iterable[WrittenPartition]) -> None:
-        """Writes these partitions from now on, and no others. Nobody else may have written them since
-        `suspend`."""
+        """Starts or resumes writing exactly these journal partitions. No other instance may have written to
+        them since `suspend`."""
         wanted = {each.number: each for each in partitions if not each.lost}
         if wanted.items() <= self._partitions.items():
             self._partitions = wanted
@@ -145,7 +145,7 @@ class JournalWriter:
         log.info("journal.writer.started", partitions=sorted(wanted))
 
     async def stop(self) -> None:
-        """Stops for good. Events that were read and not written are read again by the next owner."""
+        """Stops the writer permanently. The next owner reads again any events that were not written."""
         await self.suspend()
         self._partitions = {}
         self._resume()
@@ -155,7 +155,7 @@ class JournalWriter:
         await self._connections.aclose()
 
     async def lag(self) -> dict[int, dict[str, int]]:
-        """How many records of each topic each partition has still to record, or to pass over."""
+        """Returns the number of input records left to record or skip, by journal partition and topic."""
         lag = {
             number: dict.fromkeys((each.name for each in self._topics.values()), 0)
             for number in self._partitions
@@ -170,7 +170,7 @@ class JournalWriter:
         return lag
 
     async def advance_clock(self, partition: WrittenPartition, due: int) -> None:
-        """Records in a partition that time has passed, once the clock has reached `due` (ms)."""
+        """Writes a ClockAdvanced entry to the partition if the clock has reached `due` (ms)."""
         async with self._lock:
             if partition.lost or self._clock() < due:
                 return
@@ -184,7 +184,7 @@ class JournalWriter:
             self._lock.release()
 
     def _partitions_lacking(self, record: KafkaRecord) -> list[WrittenPartition]:
-        """The partitions of this instance in which a record belongs and is not yet."""
+        """Returns this instance's journal partitions that should have the record, but do not have it yet."""
         topic = self._topics[record.topic]
         account = account_of(record.value) if topic in ACCOUNT_TOPICS else None
         return [
@@ -195,7 +195,7 @@ class JournalWriter:
         ]
 
     async def _start_reading(self) -> None:
-        """Reads each topic from the first event that one of the partitions may lack."""
+        """Starts reading each input topic at the first event that any owned journal partition may lack."""
         await self.prepare()
         offsets = {
             source: 1
@@ -238,13 +238,14 @@ class JournalWriter:
                     await self._record(records)
         except MembershipLost:
             for partition in self._partitions.values():
-                partition.lost = True  # without this batch, nothing after it may be written
+                partition.lost = True  # this batch was not written, so no later batch may be
             self._partitions = {}
         except Exception as error:
             stop_process(WORKER, error)
 
     async def _read_ends(self, subscriber: Any) -> Offsets:
-        """The ends of all input partitions. Asks until the broker answers, or `subscriber` is replaced."""
+        """Returns the end offsets of all input partitions, and retries until the broker answers. Returns an
+        empty dict if `subscriber` is replaced in the meantime."""
         while self._ends is not None and subscriber is self._subscriber:
             try:
                 return dict(await self._ends.end_offsets(self._inputs))
@@ -256,7 +257,7 @@ class JournalWriter:
         return {}
 
     async def _record(self, batch: Sequence[KafkaRecord]) -> None:
-        """Writes the new events of a batch to the journal, and reports what is no event as dead letters."""
+        """Writes a batch's new events to the journal, and sends unusable records to dead.letters."""
         failpoint("sla.journal.read")
         new: dict[WrittenPartition, list[NewEntry]] = {}
         for record in batch:

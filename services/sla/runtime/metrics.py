@@ -105,7 +105,7 @@ for _met in ("true", "false", "unmeasured"):
 
 
 _events_counter, _months_counter = cache(EVENTS.labels), cache(MONTHS.labels)
-"""Finding the counter of a label takes longer than counting, and a month's close counts many events."""
+"""Cached counters by label. A lookup is slower than counting, and closing a month counts many events."""
 
 
 def count_event(event: EmittedEvent) -> None:

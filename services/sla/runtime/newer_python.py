@@ -1,7 +1,8 @@
-"""Histories that a release up to 0.3.0 applied on a Python newer than 3.11.
+"""Handles histories that a release up to 0.3.0 computed on a Python newer than 3.11.
 
-Those releases let Python read instants and word rejections. So what they published can differ from a replay:
-in a rejection and every digest after it, and in months and credits where only one Python accepts an event.
+Those releases relied on Python to parse instants and to word rejections, so their published events can differ
+from a replay. A rejection can differ, and with it every later digest. Months and credits can differ if one
+Python version accepts an event that another refuses.
 """
 
 from __future__ import annotations
@@ -31,20 +32,21 @@ from shared.kafka.blocking_reader import Record
 
 _EARLIER_RULES = (None, "2", "3", "4", "5", "6")
 _END_OF_DAY = re.compile(rb'"(\d{4}-\d\d-\d\d)T24:00:00(?:\.000|\.00Z)?Z"')
-"""Only Python 3.14 accepts this."""
+"""Matches an instant with the time 24:00:00, which only Python 3.14 accepts."""
 _OFFSET = re.compile(rb'T\d\d:\d\d:\d\d\.[+-]\d\dZ"')
-"""Only Python 3.14 refuses this."""
+"""Matches an instant with an offset in place of its milliseconds, which only Python 3.14 refuses."""
 _ESCAPED = re.compile(rb"\\u00(2[bde]|3[0-9a]|5[4a])", re.IGNORECASE)
-"""A character of an instant, written as an escape."""
+"""Matches a JSON escape of a character that can occur in an instant."""
 
 _ASTRAL = re.compile(rb"[\xf0-\xf4]|\\ud[89ab]", re.IGNORECASE)
-"""A character beyond U+FFFF, where all digits are that are newer than Unicode 14."""
+"""Matches a character beyond U+FFFF. All digits that were added after Unicode 14 are in that range."""
 
 _Emitted = list[tuple[EmittedEvent, bytes]]
 
 
 class Divergence(NamedTuple):
-    """From the entry at `offset` on, the earlier release emitted `theirs`, where the rules emit `ours`."""
+    """The events from the journal entry at `offset` on, where two replays begin to differ: `theirs` as the
+    earlier release emitted them, and `ours` as the current rules emit them."""
 
     offset: int
     theirs: _Emitted
@@ -57,15 +59,16 @@ def is_of_earlier_rules(headers: Mapping[str, str]) -> bool:
 
 
 def acceptance_may_differ(entry: bytes) -> bool:
-    """Whether one Python may have accepted the event in this journal entry, and another refused it."""
+    """Whether Python versions may disagree on whether the event in this journal entry is valid."""
     if b"TermsPublished" in entry and _ASTRAL.search(entry) and decode_entry_with_event(entry) is None:
         return True
     return bool(_END_OF_DAY.search(entry := _unescape(entry)) or _OFFSET.search(entry))
 
 
 def find_restatements(journal: Journal, partition: int, credits: Iterable[Record]) -> list[EmittedEvent]:
-    """Restates each credit whose revisions among the records of sla.credits are not those of a replay, and
-    every closed month. A history in which all Pythons accept the same events needs none."""
+    """Returns events that restate every closed month, and each credit whose published revisions in `credits`
+    differ from a replay. Returns an empty list if all Python versions accept the same events of the
+    history."""
     if not any(acceptance_may_differ(one.value or b"") for one in _earlier_entries(journal, partition)):
         return []
     history = History(partition=partition)
@@ -96,10 +99,11 @@ def find_restatements(journal: Journal, partition: int, credits: Iterable[Record
 
 
 def find_divergence(journal: Journal, partition: int, rejections: Iterable[Record]) -> Divergence | None:
-    """Replays the earlier release's entries as a newer Python read them; None if that makes no difference.
+    """Replays an earlier release's entries both as a newer Python read them and under the current rules.
+    Returns where the two replays differ, or None if they agree.
 
-    Its `rejections` on sla.rejected say how each doubtful entry was read, since an installation may have
-    changed its Python. Nothing else is taken on trust, so a forged event is in neither replay.
+    The `rejections` from sla.rejected show how each doubtful entry was read, since an installation may have
+    changed its Python. No other published event is trusted, so a forged event is in neither replay.
     """
     reasons = {
         one.journal.offset: one.reason
@@ -120,12 +124,12 @@ def find_divergence(journal: Journal, partition: int, rejections: Iterable[Recor
 
 
 class _Earlier(SlaProjection):
-    """The projection of an earlier release on a newer Python."""
+    """Imitates the SLA projection of a release up to 0.3.0 that ran on a Python newer than 3.11."""
 
     _reason: str | None = None
 
     def apply_as_then(self, offset: int, data: bytes, reason: str | None) -> _Emitted:
-        """Applies an entry for which the rejection `reason` was published, or none."""
+        """Applies an entry as the earlier release did. `reason` is its published rejection, if any."""
         entry, plain, words = decode_entry_with_event(data), _unescape(data), reason or ""
         is_about_instant = " is not an instant: " in words
         if entry is not None:

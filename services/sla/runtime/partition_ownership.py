@@ -1,7 +1,7 @@
-"""Which partitions this instance owns: from the moment they are restored until others have them.
+"""Tracks the partitions that this instance owns, from their restore until another instance takes them over.
 
-While the group shares its partitions anew, each instance saves what it has and keeps it in memory. What it
-gets back goes on at once; only partitions that move are restored, beside the others.
+During a rebalance, each instance saves its partitions and keeps them in memory. Partitions that come back to
+the same instance continue at once. Only partitions that move are restored, while the others keep running.
 """
 
 from __future__ import annotations
@@ -39,18 +39,18 @@ from shared.topics import Topic
 log = structlog.get_logger()
 
 EXIT_STOPPED = 70
-"""Exit status of a worker that cannot go on. After a restart it continues from what it saved last."""
+"""The exit status after a worker has failed. A restart continues from the last saved state."""
 
 
 class MembershipLost(Exception):
-    """The group has given this instance's partitions to others, because it was not heard of for too long."""
+    """The consumer group has reassigned this instance's partitions, because its session timed out."""
 
 
 def stop_process(worker: str, error: BaseException) -> NoReturn:
-    """Ends the process at once, without saving: the records since the last save are applied again.
+    """Logs `error` and ends the process at once, without saving. A restart applies the unsaved records again.
 
-    The libraries would swallow an exception in a handler or a rebalance listener, and the next commit would
-    skip the record.
+    Raising is not enough: the Kafka libraries swallow exceptions in handlers and rebalance listeners, and the
+    next commit would skip the record.
     """
     known = isinstance(error, OperatorError)
     log.critical(
@@ -64,7 +64,7 @@ def stop_process(worker: str, error: BaseException) -> NoReturn:
 
 
 def release_memory() -> None:
-    """Gives memory back after a restore, and keeps the garbage collector away from what was restored."""
+    """Frees unused memory after a restore, and excludes the restored objects from garbage collection."""
     gc.freeze()
     if (trim := getattr(ctypes.CDLL(None), "malloc_trim", None)) is not None:
         trim(0)
@@ -82,18 +82,18 @@ P = TypeVar("P", bound=Partition)
 T = TypeVar("T")
 _PROGRESS_EVERY_S = 1.0
 _CLOSE_WITHIN_S = 10.0
-"""How long each worker waits for Kafka when the service is told to stop. Kubernetes kills it after 30 s."""
+"""How long each worker waits for Kafka at shutdown. Kubernetes kills the process after 30 s."""
 _ANSWER_HOLDS_S = 3.0
-"""How long the group's answer that this instance is a member holds: well within the session of 10 s, before
-whose end nobody else gets the partitions."""
+"""How long a successful membership check is trusted. This is well below the session timeout of 10 s, before
+which no other instance can get the partitions."""
 
 
 class Worker(Protocol[P]):
-    """What runs a projection on the partitions of a topic."""
+    """The interface of a worker, which runs a projection on the partitions of a topic."""
 
     async def apply(self, waiting: deque[Any]) -> bool:
-        """Applies some of the waiting records, and publishes their events or begins to. Returns whether more
-        wait."""
+        """Applies some of the `waiting` records, and publishes their events or starts to. Returns whether
+        more records are waiting."""
 
     async def restore(self, number: int, store: StateStore) -> P:
         """Returns the state of a partition as it was saved last."""
@@ -102,20 +102,20 @@ class Worker(Protocol[P]):
         """Saves the state of a partition, once the events that it has caused are acknowledged."""
 
     async def work_between_batches(self) -> None:
-        """Does what no record brings about."""
+        """Does the periodic work that no record triggers, such as advancing the journal's clock."""
 
     async def suspend(self) -> None:
-        """Returns once nothing else is written for the partitions."""
+        """Stops the worker's background writes for its partitions, and waits for those in progress."""
 
 
 class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore[misc]
-    """Follows which partitions of `topic` the group `name` assigns to a worker, and has their state.
+    """Tracks which partitions of `topic` the consumer group `name` assigns to a worker, and holds their
+    state.
 
-    `open_store` opens the saved states of a partition. What has changed is saved every `save_every_s`
-    seconds. `pass_holes` moves a state's position to an offset up to which all records are applied.
-
-    `lock` is held while a batch is applied and while partitions change hands, so that no partition is handed
-    over in the middle of a batch. `epoch` changes with the partitions: a batch fetched before is dropped.
+    `open_store` opens a partition's `StateStore`. Changed partitions are saved every `save_every_s` seconds.
+    `pass_holes` advances a state's position past offsets without a record, such as transaction markers.
+    `lock` is held during a batch and during a rebalance, so that no partition is handed over in mid-batch.
+    `epoch` increases with every assignment, and a batch that was fetched in an earlier epoch is dropped.
     """
 
     def __init__(
@@ -136,14 +136,14 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
         self.lock = asyncio.Lock()
         self.epoch = 0
         self.partitions: dict[int, P] = {}
-        """The restored partitions. While the group shares them anew, they stay here, and nothing is
+        """The restored partitions by number. During a rebalance they stay here, but no records are
         applied."""
         self.assigned = False
         """Whether the group has assigned partitions (perhaps none) and they are restored."""
         self.last_progress = time.monotonic()
         """When the worker last made progress (monotonic seconds)."""
         self.last_applied_at: dict[int, float] = {}
-        """When the last record applied of each partition was appended, or the partition restored (s)."""
+        """By partition, the timestamp (s) of the last applied record, or else the time of the restore."""
         self._worker = worker
         self._settings = settings
         self._open_store = open_store
@@ -154,14 +154,14 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
         self._instance = instance
         self._pass_holes = pass_holes
         self._may_save = True
-        """False from the start of a batch until the worker has applied it: if that fails or is cancelled,
-        the state must not be saved or kept any more."""
+        """Whether the state is consistent. It is False while a batch is applied, and stays False if that
+        fails or is cancelled. Such a state must not be saved or kept."""
         self._suspended = False
         self._closed = False
         self._membership = Membership("", 0)
         self._restoring: asyncio.Task[None] | None = None
         self._asked_at = 0.0
-        """When the group was last asked (wall clock, s), of those times that it answered yes."""
+        """When the last successful membership check began (wall clock, s)."""
         self.subscriber = subscribe_batches(
             broker,
             settings,
@@ -175,10 +175,10 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
         )
 
     async def handle_batch(self, batch: Batch, _: Any = None) -> None:
-        """Applies a batch, part by part, and saves what is due in between.
+        """Applies a batch in parts, and saves the state between parts when a save is due.
 
-        Partitions can change hands in between, too. The rest of the batch is dropped then: the next owner
-        fetches it again. An exception ends the process.
+        If a rebalance happens between two parts, the rest of the batch is dropped, and the next owner fetches
+        it again. An exception ends the process.
         """
         epoch, waiting, more = self.epoch, deque(batch), True
         try:
@@ -201,10 +201,10 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
             stop_process(self.name, error)
 
     async def check_membership(self) -> None:
-        """Raises MembershipLost if the group has given the partitions to others. Call it right before
-        something is published or saved.
+        """Raises MembershipLost if the group has given the partitions to another instance. Call this right
+        before publishing or saving.
 
-        An instance that stood still for longer than its session learns of it only some time after it goes on.
+        Without this check, an instance that froze for longer than its session would notice the loss too late.
         """
         asked_at = time.time()
         if 0 <= asked_at - self._asked_at < _ANSWER_HOLDS_S:
@@ -214,14 +214,14 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
         self._asked_at = asked_at
 
     def note_applied(self, records: Sequence[KafkaRecord | RecordRun]) -> None:
-        """Notes that `records` are applied."""
+        """Updates `last_applied_at` from the timestamps of the applied `records`."""
         self.last_applied_at |= {record.partition: record.timestamp / 1_000 for record in records}
 
     async def run_in_thread(self, work: Callable[[], T]) -> T:
-        """Returns what `work` returns.
+        """Runs `work` in a thread, and returns its result.
 
-        However long it takes, health checks and heartbeats are answered, and it counts as progress: a process
-        that was ended for being slow would only begin again.
+        Health checks and heartbeats are answered meanwhile. The wait counts as progress however long it
+        takes, because a process that was killed for being slow would only start the same work again.
         """
         running = asyncio.ensure_future(asyncio.to_thread(work))
         while not running.done():
@@ -230,8 +230,8 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
         return running.result()
 
     async def run_between_batches(self) -> None:
-        """Lets the worker do its other work, and saves what is due: while no batch is applied and no
-        partition changes hands. An exception ends the process."""
+        """Calls the worker's `work_between_batches`, and saves the state if a save is due. No batch or
+        rebalance runs meanwhile. An exception ends the process."""
         try:
             async with self.lock:
                 if self._may_save and not self._suspended:
@@ -253,11 +253,11 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
                 async with asyncio.timeout(_CLOSE_WITHIN_S):
                     await self._save_partitions()
                     self.partitions.clear()
-            except TimeoutError:  # the next owner repeats what is not saved
+            except TimeoutError:  # the next owner applies the unsaved records again
                 log.warning("partitions.unsaved", worker=self.name, what="Kafka did not answer in time")
 
     async def on_partitions_revoked(self, _: set[TopicPartition]) -> None:
-        """Saves all partitions. They stay in memory, because most of them come back."""
+        """Saves all partitions before a rebalance. They stay in memory, because most are assigned again."""
         try:
             await self._stop_restoring()
             async with self.lock:
@@ -273,7 +273,7 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
             stop_process(self.name, error)
 
     async def on_partitions_assigned(self, assigned: set[TopicPartition]) -> None:
-        """Goes on with the partitions that stayed with this instance, and begins to restore the others."""
+        """Resumes the partitions that stayed with this instance, and starts to restore the others."""
         consumer = self.subscriber.consumer
         if self._closed:
             return
@@ -283,7 +283,7 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
             consumer.pause(*assigned)
             async with self.lock:
                 now = membership(consumer)
-                # Otherwise another instance may have owned and advanced them in the meantime.
+                # After a missed rebalance, another instance may have owned and advanced the partitions.
                 stayed = self._may_save and now.follows(self._membership)
                 kept = {each for each in assigned if stayed and each.partition in self.partitions}
                 for number in self.partitions.keys() - {each.partition for each in kept}:
@@ -299,7 +299,7 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
             stop_process(self.name, error)
 
     async def _restore_partitions(self, moved: set[TopicPartition], kept: set[TopicPartition]) -> None:
-        """Restores the partitions that this instance did not have before, while the others go on."""
+        """Restores the partitions that have `moved` to this instance, while the `kept` ones keep running."""
         try:
             if moved:
                 started = time.monotonic()
@@ -342,7 +342,7 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
             self._restoring = None
 
     def save_again(self, numbers: Iterable[int]) -> None:
-        """Has these partitions saved at the next turn, even if they have not changed."""
+        """Includes these partitions in the next periodic save, even if their position has not changed."""
         self._to_save_again.update(numbers)
 
     async def save_now(self, number: int) -> None:
@@ -375,7 +375,7 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
         )
 
     async def _save_partitions(self) -> None:
-        """Suspends what else is written for the partitions, and saves what is applied."""
+        """Suspends the worker's background writes, and saves the partitions that have changed."""
         try:
             await self._worker.suspend()
             if self._may_save:
@@ -384,7 +384,7 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
             self._give_up_partitions()
 
     def _give_up_partitions(self) -> None:
-        """Applies and saves nothing more until the group assigns partitions again; then all are restored."""
+        """Stops applying and saving until the next assignment, which restores all partitions from Kafka."""
         log.warning(
             "partitions.lost",
             worker=self.name,

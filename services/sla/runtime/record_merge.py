@@ -1,8 +1,8 @@
 """Merges the partitions of several topics into the order in which their events should be applied.
 
-Kafka keeps the order within one partition only, and after a pause it delivers partitions in any order. So a
-record waits until everything has been read that was published before it arrived here, in all partitions. It
-never waits for what was published later: a steady flow of state changes would keep tickets out for good.
+Kafka keeps the order only within a partition, and after a pause it delivers partitions in any order. A record
+therefore waits until all partitions have been read up to where they ended when it was fetched. It never waits
+for records that were published later, or a steady flow of state changes would block tickets for ever.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ Offsets = Mapping[TopicPartition, int]
 
 
 class RecordMerge:
-    """Gives out records topic by topic in the order of `topics`, and those of one topic by their timestamps.
-    Each partition keeps its own order. `starts` has the offset from which each partition is read."""
+    """Sorts records from several partitions: first by the order of `topics`, then by timestamp. Each
+    partition keeps its own order. `starts` has the offset from which each partition is read."""
 
     def __init__(self, topics: Sequence[str], starts: Offsets) -> None:
         self._read = dict(starts)
@@ -30,19 +30,19 @@ class RecordMerge:
         self._by_topic = [[each for each in starts if each.topic == topic] for topic in topics]
 
     def add(self, records: Iterable[KafkaRecord], next_offsets: Offsets, ends: Offsets) -> None:
-        """Adds those of the records up to `next_offsets` that are wanted. `ends` are the ends of all
-        partitions, asked for after the records were fetched."""
+        """Adds the wanted `records` of a fetch that has read up to `next_offsets`. `ends` has the end offsets
+        of all partitions, and must have been requested after the fetch."""
         for record in records:
             self._waiting[TopicPartition(record.topic, record.partition)].append((record, ends))
         self._read.update(next_offsets)
 
     def position(self, partition: TopicPartition) -> int:
-        """The first offset of a partition that was not given out or passed over yet."""
+        """Returns the partition's first offset that has been neither returned by `take` nor skipped."""
         waiting = self._waiting[partition]
         return int(waiting[0][0].offset) if waiting else self._read[partition]
 
     def take(self, most: int) -> list[KafkaRecord]:
-        """Returns the next records before which no other can come any more."""
+        """Removes and returns up to `most` records that no longer have to wait for an earlier record."""
         taken: list[KafkaRecord] = []
         earlier: list[TopicPartition] = []
         for partitions in self._by_topic:
@@ -60,8 +60,8 @@ class RecordMerge:
     def _is_due(
         self, partition: TopicPartition, earlier: list[TopicPartition], same_topic: list[TopicPartition]
     ) -> bool:
-        """Whether the partition's next record can be given out. Of what had been published when it arrived,
-        nothing may be left in `earlier` topics, and nothing older in its own."""
+        """Whether the partition's next record is ready. It waits for the records that existed when it was
+        fetched, if they are in the `earlier` topics, or are older and in the same topic."""
         _, ends = self._waiting[partition][0]
         rank = self._rank(partition)
         return all(self.position(each) >= ends[each] for each in earlier) and all(

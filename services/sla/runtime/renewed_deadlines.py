@@ -1,8 +1,8 @@
-"""Gives the full time for a claim to credits that only a decision of staff has brought about.
+"""Renews the claim deadline of credits that arise only from a staff decision.
 
-Such a decision is a correction, or a change to what is excluded. It can grant a credit whose deadline is long
-over. The events of stored histories must keep their bytes, so the new deadline travels in a header. Billing
-applies it unless the customer has had a chance to claim the credit before.
+A correction or a change of exclusions can grant a credit whose deadline has long passed. The events of stored
+histories must stay identical byte for byte, so the new deadline is sent in a header. Billing applies it
+unless the customer has had a chance to claim the credit before.
 """
 
 from __future__ import annotations
@@ -39,8 +39,8 @@ _DECISIONS = (
 def apply_entry(
     projection: SlaProjection, offset: int, data: bytes
 ) -> tuple[list[tuple[EmittedEvent, bytes]], dict[JournalPosition, date]]:
-    """Applies a journal record. Returns what `SlaProjection.apply` returns, and the renewed last days for
-    claims by the positions of their credits."""
+    """Applies a journal record. Returns the result of `SlaProjection.apply`, and the renewed claim deadlines
+    by the journal positions of their credits."""
     history = projection.history
     held, previous_at = history.held, history.recorded_at
     emitted = projection.apply(offset, data)
@@ -59,8 +59,8 @@ def apply_entry(
 def _renew(
     history: History, grants: list[Credit], applied: list[Event], previous_at: int
 ) -> Iterator[tuple[JournalPosition, date]]:
-    """Yields the position and the new last day of each of the `grants` that gets one. `applied` has the
-    events that took effect with them."""
+    """Yields the journal position and the new claim deadline of each credit in `grants` that gets one.
+    `applied` has the events that took effect in the same journal entry."""
     decided = {one.target for one in applied if isinstance(one, _DECISIONS)}
     imported = {one.target for one in applied if isinstance(one, events.DowntimeCorrected) and one.imported}
     for credit in grants:

@@ -1,4 +1,4 @@
-"""The snapshots of the SLA projection. Without one, the journal is read from its beginning."""
+"""The snapshots of the SLA projection. Without a snapshot, the journal is replayed from its beginning."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ from shared.topics import SLA_STATE
 
 
 class Snapshot(Struct):
-    """The state of one journal partition.
+    """The saved state of the SLA projection for one journal partition.
 
-    `origins` has the highest origin (offset, step) in the journal by topic and stream, by which the journal
-    writer recognises repeated events.
+    `origins` has the highest origin (offset, step) that the journal has recorded, by topic and stream. The
+    journal writer uses it to recognise duplicate events.
     """
 
     history: History
@@ -36,7 +36,8 @@ def decode_snapshot(data: bytes) -> Snapshot:
 
 
 def restore_history(settings: KafkaSettings, partition: int) -> History:
-    """Returns the history of a journal partition up to the last usable snapshot, or an empty one."""
+    """Returns a journal partition's history from its last snapshot, or an empty history if there is no usable
+    snapshot."""
     store = StateStore(settings, SLA_STATE, STATE_VERSION, partition)
     snapshot = asyncio.run(store.restore(decode_snapshot))
     return History(partition=partition) if snapshot is None else snapshot.history

@@ -1,4 +1,5 @@
-"""Runs the SLA projection: the journal in, events about months, credits, deadlines, quota and terms out.
+"""Runs the SLA projection: reads the journal, and publishes events about months, credits, deadlines, quota
+and terms.
 
 Events are acknowledged before a snapshot is saved, and the snapshot is saved before offsets are committed.
 Once an instance has caught up with a journal partition, it also writes it.
@@ -49,11 +50,11 @@ log = structlog.get_logger()
 
 SOURCE = "/garant/sla/projection"
 _PUBLISH_EVERY_S = 0.25
-"""Entries are applied for so long before their events are published: one entry can close many months."""
+"""How long entries are applied before their events are published. One entry can close many months."""
 _STOP_WITHIN_S = 5.0
 _MAX_BATCH_MS = 24 * 60 * 60 * 1_000
-"""The client would leave its group in the middle of a batch that takes longer. The liveness check notices if
-there is no progress."""
+"""The consumer's `max_poll_interval_ms`. It is very long, because a consumer leaves its group if a batch
+takes longer. The liveness check detects a stuck worker instead."""
 
 
 class SlaPartition:
@@ -65,10 +66,10 @@ class SlaPartition:
         self.end = end
         """The offset at which the journal ended when the partition was restored."""
         self.written: WrittenPartition | None = None
-        """For the journal writer, once the projection has caught up with the journal."""
+        """The journal writer's state for this partition. None until the projection has caught up."""
         self.next_due = self.projection.next_due
-        """When something happens by time alone (ms), as of the last publication: while the projection is at
-        work in its thread, it cannot be asked."""
+        """When (ms) the projection's next timer is due, as of the last applied entries. This is a copy,
+        because the projection must not be read while it works in its thread."""
         self.is_restated = False
 
     @property
@@ -81,7 +82,7 @@ class SlaPartition:
 
 
 class AppliedEntries(Struct):
-    """Journal records that were applied one after another, and by topic what is to be published."""
+    """A series of applied journal records, with the events and spans that are to be published for them."""
 
     oldest: int
     """When the first record that caused an event was appended (ms)."""
@@ -91,7 +92,7 @@ class AppliedEntries(Struct):
 
 
 class SlaWorker:
-    """The journal partitions that this instance owns."""
+    """Runs the SLA projection and the journal writer on the journal partitions that this instance owns."""
 
     def __init__(
         self,
@@ -128,12 +129,12 @@ class SlaWorker:
     async def close(self) -> None:
         """Saves everything and gives up all partitions."""
         await self.ownership.close()
-        with suppress(TimeoutError):  # Kafka does not answer; the next owner reads what is not written
+        with suppress(TimeoutError):  # if Kafka is unreachable, the next owner reads the unwritten events
             async with asyncio.timeout(_STOP_WITHIN_S):
                 await self.writer.stop()
 
     async def work_between_batches(self) -> None:
-        """Writes to partitions that have caught up, and records that time has passed."""
+        """Starts writing the journal partitions that have caught up, and advances their clocks when due."""
         for number, partition in self.partitions.items():
             if partition.written is None and partition.caught_up:
                 snapshot, history = partition.snapshot, partition.snapshot.history
@@ -146,14 +147,14 @@ class SlaWorker:
             # `garant journal repair` writes entries, too, by a clock of its own.
             journal.recorded_at = max(journal.recorded_at, partition.snapshot.history.recorded_at)
             due = partition.projection.next_due
-            # An entry that was written and not applied yet may already bring the time.
+            # An entry that is written but not yet applied may already advance the clock far enough.
             if due is not None and journal.last_written_offset <= partition.position:
                 await self.writer.advance_clock(journal, due)
 
     async def apply(self, waiting: deque[Any]) -> bool:
-        """Applies some of the waiting records and publishes their events. Returns whether more wait."""
+        """Applies some of the `waiting` records and publishes their events. Returns whether any are left."""
         failpoint("sla.projection.read")
-        # A close makes many objects and no cycles. Collections would walk the whole state again and again.
+        # Closing months creates many objects but no cycles. The collector would scan the state repeatedly.
         gc.disable()
         try:
             applied = await self.ownership.run_in_thread(lambda: self._apply_entries(waiting))
@@ -197,8 +198,8 @@ class SlaWorker:
         return applied
 
     def _restate(self, applied: AppliedEntries, partition: SlaPartition, entry: Any) -> None:
-        """Publishes restatements ahead of the first entry that an earlier release may have read otherwise,
-        so that billing holds a changed credit before it gets any of the new revisions."""
+        """Queues restatements for publication if an earlier release may have read `entry` differently. They
+        go out first, so that billing holds a changed credit before it gets any of the new revisions."""
         if acceptance_may_differ(entry.value or b"") and is_of_earlier_rules(to_record(entry).headers):
             journal, credits = KafkaJournal(self._settings), read_topic(self._settings, CREDITS)
             for event in (found := find_restatements(journal, entry.partition, credits)):
@@ -225,7 +226,7 @@ class SlaWorker:
         metrics.count_event(event)
 
     async def restore(self, number: int, store: StateStore) -> SlaPartition:
-        """Returns a partition as it was saved last, or as before its first entry."""
+        """Returns a partition from its last snapshot, or an empty partition if no snapshot is usable."""
         saved, _ = await asyncio.gather(store.restore(decode_snapshot), self.writer.prepare())
         snapshot = saved or Snapshot(History(partition=number))
         journal = TopicPartition(self._settings.topic(JOURNAL), number)
@@ -236,12 +237,10 @@ class SlaWorker:
         return partition
 
     async def save(self, partition: SlaPartition, store: StateStore) -> None:
-        """Saves a snapshot of a partition."""
         pieces = await store.write_compressed(self._broker, encode_state(partition.snapshot))
         failpoint("sla.projection.pieces-saved")
         await store.write_manifest(self._broker, pieces, partition.position)
         failpoint("sla.projection.saved")
 
     async def suspend(self) -> None:
-        """Suspends the journal writer."""
         await self.writer.suspend()

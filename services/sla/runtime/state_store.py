@@ -1,8 +1,8 @@
-"""Saves the state of a projection on a compacted topic: always complete, compressed, and in pieces.
+"""Saves snapshots of a projection on a compacted topic. Each is complete, compressed, and split into pieces.
 
-The pieces count once their manifest is written, which has the offset and the checksum of each, and a checksum
-of its own. A state is found by reading the topic backwards to the last manifest, whatever was compacted. A
-damaged or incomplete one is recognised.
+A snapshot becomes valid when its manifest is written. The manifest has each piece's offset and checksum, and
+a checksum of its own, so a damaged or incomplete snapshot is detected. A restore reads the topic backwards to
+the last manifest, which works regardless of compaction.
 """
 
 from __future__ import annotations
@@ -43,11 +43,11 @@ _DIGEST_BYTES = sha256().digest_size
 
 
 class StateUnusable(Exception):
-    """A saved state that cannot be restored; the message says why."""
+    """A saved state cannot be restored. The message says why."""
 
 
 class Piece(Struct, frozen=True, array_like=True):
-    """The offset and the checksum of a piece."""
+    """The Kafka offset and the checksum of one piece of a saved state."""
 
     offset: int
     sha256: bytes
@@ -55,7 +55,8 @@ class Piece(Struct, frozen=True, array_like=True):
 
 @decoded_in_threads
 class Manifest(Struct, frozen=True, array_like=True):
-    """A saved state: its version, the position that it reaches, and its pieces in order."""
+    """Describes a saved state: its format version, the last offset that it includes, and its pieces. The
+    pieces are listed in order."""
 
     version: int
     half: str
@@ -64,12 +65,12 @@ class Manifest(Struct, frozen=True, array_like=True):
 
 
 class StateStore:
-    """The saved states of one partition. They take turns between two halves of the keys, so that the pieces
-    in use are never overwritten."""
+    """Saves and restores the state of one partition. Saves alternate between two sets of record keys
+    (`HALVES`), so that the pieces of the last complete state are never overwritten."""
 
     def __init__(self, settings: KafkaSettings, topic: Topic, version: int, partition: int) -> None:
         self.position = -1
-        """The position that the last saved state reaches."""
+        """The offset of the last record that the saved state includes, or -1 if nothing is saved."""
         self._settings = settings
         self._topic = topic
         self._partition = partition
@@ -77,8 +78,8 @@ class StateStore:
         self._half = HALVES[0]
 
     async def restore(self, decode: Callable[[bytes], T]) -> T | None:
-        """Returns what `decode` makes of the last saved state, or None if nothing usable is saved: then all
-        records have to be applied again."""
+        """Returns the last saved state, decoded with `decode`. Returns None if no usable state is saved, in
+        which case all records must be applied again."""
         try:
             found = await read_state(self._settings, self._topic, self._partition)
             if found is None:
@@ -113,7 +114,7 @@ class StateStore:
             for number, piece in enumerate(data)
         ]
         written = await asyncio.gather(*sent)
-        if any(each.offset < 0 for each in written):  # nobody would find the state
+        if any(each.offset < 0 for each in written):  # a restore could not find the pieces
             raise RuntimeError(f"the broker does not say at which offsets pieces of {self._topic.name} are")
         return tuple(
             Piece(each.offset, sha256(piece).digest()) for each, piece in zip(written, data, strict=True)
@@ -128,7 +129,7 @@ class StateStore:
         self._half = HALVES[1 - HALVES.index(self._half)]
 
     async def _send(self, broker: KafkaBroker, key: bytes, data: bytes) -> asyncio.Future[Any]:
-        """Sends a record; the future is done once it is acknowledged."""
+        """Sends a record, and returns a future that completes when the broker acknowledges it."""
         now_ms = time.time_ns() // 1_000_000
         headers = event_headers(data, type_name="SavedState", source=SOURCE, time_ms=now_ms)
         topic = self._settings.topic(self._topic)
@@ -153,7 +154,7 @@ async def read_state(
 
 
 async def _find_manifest(reader: TopicReader, partition: TopicPartition) -> Manifest | None:
-    """Reads backwards: the last manifest is close to the end."""
+    """Returns the partition's last manifest, or None. Reads backwards, because it is close to the end."""
     consumer = reader.consumer
     consumer.assign([partition])
     first = (await consumer.beginning_offsets([partition]))[partition]
@@ -184,7 +185,7 @@ async def _read_pieces(reader: TopicReader, partition: TopicPartition, manifest:
     offsets = [piece.offset for piece in manifest.pieces]
     values: dict[int, bytes | None] = {}
     if offsets:
-        with suppress(RecordsMissing):  # such a piece is reported below
+        with suppress(RecordsMissing):  # a missing piece is reported below
             async for record in reader.read_range(partition, min(offsets), max(offsets) + 1):
                 values[record.offset] = record.value
     pieces = [values.get(offset) or b"" for offset in offsets]

@@ -1,7 +1,7 @@
-"""Spans of the SLA service: one for each record that it publishes, once the broker has acknowledged it.
+"""Records a tracing span for each record that the SLA service publishes, once the broker acknowledges it.
 
-A span lasts from when its cause was appended until the acknowledgement. It has the id that the record's
-`traceparent` header names, so that whatever follows from the record becomes its child.
+A span lasts from when its cause was appended until the acknowledgement. Its id is in the record's
+`traceparent` header, so that the spans of the record's consumers become its children.
 """
 
 from __future__ import annotations
@@ -21,7 +21,8 @@ from shared.tracing.context import Cause, Trace, add_trace_header
 
 
 class PublishedSpan(Struct, frozen=True):
-    """The span `trace` of a record on `topic`. `parent` is that of its cause, appended at `since` (ms)."""
+    """A span to record once the broker acknowledges a record on `topic`. `trace` identifies the span.
+    `parent` is the span of the record's cause, which was appended at `since` (ms)."""
 
     type_name: str
     topic: Topic
@@ -29,7 +30,7 @@ class PublishedSpan(Struct, frozen=True):
     parent: Trace | None
     since: int
     event: Any = None
-    """Its ids become attributes of the span."""
+    """The published event, whose ids become attributes of the span."""
 
 
 def outgoing_event(
@@ -41,7 +42,8 @@ def outgoing_event(
     since: int,
     published: list[PublishedSpan],
 ) -> OutgoingRecord:
-    """The record of an event, whose cause was appended at `since` (ms). Adds its span to `published`."""
+    """Builds the Kafka record for an event whose cause was appended at `since` (ms). If tracing is enabled,
+    adds the record's span to `published`."""
     name = type(event).__name__
     headers = event_headers(data, type_name=name, source=source, time_ms=since, origin=origin)
     trace = add_trace_header(headers, cause.trace)
@@ -64,11 +66,10 @@ def record_published(published: list[PublishedSpan]) -> None:
 
 
 def record_probe_results(record: KafkaRecord, event: ProbeEvent, cause: Cause) -> Cause:
-    """Records the span of a record of probe results, from its slot until it was appended. Returns the cause
-    with that span.
+    """Records a span for a record of probe results, from its slot until it was appended. Returns `cause`,
+    marked as having a span.
 
-    Agents cannot know which of their many records matter, so the span of one that changed something is
-    recorded here.
+    Agents cannot know which of their many records change something, so the SLA service records those spans.
     """
     if not spans.tracing_enabled() or cause.has_span or isinstance(event, TargetDeclared):
         return cause

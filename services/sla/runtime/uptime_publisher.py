@@ -20,14 +20,14 @@ from shared.tracing.context import Cause, cause_of
 
 SOURCE = "/garant/sla/uptime"
 _MAX_WAITING = 1_000
-"""With so many events waiting for the broker, the worker waits, too."""
+"""The worker pauses when this many events are waiting to be sent to the broker."""
 
 
 class UptimePublisher:
-    """Appends events to `topic`, each time after `check_membership` has returned.
+    """Appends events to `topic` in the background, and calls `check_membership` before each append.
 
-    After a failure nothing more is appended, and every call raises it: a later event must not overtake a lost
-    one, and no state may be saved that has caused it.
+    After a failure nothing more is appended, and every call raises the error. A later event must not overtake
+    a lost event, and the state that caused the lost event must not be saved.
     """
 
     def __init__(
@@ -41,15 +41,15 @@ class UptimePublisher:
         self._appending: asyncio.Task[None] | None = None
 
     async def publish(self, record: KafkaRecord, cause: ProbeEvent, events: Sequence[UptimeEvent]) -> None:
-        """Begins to publish the `events` that `cause`, the content of `record`, has led to."""
+        """Starts publishing the `events` that resulted from the probe event `cause` in `record`."""
         trace = tracing.record_probe_results(record, cause, cause_of(record, PROBE_RESULTS.name))
         first = Origin(PROBE_RESULTS.name, record.partition, record.offset)
         await self.publish_from(first, trace, record.timestamp, events)
 
     async def publish_from(self, first: Origin, trace: Cause, at: int, events: Sequence[Event]) -> None:
-        """Begins to publish `events`, caused at `at` (ms), with origins whose steps count on from `first`."""
+        """Starts publishing `events`, caused at `at` (ms). Their origins are numbered from `first` on."""
         self.raise_failure()
-        # Both topics have the same number of partitions and share the targets alike, so the order stays.
+        # probe.results and uptime.changes are partitioned alike, so each target's events stay in order.
         waiting = self._waiting.setdefault(first.partition, [])
         for step, event in enumerate(events, first.step):
             origin = Origin(first.stream, first.partition, first.offset, step)
@@ -68,7 +68,7 @@ class UptimePublisher:
             await asyncio.shield(self._appending)
 
     def raise_failure(self) -> None:
-        """Raises what has kept events from being published, if anything has."""
+        """Raises the error of a failed append, if there was one."""
         if self._appending is not None and self._appending.done():
             self._appending.result()
 

@@ -1,8 +1,8 @@
-"""Runs the uptime projection: probe.results in, uptime.changes out.
+"""Runs the uptime projection: reads probe.results, and publishes uptime.changes.
 
 Events are acknowledged before the state is saved, and the state is saved before offsets are committed. After
 a crash the records since the last save are applied again, which publishes the same events once more.
-The ending of a silent target follows from no record, so it is saved first and published afterwards.
+No record causes a silent target to become unmeasured, so that event is saved first and published afterwards.
 """
 
 from __future__ import annotations
@@ -49,10 +49,11 @@ from shared.tracing.context import Cause, new_trace
 log = structlog.get_logger()
 
 _AGENTS = b"/garant/probe/"
-"""The source of our own agents' records. They know the partitions, and send too many results to check."""
+"""The `ce_source` prefix of Garant's own agents. Their records are not checked for a wrong partition, because
+the agents partition correctly and send too many results to check."""
 MAX_RECORDS = 2_000
-"""A batch takes no further records once it has so many, or MAX_BYTES; heartbeats and health checks are
-answered in between. With fewer, the framework's cost of a batch shows."""
+"""The most records in a batch, which MAX_BYTES limits too. Heartbeats and health checks are answered between
+batches. With smaller batches, the framework's overhead becomes noticeable."""
 
 
 class UptimePartition(Struct):
@@ -60,25 +61,25 @@ class UptimePartition(Struct):
 
     states: dict[str, TargetState] = {}
     changed_at: dict[str, int] = {}
-    """Since when (ms) a target has the state that was published last."""
+    """By target, when (ms) its last published state began."""
     position: int = -1
-    """Offset of the last record applied, or of what transactions have left behind it."""
+    """The offset of the last applied record, or of the transaction markers and aborted records after it."""
     endings: Endings = field(default_factory=Endings)
     watch: SilenceWatch = field(default_factory=SilenceWatch)
 
     def pass_holes(self, offset: int) -> None:
-        """Notes that there is no record to apply up to `offset`."""
+        """Advances the position to `offset`, past offsets that have no record to apply."""
         self.position = max(self.position, offset)
 
     def note_changes(self, events: Iterable[UptimeEvent]) -> None:
-        """Notes since when targets have their state, from the events that a record has caused."""
+        """Updates `changed_at` from the state changes among `events`."""
         for event in events:
             if isinstance(event, TargetStateChanged):
                 self.changed_at[event.target] = max(int(event.at), self.changed_at.get(event.target, 0))
 
 
 class UptimeWorker:
-    """The partitions of probe.results that this instance owns."""
+    """Runs the uptime projection on the partitions of probe.results that this instance owns."""
 
     def __init__(
         self,
@@ -111,8 +112,8 @@ class UptimeWorker:
         )
 
     async def apply(self, waiting: deque[Any]) -> bool:
-        """Applies some of the waiting records or runs of records, and begins to publish their events. Returns
-        whether more wait."""
+        """Applies some of the `waiting` records or runs of records, and starts publishing their events.
+        Returns whether any are left."""
         failpoint("sla.uptime.read")
         self._publisher.raise_failure()
         applied, size = [], 0
@@ -124,7 +125,7 @@ class UptimeWorker:
                 await self._apply_run(run, partition)
         failpoint("sla.uptime.applied")
         self.ownership.note_applied(applied)
-        await asyncio.sleep(0)  # while fetched records wait, nothing else would let other tasks run
+        await asyncio.sleep(0)  # lets other tasks run, which they could not while fetched records wait
         return bool(waiting)
 
     async def _apply_run(self, run: RecordRun, partition: UptimePartition) -> None:
@@ -151,8 +152,8 @@ class UptimeWorker:
         metrics.DEAD_LETTERS.labels(PROBE_RESULTS.name).inc()
 
     def _find_stray_results(self, run: RecordRun, index: int, event: ProbeEvent, targets: set[str]) -> str:
-        """Says so if results of `targets`, which are not declared, cannot count because their producer has
-        chosen another partition than the target's. Each target is reported once, or every slot would be."""
+        """Returns an error message if results for the undeclared `targets` were sent to the wrong partition,
+        and otherwise "". Each target is reported only once, not for every slot."""
         if isinstance(event, ProbeResults):
             source = dict(run.record(index).headers).get("ce_source") or b""
             if source.startswith(_AGENTS):
@@ -168,10 +169,9 @@ class UptimeWorker:
         )
 
     async def restore(self, number: int, store: StateStore) -> UptimePartition:
-        """Returns a partition as it was saved last, or an empty one if nothing usable is saved.
+        """Returns a partition from its last saved state, or an empty partition if no usable state is saved.
 
-        All probe results are then read again. If the first of them are no longer on the topic, the service
-        stops.
+        Without a state, all probe results are read again, and the service stops if Kafka has deleted some.
         """
         partition = UptimePartition()
         if saved := await store.restore(lambda data: (decode_states(data), decode_endings(data))):
@@ -184,7 +184,7 @@ class UptimeWorker:
         return partition
 
     async def save(self, partition: UptimePartition, store: StateStore) -> None:
-        """Saves the states of a partition, which must not change meanwhile."""
+        """Saves a partition once its events are acknowledged. The partition must not change meanwhile."""
         await self._publisher.flush()
         data = encode_states(partition.states, partition.changed_at, partition.endings)
         pieces = await store.write_compressed(self._broker, data)
@@ -192,7 +192,7 @@ class UptimeWorker:
         await store.write_manifest(self._broker, pieces, partition.position)
 
     async def work_between_batches(self) -> None:
-        """Ends the measuring of silent targets. Raises what has kept events from being published."""
+        """Marks targets as unmeasured after too long a silence. Raises any earlier publishing error."""
         self._publisher.raise_failure()
         for number, partition in self.partitions.items():
             if events := end_measuring(partition.states, self._find_silent(number, partition)):
@@ -229,7 +229,7 @@ class UptimeWorker:
 
 
 def _take_run(waiting: deque[Any]) -> RecordRun:
-    """Takes the next run; a part of it if it would keep the event loop for too long."""
+    """Takes the next run from `waiting`, or only its first part if the run would block the event loop."""
     first = waiting.popleft()
     run = first if isinstance(first, RecordRun) else RecordRun.of(first)
     while run.size > 2 * MAX_BYTES and (half := len(run.values) // 2):

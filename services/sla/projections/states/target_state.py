@@ -57,8 +57,8 @@ Report: TypeAlias = tuple[str, ProbeOutcome, str | None]
 """One result for a target from one location in one slot: the check, its outcome, and any error message."""
 
 MIN_PATIENCE: Final = MINUTE
-"""Slots stop waiting for a voter that is silent for three intervals, or for this time (ms) if it is
-longer."""
+"""The minimum time (ms) that slots wait for a silent voter. If three probe intervals are longer, they apply
+instead."""
 
 MAX_LAG: Final = 15 * MINUTE
 """The longest time (ms) that a slot waits for a voter that is still reporting older slots.
@@ -103,7 +103,7 @@ class TargetState(Struct, array_like=True, gc=False, eq=False):
 
     @property
     def last_report_at(self) -> int:
-        """When the last record with results of any location was recorded (ms)."""
+        """When (ms) the target's latest probe result was recorded, from any location."""
         return max(self.times[self.policy.size : _GRACE_UNTIL])
 
     @property
@@ -222,7 +222,7 @@ def _apply_vote(draft: TargetState, slot: int, vote: Vote, now: int, effects: Ef
     if draft.undecided is None:
         draft.undecided = []
         draft.awaited = draft.policy.all_voters & ~draft.given_up
-    # Even if this slot is the oldest now, `awaited` stays right: who reached a later slot has passed it.
+    # `awaited` stays correct if this slot becomes the oldest: voters at a later slot are past this one too.
     undecided = draft.undecided
     index = _find_or_add(undecided, slot, now)
     undecided[index] = undecided[index].with_votes([vote])
@@ -276,11 +276,11 @@ def _expire_voters(draft: TargetState, voter: int, now: int, effects: Effects) -
     last_heard = draft.last_report_at
     silence = now - last_heard
     if silence > patience:
-        # After a longer silence agents may take longer to come back, and nobody waits for the result.
+        # Agents take longer to come back after a longer silence, and the result is not urgent then.
         known_silence = silence if last_heard > BEGINNING_OF_TIME else 0
         times[_GRACE_UNTIL] = now + max(patience, min(known_silence, MAX_LAG))
     elif now > times[_GRACE_UNTIL]:
-        times[_GRACE_UNTIL] = BEGINNING_OF_TIME  # it no longer makes the target differ from others
+        times[_GRACE_UNTIL] = BEGINNING_OF_TIME  # reset, so that targets can share this state again
     times[size + voter] = now
 
     silent = 0
@@ -315,7 +315,7 @@ def _decide_slots(draft: TargetState, now: int, effects: Effects) -> None:
             draft.undecided, draft.awaited = None, 0
         slot_state: State = "up"
         evidence: tuple[Evidence, ...] = ()
-        # All are up, or so few are not that they are outvoted on any check: a lost packet, mostly.
+        # All votes are up, or too few are not up to win any check's vote (usually a lost packet).
         if 2 * (policy.size - votes.up.bit_count()) < len(policy.locations):
             draft.down_checks = 0
         else:
@@ -337,8 +337,9 @@ def _decide_slots(draft: TargetState, now: int, effects: Effects) -> None:
 
 
 def longest_silence(state: TargetState) -> int | None:
-    """How long (ms) all voters may be silent before `end_target` is due; None if there is nothing to end."""
-    # The ending is dated by the interval of the last slot, and must not lie in the future.
+    """Returns how long (ms) all voters may be silent before `end_target` must be called, or None if the
+    target is already unmeasured and has no slots to decide."""
+    # The end of measuring is dated one interval after the last slot, and must not lie in the future.
     patience = _patience(max(state.policy.interval, state.status.interval))
     if len(state.undecided or ()) > 1:
         return max(patience, min(state.grace_until - state.last_report_at, MAX_LAG))
@@ -346,10 +347,11 @@ def longest_silence(state: TargetState) -> int | None:
 
 
 def end_target(before: TargetState) -> Step:
-    """Decides the waiting slots with the votes that they have, and makes the target unmeasured after them.
+    """Ends the measuring of a silent target: decides its waiting slots with the votes that they have, and
+    makes the target unmeasured after them.
 
-    The newest waiting slot stays undecided: agents that were cut off in the middle of it have stored its
-    other votes. Without effects the state stays as it is, because a replay would not learn of the change.
+    The newest slot stays undecided, because agents that were cut off during it have stored its other votes.
+    If there are no effects, the state is returned unchanged, because a replay would not see the change.
     """
     draft, effects = replace(_draft_of(before), status=replace(before.status)), Effects()
     if draft.undecided is not None and len(draft.undecided) > 1:

@@ -99,7 +99,7 @@ def apply_results(
         return (), [result.target for result in results if result.target not in states]
     if len(results) > 1:
         return apply_shared(states, location, slot, results, now)
-    for result in results:  # there is nothing to share
+    for result in results:  # a single result has no other target to share the work with
         if (before := states.get(result.target)) is None:
             return (), (result.target,)
         reports, effects = ((result.check, result.outcome, result.error),), Effects()

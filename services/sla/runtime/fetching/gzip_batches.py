@@ -1,7 +1,7 @@
-"""Uncompresses Kafka's gzip record batches ahead of their reader, on another processor.
+"""Decompresses Kafka's gzip record batches in a background thread, ahead of the reader.
 
-A thread has to wait for the interpreter before and after each call, which takes longer than to inflate a
-batch. So many are inflated in one call, as the members of one gzip file. The layout of a batch is in
+The thread waits for the GIL before and after each call, which takes longer than inflating one batch. Each
+call therefore inflates many batches, as the members of one gzip file. The layout of a batch is in
 https://kafka.apache.org/documentation/#recordbatch.
 """
 
@@ -18,19 +18,19 @@ import cramjam
 BatchBytes: TypeAlias = bytes | memoryview
 
 _LENGTH, _AFTER_LENGTH, _MAGIC, _CODEC, _RECORDS = 8, 12, 16, 22, 61
-"""Where these begin in a batch. The codec is in the lowest three bits of its byte."""
+"""The byte offsets of these fields in a record batch. The codec is in the lowest three bits of its byte."""
 _GZIP = 1
 _GROUP_BYTES = 96 * 1024
-"""So many bytes of batches are inflated at once."""
+"""Batches are inflated in groups of about this many compressed bytes."""
 _MAX_INFLATED = 2 * 1024 * 1024
-"""A group ends once it inflates to so many bytes, and a batch that has more is left to the client. Gzip can
-grow a thousandfold."""
+"""A group of batches ends once it would inflate to this many bytes. A larger single batch is left to the
+Kafka client. Gzip data can grow a thousandfold."""
 
 
 def inflate_ahead(batches: Iterable[BatchBytes]) -> Iterator[BatchBytes]:
-    """Yields each batch, as a rule without gzip. Its checksum is wrong then: check it before.
+    """Yields the batches, decompressed if possible. That invalidates their checksums, so verify those first.
 
-    The first ones are inflated in the caller's thread, so that a few new records wait for no other.
+    The first group is inflated in the caller's thread, so that a small fetch need not wait for a thread.
     """
     groups = _in_groups(batches)
     ready = _inflate(next(groups, []))
@@ -43,7 +43,7 @@ def inflate_ahead(batches: Iterable[BatchBytes]) -> Iterator[BatchBytes]:
 
 @cache
 def _thread_of(_process: int) -> ThreadPoolExecutor:
-    """A forked process does not have its parent's thread, and would wait for it for ever."""
+    """Returns the inflating thread of a process. After a fork, the parent's executor would hang for ever."""
     return ThreadPoolExecutor(1, "inflate")
 
 
@@ -62,7 +62,7 @@ def _in_groups(batches: Iterable[BatchBytes]) -> Iterator[list[BatchBytes]]:
 
 
 def _size_to_inflate(batch: BatchBytes) -> int:
-    """The size of a batch's records, with which a gzip member ends; 0 for a batch that is left as it is."""
+    """Returns a batch's uncompressed size from its gzip trailer, or 0 if the batch is not to be inflated."""
     if batch[_MAGIC] != 2 or batch[_CODEC] & 7 != _GZIP:
         return 0
     size = int.from_bytes(batch[-4:], "little")
@@ -70,7 +70,8 @@ def _size_to_inflate(batch: BatchBytes) -> int:
 
 
 def _inflate(batches: Sequence[BatchBytes]) -> Sequence[BatchBytes]:
-    """Leaves them as they are where anything is unusual: the Kafka client reads them, or says why not."""
+    """Decompresses the batches. If anything is unusual, returns them unchanged for the Kafka client to read
+    or report."""
     sizes = {index: size for index, batch in enumerate(batches) if (size := _size_to_inflate(batch))}
     if not sizes:
         return batches

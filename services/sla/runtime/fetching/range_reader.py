@@ -1,4 +1,4 @@
-"""Reads many short ranges of records over one connection, blocking."""
+"""A blocking reader for many short ranges of records over one Kafka connection."""
 
 from __future__ import annotations
 
@@ -13,11 +13,12 @@ from shared.settings import KafkaSettings
 from shared.topics import Topic
 
 _FETCH_BYTES = 256 * 1024
-"""Little is fetched beyond a range. The broker sends a longer batch all the same, if it is the first."""
+"""The fetch size, which is small so that little is read beyond a range. The broker still sends a larger batch
+if it is the first of a fetch."""
 
 
 class RangeReader:
-    """Reads one range at a time: a range that is begun ends the one before."""
+    """Reads ranges of Kafka records, one range at a time. Starting a new range ends the previous one."""
 
     def __init__(self, settings: KafkaSettings, reader: TopicReader, run: RunCoroutine) -> None:
         self.settings = settings
@@ -25,8 +26,8 @@ class RangeReader:
         self._run = run
 
     def ends(self, *topics: Topic) -> dict[Topic, dict[int, int]]:
-        """The offset at which each partition of `topics` ends. A topic that does not exist, or that we may
-        not see, has no partitions."""
+        """Returns the end offset of each partition of `topics`. A topic that does not exist, or that this
+        client may not see, has no partitions."""
         consumer = self._reader.consumer
         by_name = {self.settings.topic(topic): topic for topic in topics}
         places = self._run(list_partitions(consumer, by_name))
@@ -36,13 +37,13 @@ class RangeReader:
         return ends
 
     def starts(self, topic: Topic, partitions: Iterable[int]) -> dict[int, int]:
-        """The first offset that the broker has of each of these partitions, which must exist."""
+        """Returns the oldest offset that the broker still has in each partition, which must exist."""
         places = [TopicPartition(self.settings.topic(topic), number) for number in partitions]
         starts = self._run(self._reader.consumer.beginning_offsets(places)) if places else {}
         return {place.partition: start for place, start in starts.items()}
 
     def read(self, topic: Topic, partition: int, start: int, end: int) -> Iterator[Record]:
-        """Yields the records from offset `start` up to `end`, without it. The partition must reach `end`."""
+        """Yields the records from offset `start` to `end` (exclusive). The partition must reach `end`."""
         if start < end:
             place = TopicPartition(self.settings.topic(topic), partition)
             yield from map(to_record, read_range(self.settings, self._reader, self._run, place, start, end))
@@ -50,7 +51,7 @@ class RangeReader:
 
 @contextmanager
 def open_range_reader(settings: KafkaSettings) -> Iterator[RangeReader]:
-    """Opens a reader. Raises like `shared.kafka.blocking_reader.read_topic`; after an error it cannot be used
-    again."""
+    """Opens a RangeReader, which is unusable after an error. Raises the same errors as
+    `shared.kafka.blocking_reader.read_topic`."""
     with open_blocking_reader(settings, _FETCH_BYTES) as (reader, run):
         yield RangeReader(settings, reader, run)

@@ -1,11 +1,11 @@
-"""Reads a busy topic in runs of records, without the client's work for each single one.
+"""Reads a busy topic in runs of consecutive records, to avoid the Kafka client's cost for each record.
 
-The client copies each record in Python, and the garbage collector then walks its headers: that costs more
-than to apply a probe result. A run keeps offsets, times and values, and decodes a record again if more of it
-is asked for. Positions, pauses and errors stay with the client and `TopicReader`.
+The client copies each record in Python, and the garbage collector then walks its headers. That costs more
+than applying a probe result. A run keeps only offsets, timestamps and values, and decodes a record again if
+other fields are needed. The client and `TopicReader` still handle positions, pauses and errors.
 
-This leans on the internals of aiokafka 0.14 (`PartitionRecords`), to which pyproject.toml holds it.
-tests/sla/test_record_runs.py compares the result with what the client's own way gives.
+This relies on the internals of aiokafka 0.14 (`PartitionRecords`), so pyproject.toml pins that version.
+tests/sla/test_record_runs.py compares the result with that of the unmodified client.
 """
 
 from __future__ import annotations
@@ -25,17 +25,17 @@ from services.sla.runtime.fetching.gzip_batches import BatchBytes, inflate_ahead
 from shared.kafka.topic_reader import KafkaRecord, TopicReader
 
 MAX_BYTES = 1024 * 1024
-"""A fetch takes no further records once their values have so many bytes."""
+"""A fetch takes no further records once their values total this many bytes."""
 _MAX_RECORDS = 1_000
-"""Where the caller names no limit."""
+"""The record limit of a fetch if the caller gives none."""
 _MAX_HELD = 4 * MAX_BYTES
-"""A run ends once its batches have so many bytes: keys and headers can be far longer than values."""
+"""A run ends once its batches total this many bytes. Keys and headers can be far longer than values."""
 
 
 class RecordRun(Struct, frozen=True):
-    """Committed records that follow each other in a partition: the offset, the time (ms) and the value of
-    each, which is empty for a tombstone. `size` is the length of all values. `find` returns the whole record
-    at one of the offsets."""
+    """Consecutive committed records of one partition, as parallel lists of offsets, timestamps (ms) and
+    values. A tombstone's value is empty. `size` is the total length of the values. `find` returns the whole
+    record at one of the offsets."""
 
     partition: int
     offsets: list[int]
@@ -46,7 +46,7 @@ class RecordRun(Struct, frozen=True):
 
     @classmethod
     def of(cls, record: KafkaRecord) -> RecordRun:
-        """The run that has one record."""
+        """Returns a run that contains only `record`."""
         value = record.value or b""
         return cls(
             record.partition, [record.offset], [record.timestamp], [value], len(value), lambda _: record
@@ -54,22 +54,22 @@ class RecordRun(Struct, frozen=True):
 
     @property
     def timestamp(self) -> int:
-        """That of the last record."""
+        """The timestamp (ms) of the run's last record."""
         return self.timestamps[-1]
 
     def record(self, index: int) -> KafkaRecord:
-        """One of the records, as the client hands it out."""
+        """Returns the whole record at `index` in the run, with its key and headers."""
         return self.find(self.offsets[index])
 
     def part(self, which: slice) -> RecordRun:
-        """The run of some of the records."""
+        """Returns a slice of this run as a new run."""
         offsets, timestamps, values = self.offsets[which], self.timestamps[which], self.values[which]
         return RecordRun(self.partition, offsets, timestamps, values, sum(map(len, values)), self.find)
 
 
 class RunReader(TopicReader):
-    """A reader whose batches hold a RecordRun for each partition in place of its records. A run ends where a
-    producer's batch does, so it may have more records than were asked for."""
+    """A reader that returns one RecordRun for each partition instead of single records. A run ends only at
+    the end of a producer's batch, so it may have more records than were asked for."""
 
     def __init__(self, consumer: AIOKafkaConsumer) -> None:
         super().__init__(consumer)
@@ -115,8 +115,8 @@ class _Unpacked:
         batch = self._decoder(data).next_batch()
         if (
             isinstance(batch, DefaultRecordBatch)
-            and batch.timestamp_type == 1  # the broker's time, which is the same for all
-            and batch.base_offset >= self._start  # it sends whole batches, wherever reading begins
+            and batch.timestamp_type == 1  # the broker's time, which all records of a batch share
+            and batch.base_offset >= self._start  # the broker sends whole batches, even if they begin earlier
             and len(values := [record.value or b"" for record in batch]) == batch.last_offset_delta + 1
         ):
             self.offsets += range(batch.base_offset, batch.next_offset)
@@ -159,10 +159,10 @@ class _Unpacked:
 
 
 def _unpack_runs(fetched: Any, most: int) -> Iterator[RecordRun]:
-    """Yields what the broker has sent of a partition. The client takes `next_fetch_offset` for its position,
-    so that moves only with a run that is handed out, and at the end.
+    """Yields the fetched records of one partition as runs. The Kafka client uses `next_fetch_offset` as its
+    position, so that offset advances only when a run is yielded, and at the end.
 
-    The error of a batch is raised once all records before it are handed out, so that the position names it.
+    A batch's error is raised after all earlier records are yielded, so that the position points at the batch.
     """
     end = fetched.next_fetch_offset
     failure: Exception | None = None
@@ -177,7 +177,7 @@ def _unpack_runs(fetched: Any, most: int) -> Iterator[RecordRun]:
                 if _is_committed_data(fetched, batch):
                     yield data
                 end = batch.next_offset  # compaction may have removed its last records
-        except Exception as error:  # this runs ahead of what is handed out
+        except Exception as error:  # raised later, because earlier batches are still to be yielded
             failure = error
 
     unpacked = _Unpacked(fetched)
@@ -203,8 +203,8 @@ def _unpack_runs(fetched: Any, most: int) -> Iterator[RecordRun]:
 
 
 def _is_committed_data(fetched: Any, batch: Any) -> bool:
-    """Whether a batch is neither a transaction's marker nor part of an aborted one. Call it for each batch,
-    in order."""
+    """Whether a batch is neither a transaction marker nor part of an aborted transaction. Call this for every
+    batch, in order."""
     if not batch.is_transactional:
         return not batch.is_control_batch
     fetched._consume_aborted_up_to(batch.base_offset)
