@@ -42,11 +42,11 @@ ReviewReason = Literal["unmeasured", "unconfirmed", "unpromised", "restated", "c
 - claim: the customer's claim awaits approval, and no other reason applies.
 """
 DECLINE = "decline"
-"""The `kind` of a `CreditDecision` that declines a credit, or takes that back."""
+"""The `kind` of a `CreditDecision` that declines a credit, or withdraws a decline."""
 PRICE = "price"
 """The `cause` of ledger entries that settle a price change, not an SLA credit (see price_settlement.py)."""
 UNDONE = "undone/"
-"""The entry that undoes a settlement by hand has that settlement's key after this prefix."""
+"""The key prefix of an entry that undoes a manual settlement. The key of that settlement follows."""
 
 
 class LedgerEntry(Struct, frozen=True):
@@ -90,7 +90,8 @@ class LedgerEntry(Struct, frozen=True):
     """Whether a claim began to wait for approval at this revision, and staff have not released it."""
     settlement_key: str | None = None
     decline_reason: str | None = None
-    """Set if this write-off changes how much is declined. It is empty if the decline is taken back."""
+    """The reason for a decline, if this write-off changes the declined amount. An empty string means that the
+    decline is withdrawn."""
     purpose: Purpose | None = None
     """What a settlement or a write-off is for. Other entries have None."""
     credit_note: str | None = None
@@ -98,8 +99,8 @@ class LedgerEntry(Struct, frozen=True):
     declined_revision: int | None = None
     """The last revision that the credit had when this entry changed how much of it is declined."""
     document_date: date | None = None
-    """The date on the other billing system's `document`, if billing was told. The latest date that is given
-    for a document holds for all of the credit's entries with that document."""
+    """The date on the other billing system's `document`, if known. The date that was given last for a
+    document applies to all of the credit's entries with that document."""
     is_renewed: bool = False
     """Whether the time to claim this revision runs from the decision of staff that made it claimable."""
 
@@ -136,8 +137,8 @@ class _Conditions(NamedTuple):
 
 
 class CreditBalance(Struct, frozen=True):
-    """The balance of one credit, in hundredths. Its `number` is that of its first ledger entry, so later
-    credits have higher ones."""
+    """The balance of one credit, in hundredths. `number` is the sequence number of the credit's first ledger
+    entry, so later credits have higher numbers."""
 
     account: str
     subscription: str
@@ -174,14 +175,14 @@ class CreditBalance(Struct, frozen=True):
     conditions: tuple[_Conditions, ...] = ()
     """The conditions of each revision whose total was not zero, in the order of the revisions."""
     owed: Amount = Amount(0)
-    """The unpaid part of a forfeiting credit that does not lapse, because an invoice had room for it or the
-    subscription has a successor. Only `read_with_owed` fills it in."""
+    """The unpaid amount that is still owed although the credit `forfeits`, because an invoice could have
+    deducted it or the subscription has a successor. Only `read_with_owed` fills it in."""
     has_claim_hold: bool = False
-    """Whether staff have yet to approve the claim. Unlike `awaits_approval`, this outlasts a decline."""
+    """Whether staff have yet to approve the claim. Unlike `awaits_approval`, a decline leaves it set."""
     declined: Amount = Amount(0)
     """The amount that staff have declined. It is not part of `written_off`, which an invoice may deduct."""
     decline_reason: str | None = None
-    """The reason while a decline stands, even if the credit has since fallen so far that `declined` is 0."""
+    """Why staff declined the credit, or None. It stays set even if a revision lowers `declined` to 0."""
     declined_revision: int = 0
     """The revision at which the decline last changed. A restore books the decline before that revision."""
 
@@ -198,7 +199,7 @@ class CreditBalance(Struct, frozen=True):
 
     @property
     def open_at_end(self) -> Amount:
-        """The part of the open amount that outlasts the subscription."""
+        """The part of the open amount that is not forfeited when the subscription ends."""
         return min(self.open, self.owed) if self.forfeits else self.open
 
     @property
@@ -243,7 +244,7 @@ class CreditBalance(Struct, frozen=True):
 
     @property
     def is_declined(self) -> bool:
-        """The earlier name of `is_unpromised_write_off`. It says nothing about `declined`."""
+        """An old alias of `is_unpromised_write_off`. It is unrelated to the field `declined`."""
         return self.is_unpromised_write_off
 
     @property

@@ -1,5 +1,5 @@
-"""What the ledger must know of batches: a credit with an open line is settled by that line only, and a
-restore brings the lines back."""
+"""The ledger's rules for batches, which export credits to another billing system as credit notes. A credit in
+an open batch can be settled only by its line in that batch, and a restore recreates the lines."""
 
 from __future__ import annotations
 
@@ -61,8 +61,8 @@ def _mark_reversed(connection: Connection, credit: str, amount: int, document: s
 
 
 def restore_line(connection: Connection, event: BillingEvent) -> None:
-    """Repeats what a lost `event` did to a batch. This does not wait for the ledger to have the credit
-    again, so that the credit is never offered for a second batch."""
+    """Applies an `event` that a restore has recovered to the lines of its batch. This does not wait until the
+    ledger has the credit again, so that the credit is never offered for a second batch."""
     if isinstance(event, CreditSettled):
         _mark_settled(connection, event.credit, event.amount, event.document)
         _mark_reversed(connection, event.credit, event.amount, event.document)

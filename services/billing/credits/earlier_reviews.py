@@ -1,4 +1,4 @@
-"""Keeps the reviews of credits before they change, so that the holds of a past day can still be read."""
+"""Records the history of credits' reviews, so that the holds of a past day can still be read."""
 
 from __future__ import annotations
 

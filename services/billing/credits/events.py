@@ -74,7 +74,7 @@ def publish_all_approved(
         earlier, revision = approved[balance.subscription, balance.credit], max(balance.revisions)
         total = before = sum(int(one.amount) for one in earlier)
         if _may_be_approved(balance) and all(one.revision <= revision for one in earlier):
-            # With nothing open a credit is not `held`, but a restore would take its approval for a release.
+            # A credit with nothing open is not `held`, but a restore would read an approval as a release.
             is_decided = decision or balance.settled
             is_unreleased = balance.has_claim_hold or (is_decided and balance.needs_release)
             is_waiting = balance.is_unclaimed or balance.held or is_unreleased
@@ -99,7 +99,7 @@ def publish_all_approved(
 
 
 def name_author(author: str | None) -> str | None:
-    """Returns `author` as events name them. Events are never erased, so a contact is only "customer"."""
+    """Returns the author for an event: "customer" for a contact, because events can never be erased."""
     return "customer" if author and author.startswith(CONTACT_PREFIX) else author or None
 
 
@@ -163,7 +163,7 @@ def _settled_by(document: str, entry: Mapping[str, Any]) -> SettledBy | None:
     if entry["kind"] != "settlement":
         return "void" if entry["kind"] == "reversal" else "invoice"
     if entry["purpose"] == "offset":
-        return None  # nobody paid anything, and a new value would stop programs that know only the old ones
+        return None  # nothing was paid, and a new value would break consumers that know only the old ones
     if entry["settlement_key"].startswith(f"{RESTORED}line/{document}/"):
         return "invoice"
     if entry.get("document") is not None:

@@ -1,7 +1,7 @@
 """Gives goodwill credits, takes them back, and books them again after a restore.
 
 The SLA service does not know these credits, so they count towards no cap. In the ledger they are ordinary
-credits: the first revision gives one, and the second takes it back.
+credits: revision 1 gives the goodwill, and revision 2 takes it back.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ def plan_goodwill(
     connection: Connection, request: GiveGoodwill, now: Instant, zone: str
 ) -> tuple[list[ReceivedCredit], bool]:
     """Returns the credits that `request` gives, and whether they are booked already. Raises NotFound for an
-    unknown subscription, Conflict if the key gave something else, and InvalidRequest."""
+    unknown subscription, Conflict if the request's key was used for other goodwill, and InvalidRequest."""
     name = sha256(request.goodwill.encode()).hexdigest()[:12]  # customers see the id, but not the key
     earlier = read_given_together(connection, name)
     now = Instant(earlier[0].booked_at) if earlier else now
@@ -87,8 +87,9 @@ def plan_goodwill(
 def _compute_amount(
     connection: Connection, subscription: Subscription, request: GiveGoodwill, day: date
 ) -> Amount:
-    """The monthly fee is the price on the day of service nearest to `day`, divided by its term's months, plus
-    the usage fee of that day's month."""
+    """Returns a subscription's goodwill: the requested amount, or the requested percentage of the monthly
+    fee. That fee is the price per month on the day of service nearest to `day`, plus the usage fee of that
+    month."""
     unit = 1 if has_minor_unit(subscription.started.currency) else 100
     if request.percent is not None:
         last_day = (subscription.ends_on or date.max) - timedelta(days=1)
@@ -125,6 +126,6 @@ def restore_goodwill(engine: Engine, event: CreditApproved, by: CreditDecision, 
             revision = _give(event.account, event.currency, event.subscription, event.credit, by)
             revision = replace(revision, was_held=not event.amount)
         else:
-            book_restored_events(connection, event.subscription, event.credit)  # such as its release
+            book_restored_events(connection, event.subscription, event.credit)  # for example, its release
             revision = plan_withdrawal(connection, event.credit, by)
         book_restored(connection, replace(revision, is_backdated=True), by.at, limits)

@@ -146,7 +146,7 @@ _entry_columns: list[ColumnElement[Any]] = [
     _derived[name].label(name) if name in _derived else ledger_entries.c[name]
     for name in LedgerEntry.__struct_fields__
 ]
-# Every draft runs this, and building a statement takes longer than running it.
+# Built once, because every draft invoice runs this query, and building it takes longer than running it.
 _ENTRIES = (
     select(*_entry_columns)
     .outerjoin_from(ledger_entries, limit_checks, CHECK_OF_ENTRY)
@@ -157,7 +157,7 @@ _ENTRIES = (
     .where(ledger_entries.c.subscription.in_(bindparam("ids", expanding=True)))
     .order_by(ledger_entries.c.sequence)
 )
-# With the plain column, SQLite may look every pair of a subscription and a credit up in an index.
+# Without `concat`, SQLite may search an index for every combination of subscription and credit.
 _ENTRIES_OF_CREDITS = _ENTRIES.where(
     ledger_entries.c.credit.concat("").in_(bindparam("credits", expanding=True))
 )
@@ -217,8 +217,8 @@ def read_unreleased_entries(
 
 class ReceivedCredit(Struct, frozen=True):
     """A credit revision to book. `record` is the raw Kafka record that it was decoded from, and `origin` is
-    the record's position in Kafka. Goodwill comes from a `decision` instead, and `was_held` says that a limit
-    held it before a restore. `renewal` is the last day for a claim that the record's header offers.
+    the record's position in Kafka. `renewal` is the renewed claim deadline from the record's header. Goodwill
+    has a `decision` instead of a Kafka record, and `was_held` means that a limit held it before a restore.
 
     `is_backdated` means that a restore books the revision at its original time. Recovered events with a later
     time then keep waiting, and the caller must book them.
@@ -277,7 +277,7 @@ def book_credits(
         declined = select(ledger_entries.c.credit).where(ledger_entries.c.credit.in_(ids), IS_DECLINE)
         restated = {one.credit.credit for one in received if is_restatement(one.credit)}
         restated.update(find_restated(connection, [one.credit for one in received]))
-        keep_reviews(connection, restated, now)  # `hold_restated` replaces them
+        keep_reviews(connection, restated, now)  # `hold_restated` replaces their reviews
         singly = restated.union(connection.scalars(_RESTORED.union(declined), {"credits": ids}))
         for is_single, group in groupby(received, lambda one: one.credit.credit in singly):
             if is_single:
@@ -301,9 +301,9 @@ def book_credits(
 
 
 def book_quarantined(engine: Engine, id: int, resolution: str, clock: Clock, review: bool = False) -> None:
-    """Accepts the new total of a restated credit, which is a credit that changed rules have recalculated. The
-    function takes the credit out of quarantine, and books one more revision that brings the ledger to the new
-    total. The daily limits do not apply to that revision.
+    """Accepts the new total of a quarantined credit that was restated (recalculated under changed rules).
+    Takes the credit out of quarantine, and books one more revision that brings the ledger to the new total.
+    The daily limits do not apply to that revision.
 
     Raises NotFound for an unknown `id`, and InvalidRequest if the credit is in quarantine for another reason.
     Raises Conflict if a later total is in quarantine, or if the credit contradicts the ledger in more than
@@ -364,8 +364,8 @@ def book_restored(
 
 
 def publish_restored(connection: Connection, subscription: str, credit: str, now: Instant) -> None:
-    """Publishes how much of a credit invoices may deduct, unless recovered events of the credit are still
-    to be booked. Until then, the credit's balance is out of date."""
+    """Publishes how much of a credit invoices may deduct. Does nothing while events that a restore has
+    recovered for the credit are still unbooked, because its balance is then out of date."""
     if not connection.scalar(_RESTORED, {"credits": [credit]}):
         publish_credit(connection, subscription, credit, lambda: now)
 

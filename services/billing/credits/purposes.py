@@ -1,6 +1,6 @@
-"""What a settlement in the ledger is for.
+"""The purposes of settlements in the ledger, such as a payment or a write-off.
 
-The ledger stores this in the field `purpose`. Its `note` is for people, and its key only prevents repeats.
+An entry stores this in `purpose`. Its `note` is only for people, and its key only prevents duplicates.
 """
 
 from __future__ import annotations
@@ -44,8 +44,8 @@ _WRITE_OFFS = {REVERSED_NOTE: "write-back", UNPROMISED_NOTE: "unpromised"}
 
 
 def infer_purpose(key: str, note: str) -> dict[str, Any]:
-    """Returns `purpose` and its related fields for a settlement from a program that was written for release
-    0.5.0 or earlier, and so gives only a key and a note."""
+    """Infers `purpose` and its related fields from a settlement's key and note. Programs that were written
+    for release 0.5.0 or earlier give only these two."""
     if key.startswith("write-off/decline/"):
         return {"purpose": "decline", "declined_revision": int(key.rpartition("/")[2])}
     if key.startswith("write-off/"):

@@ -65,7 +65,7 @@ def find_quiet_periods(
     """Returns the current quiet period of each subscription that is in a quiet period. A quiet period ends
     `minutes` after its last change, and at the latest one day after its first change."""
     ids, pause_ms = list(subscriptions) if minutes else [], minutes * MINUTE
-    # Another instance's clock may be a little ahead; one that was years ahead must not stop anything.
+    # Allow for another instance's clock being slightly ahead, but ignore changes dated far in the future.
     window = {"since": now - _LONGEST_MS - pause_ms, "until": now + pause_ms}
     periods: dict[str, QuietPeriod] = {}
     last_change: dict[str, Instant] = {}

@@ -81,7 +81,7 @@ def book_restored_events(
         restore_decline(connection, event, row.sequence)
     is_ahead = any(isinstance(one, CreditApproved) and one.revision > revision for one in events)
     if is_ahead and is_restated(connection, credit):
-        return False  # the database has lost the revision that a person booked, and only they can repeat it
+        return False  # the database has lost a revision that staff booked, and only staff can book it again
     is_approved = False
     for row, event in zip(waiting, events, strict=True):
         if isinstance(event, CreditApproved):
@@ -103,8 +103,8 @@ def book_restored_events(
 
 
 def restore_decline(connection: Connection, event: CreditApproved | CreditSettled, sequence: int) -> None:
-    """Books the decline in `event`, if any, as soon as the ledger has a revision of its credit. The credit
-    then counts as incomplete until the declined revision is booked, so nothing pays it meanwhile."""
+    """Books the decline in a recovered `event`, if it has one and the ledger has any revision of its credit.
+    The credit counts as incomplete until the declined revision is booked, so it is not paid meanwhile."""
     if isinstance(event, CreditApproved) and event.decision and event.decision.kind == DECLINE:
         last = select(func.max(ledger_entries.c.revision)).filter_by(credit=event.credit)
         if revision := connection.scalar(last):
@@ -171,8 +171,8 @@ def _release(
 def _find_unclaimed(
     connection: Connection, event: CreditApproved, is_waiting: bool = False
 ) -> Row[Any] | None:
-    """Returns the claim deadline of the revision in `event` if the database lacks its claim. The revision
-    must need a claim, unless the event says that a claim `is_waiting`."""
+    """Returns a row with `claim_until` if the revision in `event` needs a claim that the database lacks, and
+    otherwise None. With `is_waiting`, the event proves that there was a claim, even if none was needed."""
     c, claim = ledger_entries.c, claims.c
     is_approval = (c.total == event.total) | (event.amount > 0)  # a declined part is not in the event's total
     accepted = select(claim.sequence).filter_by(subscription=event.subscription, credit=event.credit)
@@ -190,7 +190,7 @@ def _claim(
     waiting: CreditDecision | None = None,
 ) -> None:
     """Recreates a claim that the restored database has lost. If the revision that `event` approved needs a
-    claim, the customer must have made one. Only a `waiting` claim's date can be recovered.
+    claim, the customer must have made one. The claim's date is known only if it was `waiting` for approval.
 
     If staff caused the approval, the claim gets the date of the booking. Otherwise the time on hold would
     count as the customer's delay, which can make the credit lapse. A claim can be recorded after its deadline
@@ -226,7 +226,7 @@ def _settle(
     at: Instant,
     author: str | None,
 ) -> None:
-    entry: dict[str, Any] = {"author": author}  # not whoever has caused the event to be booked now
+    entry: dict[str, Any] = {"author": author}  # the event's author, not the user of the current request
     if (deduction := find_voided_deduction(connection, event) if by == "void" else None) is not None:
         of_line = {"invoice": deduction.invoice, "invoice_line": deduction.invoice_line}
         entry |= {"kind": "reversal", "reverses": deduction.sequence, **of_line}
@@ -268,7 +268,7 @@ def _describe(event: CreditSettled, by: SettledBy | None) -> tuple[str | None, s
         case "other-system":
             return event.settlement or document, f"deducted by {document}", document, "payment"
         case _ if document.startswith(f"{_OFFSET}{event.credit}/"):
-            # Its key has the number of an entry, which will be used again.
+            # The offset's key contains a ledger entry's number, which the restored database will reuse.
             return None, OFFSET_NOTE, None, "offset"
         case "hand":
             return document, "settled by hand before the database was restored", None, "payment"

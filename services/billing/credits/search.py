@@ -76,7 +76,7 @@ def _has_status(status: CreditStatus, today: date) -> ColumnElement[bool]:
     )
     open_amount = sum_open(c.subscription, c.credit)
     conditions: dict[CreditStatus, ColumnElement[bool]] = {
-        # With a list of subscriptions and one of credits, the database would try every pair.
+        # Match by entry: with lists of subscriptions and of credits, the database would try every pair.
         "claimable": c.sequence.in_(_first_entries(UNCLAIMED_CREDITS).where(~is_expired(today))),
         "expired": c.sequence.in_(_first_entries(UNCLAIMED_CREDITS).where(is_expired(today))),
         "held": c.sequence.in_(_first_entries(HELD_CREDITS)),

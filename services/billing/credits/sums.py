@@ -108,7 +108,7 @@ _beyond_limit = (
         null().label("review"),
     )
     .join_from(limit_checks, ledger_entries, CHECK_OF_ENTRY)
-    # SQLite would walk through the whole ledger, because that is in the order of the groups.
+    # Without the IN list, SQLite would scan the whole ledger, whose index is in the order of the groups.
     .where(
         IS_HELD,
         _entry.sequence.in_(select(_check.entry).where(_check.hold_reason.is_not(None)).correlate(None)),

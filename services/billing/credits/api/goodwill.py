@@ -39,10 +39,10 @@ def goodwill_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> APIRo
 
     @routes.post("/goodwill", response_model=GoodwillResponse)
     def give(body: GiveGoodwill) -> dict[str, Any]:
-        """Gives a goodwill credit to each of the subscriptions, or to none if the request is refused."""
+        """Gives a goodwill credit to each of the subscriptions. A refused request gives no credits."""
         with (read_transaction if body.dry_run else write_transaction)(engine) as connection:
             if not body.dry_run:
-                # Nobody else knows these credits yet, and PostgreSQL could not lock every subscription.
+                # Subscriptions are not locked: the credits are new, and PostgreSQL cannot hold so many locks.
                 lock_bookings(connection)
             now, is_first = clock(), not connection.scalar(select(GIVEN.exists()))
             planned, is_repeat = plan_goodwill(connection, body, now, limits.zone)
@@ -59,8 +59,8 @@ def goodwill_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> APIRo
 
     @routes.post("/goodwill/withdrawals", response_model=GoodwillResponse)
     def withdraw(body: WithdrawGoodwill) -> dict[str, Any]:
-        """Takes goodwill back, and lists the credits that were not taken back before. What the customer has
-        received is offset against later credits, as after a correction."""
+        """Withdraws goodwill, and lists the credits that this request withdrew. Any amount that the customer
+        has already received is offset against later credits, as after a correction."""
         with read_transaction(engine) as connection:
             if read_credit(connection, body.credit)[0].cause != GOODWILL:
                 raise InvalidRequest(f"{body.credit} is not goodwill; see `garant credit decline`")
@@ -80,7 +80,7 @@ def goodwill_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> APIRo
 
     @routes.get("/goodwill", response_model=GoodwillSums)
     def sum_up(first: AnyId = "0000-01", last: AnyId = "9999-12", account: AnyId | None = None) -> Any:
-        """Sums the goodwill given from the month `first` to `last`, unless taken back or declined."""
+        """Sums the goodwill given from the month `first` to `last`, without withdrawn or declined amounts."""
         total = Counter[str]()
         months, accounts = defaultdict[str, Counter[str]](Counter), defaultdict[str, Counter[str]](Counter)
         query = select(*ledger_entries.c["account", "period", "currency", "amount"])

@@ -97,7 +97,7 @@ def ledger_routes(
 
     @routes.post("/settlements/undo", status_code=204)
     def undo(body: UndoSettlement) -> None:
-        """Undoes a settlement by hand, once, so that its amount is open again."""
+        """Undoes a manual settlement, so that its amount is open again. Repeating this has no effect."""
         undo_settlement(engine, body.credit, body.entry, body.author, body.reason, clock)
 
     @routes.post("/subscriptions/{subscription}/releases", response_model=list[CreditResponse])

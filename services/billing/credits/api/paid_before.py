@@ -49,8 +49,9 @@ def paid_before_routes(engine: Engine, clock: Clock, connector: Connector | None
 
     @routes.post("/paid-before")
     def mark(body: MarkAsPaid) -> MarkedAsPaid:
-        """Settles each credit by hand, without releasing or claiming it, so that nothing can deduct it in
-        between. A credit is skipped if its unpaid amount has changed, or if it cannot be settled."""
+        """Marks credits as paid before Garant was used. They are settled without being released or claimed,
+        so no invoice can deduct them in between. A credit is skipped if its unpaid amount has changed, or if
+        it cannot be settled."""
         marked, skipped = [], {}
         for credit, seen in body.credits.items():
             key = f"paid-before/{body.settlement}/{sha256(credit.encode()).hexdigest()[:16]}"

@@ -30,7 +30,7 @@ def review_routes(
 ) -> APIRouter:
     """Builds the routes with which staff list and resolve held, unsettled and quarantined credits."""
     routes = APIRouter(tags=["review"])
-    last_held = ChangeCache[tuple[list[HeldCredit], int]]()  # Today asks for them
+    last_held = ChangeCache[tuple[list[HeldCredit], int]]()  # the console's start page requests these
 
     @routes.get("/held", responses=PAGED, response_model=list[HeldCreditResponse])
     def held(page: Annotated[PageByNumber, Query()], cut: CutPage, response: Response) -> list[HeldCredit]:
@@ -52,7 +52,8 @@ def review_routes(
     @routes.post("/releases")
     def release_several(body: ReleaseCredits) -> ReleasedResponse:
         """Releases several held credits, which may belong to different subscriptions. A credit is skipped if
-        it is no longer held, if its held amount differs from the request's, or if its claim waits."""
+        it is no longer held, if its held amount differs from the request's, or if its claim awaits
+        approval."""
         amounts = {credit: parse_amount(amount) for credit, amount in body.credits.items()}
         released = release_credits(engine, amounts, body.release, body.author, body.reason, clock)
         return ReleasedResponse(credits=released)

@@ -1,4 +1,4 @@
-"""The part of billing's HTTP API that is about claims."""
+"""The routes of billing's HTTP API for claims."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from shared.web.api import AnyId
 
 
 def claim_routes(engine: Engine, clock: Clock, zone: str, review: bool = False) -> APIRouter:
-    """Records and lists claims."""
+    """Builds the routes that record and list claims. With `review`, claims need staff approval."""
     routes = APIRouter(tags=["credits"])
 
     @routes.post("/subscriptions/{subscription}/claims", response_model=list[CreditResponse])
@@ -48,14 +48,13 @@ def claim_routes(engine: Engine, clock: Clock, zone: str, review: bool = False) 
 
     @routes.get("/accounts/{account}/early-claims")
     def early_claims(account: AnyId) -> list[EarlyClaim]:
-        """Lists an account's claims that came before their credits, oldest first."""
+        """Lists the claims that an account made before their credits were granted, oldest first."""
         with read_transaction(engine) as connection:
             return list_early_claims(connection, account)
 
     @routes.post("/claim-deadlines/preview")
     def preview_deadlines(body: ProposedRenewals) -> list[ProposedDeadline]:
-        """Shows the last days for claims that credits would get if they were booked now. Nothing is
-        booked."""
+        """Previews the claim deadlines that credits would get if they were booked now. Nothing is booked."""
         today, found = local_date(clock(), zone), []
         try:
             revisions = [(decode_credit(record.encode()), renewal) for record, renewal in body.revisions]

@@ -81,7 +81,8 @@ def publish_claimed(connection: Connection, balances: Sequence[CreditBalance], n
 def hold_claim(
     connection: Connection, balance: CreditBalance, author: str, asked_on: date, now: Instant
 ) -> CreditBalance:
-    """Holds a claimed credit, publishes the claim so that a restore finds it, and returns the new balance."""
+    """Holds a claimed credit until staff approve the claim, and returns the new balance. The claim is
+    published, so that a restore can recover it."""
     hold_revision(connection, balance.credit, max(balance.revisions))
     held = replace(balance, has_claim_hold=True, review=balance.review or "claim")
     author = name_author(author) or ""  # events are never erased, so they quote nothing from the claim
@@ -108,7 +109,7 @@ def _counts_for(
     if "response" in (cause, balance.cause):
         return bool(series.get(claim.made_for or claim.credit, set()) & series.get(balance.credit, set()))
     if balance.cause == "outage":
-        # Instants are written so that their texts are in the order of time.
+        # Formatted instants sort chronologically, so they can be compared as text.
         if (dates := period_dates(period)) and not claim.accepted and claim.author.startswith(CONTACT_PREFIX):
             start, end = (format_instant(day_start(day, zone)) for day in dates)
             overlaps = max(start, balance.period) < min(end, outage_ends.get(balance.credit, ""))

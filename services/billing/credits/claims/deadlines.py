@@ -1,9 +1,9 @@
-"""Decides the last day for a claim where it is later than the credit's calculation states.
+"""Extends a credit's claim deadline beyond the date in its calculation, when the customer is owed more time.
 
 The SLA service derives the deadline from the end of the period or outage. A correction or an exclusion must
-not shorten it, although an outage whose start has moved earns a credit with another id. And a credit that
-such a decision first makes claimable gets the full time, which the SLA service offers as a renewed deadline.
-Only the ledger knows which deadline and which chance to claim the customer had before.
+not shorten it, even if it moves an outage's start and so creates a credit with a new id. If such a decision
+makes a credit claimable for the first time, the customer gets the full time, which the SLA service offers as
+a renewed deadline. Billing decides, because only its ledger has the customer's earlier deadlines.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ Deadlines = list[BookedRevision]
 
 
 def read_renewal(headers: Mapping[str, str]) -> date | None:
-    """The renewed deadline in the headers of a record of sla.credits, if there is one that can be read."""
+    """Returns the renewed claim deadline in a credit record's headers, or None if there is no valid one."""
     try:
         return date.fromisoformat(headers.get(CLAIM_UNTIL, ""))
     except ValueError:
@@ -47,7 +47,7 @@ def read_renewal(headers: Mapping[str, str]) -> date | None:
 
 
 def read_deadlines(connection: Connection, credits: Sequence[Credit]) -> defaultdict[str, Deadlines]:
-    """The booked revisions of each subscription that has a credit to be claimed among `credits`."""
+    """Returns the booked revisions by subscription, for subscriptions whose new `credits` need a claim."""
     found, c = defaultdict[str, Deadlines](list), ledger_entries.c
     if ids := {one.subscription for one in credits if "claim" in one.calculation}:
         zone = accepted_terms(connection).zone
@@ -65,8 +65,9 @@ def keep_deadline(
 ) -> dict[str, Any]:
     """Returns the conditions of a revision that is booked `today`, and adds the revision to `booked`.
 
-    Its deadline is the latest of these: its own, that of any revision that an outage credit replaces, one
-    that was renewed before, and the offered `renewal` if the customer had no chance to claim the credit.
+    The claim deadline is the latest of: the revision's own deadline, any earlier renewed deadline, the
+    deadlines of the revisions that an outage credit replaces, and `renewal` if the customer had no chance to
+    claim the credit before.
     """
     conditions, is_renewed = read_conditions(credit), False
     if until := conditions.get("claim_until"):
@@ -103,7 +104,7 @@ def _replaces(outage: Credit, earlier: Credit, zone: str) -> bool:
         return False
     if (outage.terms, outage.calculation.get("plan")) != (earlier.terms, earlier.calculation.get("plan")):
         return False  # undoing a mistaken change of plan also undoes its deadline
-    if dates := period_dates(earlier.period):  # an outage that has become long leaves its period's credit
+    if dates := period_dates(earlier.period):  # a long outage moves out of its period's uptime credit
         is_added = outage.amount == outage.total and outage.journal.offset > earlier.journal.offset
         return is_added and dates[0] <= (credit_day(outage.period, zone) or date.min) < dates[1]
     return _overlap(outage, earlier)

@@ -128,7 +128,7 @@ def list_claims(connection: Connection, subscription: str) -> Sequence[Row[Any]]
 
 
 def list_early_claims(connection: Connection, account: str) -> list[EarlyClaim]:
-    """The account's claims that came before their credits, the one with the earliest date first."""
+    """Returns the claims that the account made before their credits were granted, oldest first."""
     c, own = claims.c, select(subscriptions.c.subscription).filter_by(account=account)
     early = select(*c["subscription", "credit", "asked_on"]).where(c.subscription.in_(own), ~c.accepted)
     rows = connection.execute(early.order_by(c.asked_on, c.sequence))

@@ -20,8 +20,8 @@ def decline_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.post("/declines")
     def decline(body: DeclineCredits) -> DeclinedResponse:
-        """Declines what the customer has not yet received of the credits, and returns the ids of those that
-        it changed. Without a `reason`, it declines only credits that are held as never promised."""
+        """Declines the unpaid part of each credit, and returns the ids of the changed credits. Without a
+        `reason`, only credits that are held because they were never promised are declined."""
         if body.reason is None:
             return DeclinedResponse(credits=decline_credits(engine, body.credits, body.author, clock))
         seen = {one: parse_amount(body.amounts[one]) if one in body.amounts else None for one in body.credits}
@@ -30,7 +30,7 @@ def decline_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.post("/declines/withdrawals")
     def withdraw_declines(body: WithdrawDeclines) -> DeclinedResponse:
-        """Takes the declines of the credits back, and returns the ids of those that were declined."""
+        """Withdraws the declines of the given credits, and returns the ids of the credits that changed."""
         credits = decide_declines(engine, dict.fromkeys(body.credits), body.author, "", clock)
         return DeclinedResponse(credits=credits)
 
@@ -44,7 +44,8 @@ def credit_review_routes(engine: Engine, clock: Clock, zone: str) -> APIRouter:
 
     @routes.get("/accounts/{account}/credit-reviews")
     def show_reviews(account: AnyId) -> CreditReviews:
-        """Lists the credits that are held because of their evidence, or were released in spite of it."""
+        """Lists the account's credits that are held because of unconfirmed outages or unmeasured time, and
+        the credits that staff released despite unconfirmed outages."""
         with read_transaction(engine) as connection:
             return read_credit_reviews(connection, account, local_date(clock(), zone))
 

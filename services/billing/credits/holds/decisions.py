@@ -35,9 +35,9 @@ def decline_credits(engine: Engine, credits: Collection[str], author: str, clock
 def decide_declines(
     engine: Engine, credits: Mapping[str, Amount | None], author: str, reason: str, clock: Clock
 ) -> list[str]:
-    """Declines all that the customer has not received of each credit, or takes the declines back if `reason`
-    is empty. Returns the ids of the credits that changed. Raises NotFound, and Conflict if a credit is
-    incomplete or the amount to decline is not the expected one in `credits`."""
+    """Declines the unpaid part of each credit, or withdraws the declines if `reason` is empty. Returns the
+    ids of the changed credits. `credits` maps each id to its expected unpaid amount, or None for any amount.
+    Raises NotFound for an unknown credit, and Conflict if a credit is incomplete or its amount differs."""
     changed = []
     with write_transaction(engine) as connection:
         lock_names(connection, {credit_subscription(one) for one in credits})

@@ -1,4 +1,4 @@
-"""Finds the credits whose holds and releases decide which of a customer's figures are under review."""
+"""Finds a customer's held and released credits, which decide whether uptime figures are under review."""
 
 from __future__ import annotations
 
@@ -15,8 +15,9 @@ _MAX_REVIEWS = 200
 
 
 def read_credit_reviews(connection: Connection, account: str, today: date) -> CreditReviews:
-    """The account's latest credits whose evidence is in doubt, and those that staff have released in spite of
-    unconfirmed outages. The other holds, such as a daily limit, doubt an amount and not its evidence."""
+    """Returns the account's latest credits that are held because of unconfirmed outages or unmeasured time,
+    and the credits that staff have released despite unconfirmed outages. Other holds, such as a daily limit,
+    are left out, because they question only the amount."""
     entry, mark = ledger_entries.c, unconfirmed_credits.c
     own = select(subscriptions.c.subscription).filter_by(account=account)
     reviews = connection.execute(UNDER_REVIEW.where(entry.subscription.in_(own)).order_by(entry.sequence))
@@ -24,7 +25,8 @@ def read_credit_reviews(connection: Connection, account: str, today: date) -> Cr
     if held:  # nobody can release a declined, settled or expired credit, so its review would never end
         unclaimed = UNCLAIMED_CREDITS.c.credit
         expired = set(connection.scalars(select(unclaimed).where(unclaimed.in_(held), is_expired(today))))
-        ended = entry.kind == "settlement", sum_open(entry.subscription, entry.credit) == 0  # or a decline
+        # A decline is stored as a settlement too.
+        ended = entry.kind == "settlement", sum_open(entry.subscription, entry.credit) == 0
         closed = expired.union(connection.scalars(select(entry.credit).where(entry.credit.in_(held), *ended)))
         held = [credit for credit in held if credit not in closed]
     query = (

@@ -144,7 +144,7 @@ def release_credits(
     A claim that awaits approval is skipped too, so that it does not pass unseen among other holds.
     """
     subscriptions = list({credit_subscription(one) for one in amounts})
-    # A key counts once in a subscription, which may have several of the credits.
+    # Release keys must be unique within a subscription, which may have several of these credits.
     keys = {one: f"{key}/{sha256(one.encode()).hexdigest()[:16]}" for one in amounts}
     with write_transaction(engine) as connection:
         lock_names(connection, subscriptions)

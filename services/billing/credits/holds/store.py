@@ -36,7 +36,7 @@ def update_reviews(connection: Connection, credits: Collection[str], clock: Cloc
     revisions = (
         select(c.sequence, c.subscription, c.credit, c.record, credit_reviews.c.reason)
         .outerjoin_from(ledger_entries, credit_reviews)
-        # With the plain column, SQLite may look every pair of a subscription and a credit up in an index.
+        # Without `concat`, SQLite may search an index for every combination of subscription and credit.
         .where(c.subscription.in_(subscriptions), c.credit.concat("").in_(credits), c.kind == "credit")
     )
     last = {row.credit: row for row in connection.execute(revisions.order_by(c.revision))}.values()
@@ -86,7 +86,7 @@ def review_built_in_credits(engine: Engine, clock: Clock) -> None:
         if accepted_terms(connection).is_promised(BUILT_IN_VERSION):
             return
     with write_transaction(engine) as connection:
-        lock_bookings(connection)  # waits for a booking that has read the terms before they changed
+        lock_bookings(connection)  # waits for any booking that still uses the old terms
     c = ledger_entries.c
     with read_transaction(engine) as connection:
         credits = connection.scalars(select(c.credit).where(c.record.contains(BUILT_IN_VERSION))).all()
