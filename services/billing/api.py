@@ -72,15 +72,15 @@ def build_api(
     why_unchecked: Callable[[], str] = str,
     is_started: Callable[[], bool] = lambda: True,
 ) -> FastAPI:
-    """Builds the application. `live` and `ready` return what is wrong, for /live and /ready. `connector`
-    leads to the system that issues the invoices. `partitions` is how many subscription.events has.
-    `why_unchecked` returns why credits wait for an answer of the status service, if any do.
-    `is_started` returns whether the database has been compared with Kafka."""
+    """Builds billing's FastAPI application. `live` and `ready` return the problems for /live and /ready.
+    `connector` is the client of an external billing system that issues the invoices. `partitions` is the
+    partition count of subscription.events. `why_unchecked` returns why credits are waiting for the status
+    service, or "". `is_started` returns whether the database has been compared with Kafka."""
     api = new_api("Garant billing")
     add_health(api, live, ready, metrics.REGISTRY)
     find = partial(asyncio.to_thread, find_conditions, engine, rules, connector, clock, why_unchecked)
     add_conditions(api, ConditionWatch("billing", metrics.REGISTRY, ready, find, clock))
-    guard_bodies(api, TOKEN, token, larger={"/customers/search": 50_000_000})  # it names every account
+    guard_bodies(api, TOKEN, token, larger={"/customers/search": 50_000_000})  # a search lists all ids
     needs_token = guarded(TOKEN, token)
     has_stripe = getattr(connector, "name", None) == "stripe"
     for routes in (

@@ -1,7 +1,7 @@
 """The billing service: its HTTP API, its consumer, the event outbox and the loop that issues invoices.
 
-When it starts, it first reads the terms, and books what Kafka has and its database has lost. From then on it
-works without Kafka too: events wait in the outbox, and invoices are issued.
+At startup it reads the terms, and books any events that Kafka has but the database has lost. After that it
+also works while Kafka is unreachable: events wait in the outbox, and invoices are still issued.
 """
 
 from __future__ import annotations
@@ -93,13 +93,13 @@ from shared.web.support_client import SupportClient
 log = structlog.get_logger()
 
 _UPDATE_GAUGES_EVERY_S = 15.0
-"""As often as the chart has Prometheus read them."""
+"""The interval between gauge updates. It matches the Helm chart's scrape interval for Prometheus."""
 
 
 async def serve(
     settings: BillingSettings, kafka: KafkaSettings, home: Path, clock: Clock = wall_clock
 ) -> None:
-    """Runs the service until SIGTERM or SIGINT, or until one of its tasks fails, whose exception it raises.
+    """Runs billing until SIGTERM or SIGINT. If one of its tasks fails, raises that task's exception.
 
     Also raises DatabaseUnusable, PortTaken, BrokerUnreachable and TopicMismatch.
     """
@@ -234,7 +234,7 @@ async def _run(
 
 
 class _CurrentRules:
-    """The rules, with the choice of issuer that this instance has read last."""
+    """Returns the current invoicing rules when called. `refresh` reloads who issues the invoices."""
 
     def __init__(self, engine: Engine, settings: Callable[[], BillingSettings]) -> None:
         self._engine, self.settings, self.credits_only = engine, settings, False
@@ -277,7 +277,7 @@ async def _transfer_credits(
     clock: Clock,
     beat: Callable[[], None],
 ) -> None:
-    """Transfers credits to the system that issues the invoices. On PostgreSQL one instance at a time does."""
+    """Transfers credits to the external billing system. On PostgreSQL, only the leading instance does so."""
     await gate.wait(beat)
     every_s, cache = rules.settings().issue_every_s, ChangeCache[list[str]]()
 
@@ -291,14 +291,14 @@ async def _transfer_credits(
         if connector is not None:
             transfer = partial(transfer_credits, engine, connector, settings.zone, clock)
             await run_round(partial(transfer, quiet_minutes=settings.quiet_minutes), beat)
-        beat()  # a slow last step and the rest together could outlast the liveness check
+        beat()  # a slow last step plus the pause after it could outlast the liveness check
 
     while not rules.credits_only:
         beat()
         await asyncio.sleep(every_s)
     async with leadership(engine, TRANSFERRING_CREDITS, every_s, beat):
         await asyncio.sleep(every_s if rules().quiet_minutes else 0)  # see `_issue_invoices`
-        if isinstance(connector, Upserting):  # it sends each open line again
+        if isinstance(connector, Upserting):  # each start sends the open lines again
             await asyncio.to_thread(update_transfers, engine, next_attempt_at=clock())
         await run_queue(work, beat, lambda: asyncio.sleep(rules.settings().issue_every_s))
 
@@ -311,9 +311,9 @@ def issue_and_update_gauges(
     beat: Callable[[], None] = lambda: None,
     cache: ChangeCache[Backlog] | None = None,
 ) -> list[str]:
-    """Issues the invoices and credit notes that are due, unless `issue` is false or the clock has jumped, and
-    updates the gauges of the ledger. Returns the numbers. Calls `beat` before each document. `cache` is that
-    of earlier rounds."""
+    """Issues the due invoices and credit notes, updates the ledger's gauges, and returns the new documents'
+    numbers. Issues nothing if `issue` is false or the clock has jumped. Calls `beat` before each document.
+    `cache` keeps the backlog between calls."""
     cache, now = cache or ChangeCache(), clock()
     with read_transaction(engine) as connection:
         backlog = read_backlog(connection, rules, now, cache)

@@ -22,12 +22,12 @@ from shared.database import open_engine
 
 
 def open_database(settings: BillingSettings, home: Path) -> Engine:
-    """The database of the running service, for the functions below."""
+    """Opens the database of the running billing service, for the other functions of this module."""
     return open_engine(settings.engine_url(home), BILLING_DATABASE)
 
 
 def start_subscription(engine: Engine, started: SubscriptionStarted, invoice_from: date, at: int) -> None:
-    """Starts a subscription whose terms before `invoice_from` are not invoiced."""
+    """Starts a subscription as of `at` (ms). Billing periods before `invoice_from` are not invoiced."""
     record_event(engine, started, fixed_clock(at), invoice_from=invoice_from)
 
 

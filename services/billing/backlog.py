@@ -1,7 +1,7 @@
-"""What a round of invoicing needs to know of all subscriptions and the whole ledger.
+"""Reads the backlog: the subscriptions that need work in a round of invoicing, and the ledger's totals.
 
-It follows from the append-only tables and the date, so only what changes is read again. What depends on
-anything else, such as the time, an address or a closed month, is decided anew in each round.
+The backlog depends only on the append-only tables and the date, so only changed subscriptions are read again.
+Whatever depends on other data, such as the time, an address or a closed month, is decided in each round.
 """
 
 from __future__ import annotations
@@ -27,8 +27,8 @@ from shared.calendar import local_date
 
 
 class Backlog(Struct, frozen=True):
-    """The subscriptions that have a pending invoice, those that have ended with credit left, and the figures
-    for the gauges."""
+    """The work for a round of invoicing. `to_invoice` has the subscriptions with a pending invoice,
+    `to_refund` the ended subscriptions with credit left, and `figures` the ledger's totals for the gauges."""
 
     to_invoice: list[str]
     to_refund: list[str]
@@ -38,7 +38,7 @@ class Backlog(Struct, frozen=True):
 
 
 class _Share(Struct, gc=False):
-    """A subscription's part in the backlog. `place` is that of its pending invoice, if it has one."""
+    """One subscription's part of the backlog. `place` is the sort key of its pending invoice, or ""."""
 
     place: str = ""
     is_to_refund: bool = False
@@ -49,7 +49,7 @@ class _Share(Struct, gc=False):
 def read_backlog(
     connection: Connection, rules: InvoicingRules, now: Instant, cache: ChangeCache[Backlog]
 ) -> Backlog:
-    """The backlog as of `now`. `cache` is that of earlier calls."""
+    """Returns the backlog as of `now`. With the `cache` of earlier calls, only changes are read again."""
     today = local_date(now, rules.zone)
     reading = partial(_read_shares, connection, rules, today)
     return cache.read_each(connection, lambda: (today, rules), reading, _sum_shares, now)

@@ -1,4 +1,5 @@
-"""Finds billing's conditions in its database. The others in `conditions.toml` come from metrics."""
+"""Finds the conditions (problems that need a person) that show in billing's database. The other conditions in
+`conditions.toml` come from metrics."""
 
 from __future__ import annotations
 
@@ -51,10 +52,8 @@ def find_conditions(
     clock: Clock,
     why_unchecked: Callable[[], str] = str,
 ) -> list[Finding]:
-    """The cases that need a person now.
-
-    `connector` leads to the system that issues the invoices, if one is connected.
-    """
+    """Returns billing's problems that need a person now. `connector` is the client of the external billing
+    system that issues the invoices, if there is one."""
     found: list[Finding] = []
     today = local_date(clock(), rules.zone)
     if problem := why_unchecked():
@@ -72,11 +71,11 @@ def find_conditions(
             connection, clock(), key, lambda: list(_find_ledger_cases(connection, rules, today))
         )
         outdated, latest_at = count_outdated(connection)
-        if outdated:  # staff are told again when others join them, but once an hour at most
+        if outdated:  # new cases notify staff again, but at most once an hour
             found.append(("statements_outdated", ConditionCase(value=outdated, stage=latest_at // HOUR)))
         if rules.credits_only and connector is None:
             credits, newest = count_to_deduct(connection)
-            if credits:  # staff are told again whenever another credit joins them
+            if credits:  # each new credit notifies staff again
                 found.append(("credits_to_deduct", ConditionCase(value=credits, stage=newest)))
         for batch, made_at in list_open_batches(connection).items():
             if clock() - made_at >= _MAX_BATCH_OPEN_MS:
@@ -93,7 +92,7 @@ def find_conditions(
 def _find_ledger_cases(connection: Connection, rules: InvoicingRules, today: date) -> Iterator[Finding]:
     if claims := connection.scalars(_CLAIMS).all():
         yield "claims_waiting", ConditionCase(value=len(claims), stage=max(claims))
-    if missing := list_missing_usage(connection, today):  # staff are told again when a later month joins
+    if missing := list_missing_usage(connection, today):  # each later month notifies staff again
         latest = max(one.month for one in missing)
         yield "usage_missing", ConditionCase(value=len(missing), stage=int(latest.replace("-", "")))
     ids = [] if rules.credits_only else connection.scalars(_OWED_WITH_USAGE).all()

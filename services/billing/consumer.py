@@ -1,10 +1,9 @@
-"""Consumes the SLA service's credits, quota warnings and closed months, other producers' usage fees and,
-where another system issues the invoices, what that system publishes about subscriptions.
+"""Billing's Kafka consumer. It reads credits, quota warnings, closed months and usage fees. If another system
+issues the invoices, it also reads that system's subscription events.
 
-Credits are booked together with their offsets. Other records are stored first, then the topic's offset: after
-a crash between the two they come again and are recognised as repeats. An exception ends the process, because
-a record that is skipped is money that is lost. Only bytes that are no event of their topic go to
-dead.letters.
+Credits are booked in one transaction with their offsets. Other records are stored before their offsets, so
+after a crash they may arrive again, and are recognised as duplicates. An exception ends the process, because
+skipping a record would lose money. Only records that cannot be decoded go to dead.letters.
 """
 
 from __future__ import annotations
@@ -49,7 +48,7 @@ log = structlog.get_logger()
 
 TOPICS = (CREDITS, QUOTA, MONTHS)
 CREDITS_ONLY_TOPICS = (*TOPICS, SUBSCRIPTION_EVENTS)
-"""What is consumed where another system issues the invoices."""
+"""The topics that billing consumes if another system issues the invoices."""
 _MAX_RECORDS = 1_000
 _LOG_LEVELS = {"held": logging.ERROR, "quarantined": logging.WARNING}
 """The log level for results that need somebody's attention; the others are INFO."""
@@ -66,12 +65,13 @@ def subscribe(
     topics: tuple[Topic, ...] = TOPICS,
     outages: OutageCheck | None = None,
 ) -> Any:
-    """Makes the broker of `connection` consume `topics` once it is started, and returns its subscriber. See
-    `consume_topics` for `busy`. `limits` may be a function that gives the present ones. `outages` checks
-    credits before they are booked.
+    """Subscribes to `topics` and returns the subscriber, which starts with the broker of `connection`. See
+    `consume_topics` for `busy`. `limits` may be a function that returns the current limits. `outages` checks
+    credits for unconfirmed outages before they are booked.
 
-    If subscription.events is not among `topics`, it is read for its usage fees alone, and anew at each start:
-    with stored offsets, a later switch to another system would skip the subscriptions that it has published.
+    If subscription.events is not among `topics`, it is read only for its usage fees, and from its beginning
+    at each start. With stored offsets, a later switch to another billing system would skip the subscriptions
+    that the other system has published.
     """
     reread = None if SUBSCRIPTION_EVENTS in topics else SUBSCRIPTION_EVENTS
     get_limits = limits if callable(limits) else lambda: limits
@@ -81,7 +81,7 @@ def subscribe(
 
 
 class _Consumer:
-    """Handles the records of each topic."""
+    """Stores the records of billing's input topics in the database."""
 
     def __init__(
         self,
@@ -96,7 +96,7 @@ class _Consumer:
         self._clock, self._limits, self._outages, self._reread = clock, limits, outages, reread
 
     async def handle_batch(self, batch: Batch, consumer: AIOKafkaConsumer) -> None:
-        """Stores what the records say, then how far the topics were read."""
+        """Stores the events of a batch, and then the consumer's offsets."""
         failpoint("billing.batch.read")
         topics = {self._kafka.topic(topic): topic for topic in CREDITS_ONLY_TOPICS}
         offsets: dict[str, int] = {}
@@ -140,14 +140,14 @@ class _Consumer:
             _report(record, CREDITS, "credit", one.credit, result, metrics.CREDITS)
 
     async def handle_quota_event(self, record: KafkaRecord) -> None:
-        """Stores a warning about a quota, or its end; other events of quotas change nothing here."""
+        """Stores a quota warning or the end of a warning. Other quota events are ignored."""
         warning = await self._decode(record, QUOTA, decode_warning, metrics.WARNINGS)
         if warning is not None:
             result = await asyncio.to_thread(store_warning, self._engine, warning, self._clock)
             _report(record, QUOTA, "warning", warning, result, metrics.WARNINGS)
 
     async def handle_subscription_events(self, records: list[KafkaRecord]) -> None:
-        """Stores what another system has published about subscriptions."""
+        """Stores the subscription events that another system has published, or only their usage fees."""
         published = map(to_record, records)
         if self._reread:
             await asyncio.to_thread(store_published_usage, self._engine, published, self._clock)
@@ -157,7 +157,7 @@ class _Consumer:
     async def _decode(
         self, record: KafkaRecord, topic: Topic, decode: Callable[[bytes], T], counter: Counter | None = None
     ) -> T | None:
-        """Returns the event in `record`; sends what cannot be read to dead.letters, and returns None."""
+        """Returns the event in `record`, or None after sending an undecodable record to dead.letters."""
         try:
             return decode(record.value or b"")
         except Undecodable as error:
@@ -167,11 +167,10 @@ class _Consumer:
             return None
 
     async def handle_months(self, consumer: AIOKafkaConsumer, records: list[KafkaRecord]) -> None:
-        """Stores which months the `records` close.
+        """Stores the closed months in `records`, each with the current end offset of sla.credits.
 
-        The SLA service publishes the credits of a month before the month. So they lie before the present end
-        of the same partition of sla.credits, and once billing has read that far, the invoice after the month
-        can be issued.
+        The SLA service publishes a month's credits before the month itself. Once billing has read the same
+        partition of sla.credits up to that offset, it has the month's credits and can issue the next invoice.
         """
         by_partition: dict[TopicPartition, list[MonthClosed]] = defaultdict(list)
         credits = self._kafka.topic(CREDITS)
@@ -201,7 +200,7 @@ def _origin(record: KafkaRecord, topic: Topic) -> str:
 def _report(
     record: KafkaRecord, topic: Topic, name: str, event: object, result: str, counter: Counter
 ) -> None:
-    """Counts, logs and traces what became of the event in `record`, once that is stored."""
+    """Counts, logs and traces the `result` of handling `record`. Call this after the event is stored."""
     failpoint("billing.record.stored")
     cause = cause_of(record, topic.name)
     counter.labels(result).inc()
@@ -218,7 +217,7 @@ def _report(
 async def _read_ends(
     consumer: AIOKafkaConsumer, partitions: list[TopicPartition]
 ) -> dict[TopicPartition, int]:
-    """The offset that the next record of each partition will get. Asks until the broker answers."""
+    """Returns the end offset of each partition. Retries until the broker answers."""
     while True:
         try:
             return dict(await consumer.end_offsets(partitions))

@@ -1,4 +1,4 @@
-"""Released names that billing itself no longer uses."""
+"""Names from earlier releases that are kept for compatibility. Billing itself does not use them."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from shared.user_input.countries import list_missing_parts
 
 SWISS_VAT = tuple(VatRate(one.since, one.percent) for one in map(RateFrom.model_validate, SWISS_RATES))
 MANY_SUBSCRIPTIONS, KEPT_MS = 1_000, 30_000
-"""They have no effect: the overview is always up to date."""
+"""Obsolete cache settings. They have no effect, because the overview is always up to date."""
 
 
 def seller_rates_for(self: Seller, customer: Party | None) -> tuple[VatRate, ...]:
@@ -36,7 +36,7 @@ def seller_rates_for(self: Seller, customer: Party | None) -> tuple[VatRate, ...
 def find_dependents(
     connection: Connection, targets: Collection[str], day: date, *, or_later: bool = False
 ) -> dict[str, list[Subscription]]:
-    """The subscriptions that depend on each of `targets` on `day`, or with `or_later` later, by id."""
+    """Returns by target the subscriptions that depend on it on `day` (with `or_later`, or on a later day)."""
     found: dict[str, list[Subscription]] = {target: [] for target in targets}
     for _, subscription in sorted(read_subscriptions(connection).items()):
         for target in found.keys() & list_targets(subscription, day, or_later=or_later):
@@ -70,7 +70,7 @@ def is_judged_by_quarter(subscription: Subscription, month: date, versions: Term
 def find_accounts_with_address(
     connection: Connection, accounts: Collection[str] | None = None, seller_country: str = ""
 ) -> set[str]:
-    """The accounts, or those of `accounts`, whose address is complete enough for an invoice."""
+    """Returns the accounts whose address is complete enough for an invoice. `accounts` limits the search."""
     query = select(customers.c.account, customers.c.details)
     rows = connection.execute(query if accounts is None else query.where(customers.c.account.in_(accounts)))
     return {

@@ -49,7 +49,7 @@ def erasure_routes(engine: Engine, clock: Clock) -> APIRouter:
     @routes.post("/address-erasures")
     def erase(body: EraseAddresses) -> ErasedBillingAddresses:
         """Erases email addresses from billing details, unsent invoice emails, imported contacts that support
-        does not have yet, and our copy of Stripe's data. Support has the emails that were sent."""
+        does not have yet, and our copy of Stripe's data. Sent emails are stored by the support service."""
         with sync_transaction(engine) as connection:
             addresses = add_tagged_addresses(
                 connection, _WITH_ADDRESSES, body.addresses, body.spared_addresses
@@ -67,7 +67,7 @@ def erasure_routes(engine: Engine, clock: Clock) -> APIRouter:
 
 
 def erase_again(engine: Engine, clock: Clock, left: Mapping[str, int]) -> None:
-    """Repeats the erasures that a restore has undone. `left` is for `Leavers.find`."""
+    """Repeats the erasures that a restore has undone. `left` has their times (ms), by hashed name."""
     with sync_transaction(engine) as connection:
         if addresses := ERASURES.find(connection, list_addresses(connection, _WITH_ADDRESSES), among=left):
             _erase_addresses(connection, list(addresses), clock)
@@ -81,7 +81,8 @@ def erase_again(engine: Engine, clock: Clock, left: Mapping[str, int]) -> None:
 def _erase_addresses(
     connection: Connection, addresses: list[str], clock: Clock
 ) -> tuple[dict[str, str], int, int]:
-    """Returns each changed customer's former address, and the counts of Stripe copies and queued rows."""
+    """Erases the addresses. Returns the former email address of each changed customer by account, the number
+    of changed Stripe copies, and the number of changed rows in the queues."""
     pattern = address_pattern(addresses, is_strict=True)
     ERASURES.add(connection, addresses, clock())
     emails = _erase_from_customers(connection, pattern, clock)
@@ -90,13 +91,15 @@ def _erase_addresses(
 
 
 def _without_addresses(details: dict[str, Any], pattern: str, account: str) -> dict[str, Any]:
-    """Billing details without the addresses. A customer without a name at Stripe is named by its address."""
+    """Returns billing details without the addresses that match `pattern`. If the name was an address, as for
+    a Stripe customer without a name, the account id replaces it."""
     left = {field: re.sub(pattern, "", text).strip() for field, text in details.items()}
     return {"name": account[:70]} | {field: text for field, text in left.items() if text}
 
 
 def _erase_from_customers(connection: Connection, pattern: str, clock: Clock) -> dict[str, str]:
-    """Returns the former email address of each customer that was changed, by account."""
+    """Erases matching addresses from billing details. Returns the changed customers' old emails by
+    account."""
     naming = select(customers).where(customers.c.details.regexp_match(pattern)).order_by(customers.c.account)
     emails = {}
     for row in connection.execute(naming.with_for_update()).all():
@@ -120,7 +123,8 @@ def _erase_from_stripe_copies(connection: Connection, pattern: str) -> int:
 
 
 def _erase_from_queues(connection: Connection, addresses: list[str], pattern: str) -> int:
-    """Erases what is still to be handed over to support. Such an invoice can be resent to a new address."""
+    """Erases the addresses from the invoice emails and contacts that are queued for support, and returns the
+    number of changed rows. An affected invoice can be resent to a new address."""
     email, handover = invoice_emails.c, contact_handovers.c
     problem = func.coalesce(email.problem, case((email.sent_at.is_(None), "no-address")))
     to_person = update(invoice_emails).where(func.lower(email.recipient).in_(addresses))

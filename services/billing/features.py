@@ -1,4 +1,4 @@
-"""The features that the terms, the issuer of invoices and billing's data show to be in use."""
+"""Detects which features are in use, based on the terms, the issuer of invoices and billing's data."""
 
 from __future__ import annotations
 

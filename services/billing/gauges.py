@@ -31,7 +31,7 @@ _GRANTED_CREDITS = (
         func.min(_entry.currency).label("currency"),
         func.sum(_entry.amount).label("amount"),
     )
-    .where(_entry.revision.is_not(None))  # the entries of the kind "credit", as the index can tell them
+    .where(_entry.revision.is_not(None))  # same as kind = "credit", but the index covers this column
     .group_by(_entry.subscription, _entry.credit)
     .having(func.sum(_entry.amount) != 0)
     .subquery()
@@ -39,8 +39,8 @@ _GRANTED_CREDITS = (
 
 
 class LedgerFigures(Struct, frozen=True):
-    """What the gauges say of the whole ledger. Amounts are hundredths, by currency; `granted` has the number
-    of credits before their sum."""
+    """The ledger's totals for the gauges. Amounts are in hundredths, by currency. `granted` has pairs of the
+    number of credits and their sum."""
 
     granted: dict[str, tuple[int, int]]
     held: int
@@ -53,20 +53,20 @@ class LedgerFigures(Struct, frozen=True):
 
 
 Figure = tuple[str, str, int]
-"""What a subscription adds to `LedgerFigures`: the name of a figure, a currency or "", and a number."""
+"""One subscription's contribution to `LedgerFigures`: the figure's name, a currency or "", and the value."""
 
 
 def read_ledger_figures(
     connection: Connection, unsettled: Iterable[Unsettled], today: date = date.min
 ) -> LedgerFigures:
-    """The figures on the local date `today`; `unsettled` is all of `list_unsettled`."""
+    """Returns the ledger's totals on the local date `today`. Pass all of `list_unsettled` as `unsettled`."""
     return sum_figures(figure for _, figure in list_figures(connection, unsettled, today))
 
 
 def list_figures(
     connection: Connection, unsettled: Iterable[Unsettled], today: date, among: Among = None
 ) -> Iterator[tuple[str, Figure]]:
-    """The parts of `read_ledger_figures`, each after the id of its subscription."""
+    """Yields each subscription's contributions to `LedgerFigures`, as pairs of subscription id and figure."""
     for one in unsettled:
         yield one.subscription, ("unsettled", "", len(one.credits) + len(one.invoices_after_end))
     # Waiting claims are routine work with a condition of their own, and must not raise the alert for holds.
@@ -89,7 +89,7 @@ def list_figures(
 
 
 def sum_figures(figures: Iterable[Figure]) -> LedgerFigures:
-    """The figures of the whole ledger, from those of its subscriptions."""
+    """Adds the figures of single subscriptions up to the totals of the whole ledger."""
     sums, held_at = defaultdict[str, Counter[str]](Counter), []
     for name, currency, number in figures:
         if name == "held_at":
@@ -111,7 +111,7 @@ def sum_figures(figures: Iterable[Figure]) -> LedgerFigures:
 def update_ledger_gauges(
     connection: Connection, now: Instant, *, credits_only: bool = False, figures: LedgerFigures | None = None
 ) -> None:
-    """Updates the gauges of credits; without `figures` it reads them."""
+    """Updates the gauges about credits from `figures`, or from the database if `figures` is None."""
     if figures is None:
         today = local_date(now, accepted_terms(connection).zone)
         figures = read_ledger_figures(

@@ -1,5 +1,5 @@
-"""What the console's Today needs to know of all subscriptions at once: the targets that they depend on, and
-the invoices that are blocked or wait."""
+"""The overview for the console's start page: the targets that subscriptions depend on, and the invoices that
+are blocked or waiting."""
 
 from __future__ import annotations
 
@@ -23,21 +23,22 @@ from shared.web.api import Text
 
 _ACCOUNTS_MOST = 10
 _VERSIONS_KEPT = 3
-"""Whoever names an earlier version of the targets, or one that another instance has sent, gets them all."""
+"""How many earlier versions of the target list are kept, so that a client can get only the changes. A client
+with an older version, or with one that only another instance has sent, gets the whole list."""
 
 
 def overview_routes(
     engine: Engine, rules: InvoicingRules, clock: Clock, has_stripe: bool = False, has_connector: bool = False
 ) -> APIRouter:
-    """The routes."""
+    """Builds the routes /overview and /features."""
     routes = APIRouter(tags=["subscriptions"])
     sent: dict[str, Promises] = {}
     features = ChangeCache[list[str]]()  # every page of the console asks for them
 
     @routes.get("/overview")
     def show(targets_version: Text | None = None) -> Overview:
-        """Shows the targets that subscriptions depend on today, and the invoices that wait. Send the
-        `targets_version` of the last answer, at first an empty one, to get only what has changed."""
+        """Shows the targets that subscriptions depend on today, and the waiting invoices. To get only the
+        changed targets, send the `targets_version` of the last response (an empty one at first)."""
         nonlocal sent
         now = clock()
         with read_transaction(engine) as connection:
@@ -52,7 +53,7 @@ def overview_routes(
 
     @routes.get("/features")
     def show_features() -> list[str]:
-        """Lists the features that the terms, the issuer of invoices or billing's data show to be in use."""
+        """Lists the features in use, based on the terms, the issuer of invoices and billing's data."""
         with read_transaction(engine) as connection:
             now = clock()
             setup = with_chosen_issuer(connection, rules), has_seller(connection, rules)
@@ -66,12 +67,12 @@ def overview_routes(
 def read_overview(
     connection: Connection, rules: InvoicingRules, now: Instant, cache: ChangeCache[Summaries] | None = None
 ) -> Overview:
-    """The overview as of `now`. `cache` takes the place of the one that all routes share."""
+    """Returns the overview as of `now`. If `cache` is given, it replaces the cache that all routes share."""
     return _describe_overview(connection, read_summaries(connection, rules, now, cache), None)
 
 
 def _describe_overview(connection: Connection, summaries: Summaries, known: Promises | None) -> Overview:
-    """Of the targets only those that differ from `known`, if the caller has these."""
+    """Builds the overview. If `known` is given, only the targets that differ from it are listed."""
     return Overview(
         subscriptions=len(summaries.by_id),
         targets=summaries.promised_targets if known is None else _list_changes(known, summaries.promises),
@@ -92,7 +93,8 @@ def _list_changes(before: Promises, after: Promises) -> list[Dependents]:
 
 @lru_cache(maxsize=1)
 def _group_blocked(summaries: Summaries, is_unconfirmed: bool) -> list[BlockedInvoices]:
-    """One entry for what a single action mends; where many accounts have the same reason, one for all."""
+    """Groups the blocked invoices so that one action fixes each group. If many accounts are blocked for the
+    same reason, they form a single group."""
     if is_unconfirmed and summaries.next_invoices:
         return [_describe("restored", UNCONFIRMED, summaries.next_invoices)]
     groups: dict[tuple[Reason, str], dict[str, list[NextInvoice]]] = {}

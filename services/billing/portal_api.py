@@ -1,6 +1,6 @@
-"""What billing tells the portal about one customer: subscriptions, invoices and credits; and their claims.
+"""Billing's API for the customer portal: one customer's subscriptions, invoices, credits and claims.
 
-What belongs to another account is answered like what does not exist.
+A request for another account's data gets the same response as one for data that does not exist.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ log = structlog.get_logger()
 
 
 def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
-    """The routes, for `shared.web.api.add_portal_routes`."""
+    """Builds the portal's routes, which are to be passed to `shared.web.api.add_portal_routes`."""
     routes = APIRouter(prefix="/accounts/{account}", tags=["portal"])
 
     def today() -> date:
@@ -57,7 +57,7 @@ def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
 
     def claim_once(subscription: str, credit: str, contact: str) -> bool:
         asked, key = Claim(credit, CONTACT_PREFIX + contact), f"portal-{sha256(credit.encode()).hexdigest()}"
-        with suppress(InvalidRequest):  # a refusal is worded for staff, and names them
+        with suppress(InvalidRequest):  # the error message is meant for staff, and may name them
             return record_claim(engine, subscription, asked, key, rules.zone, clock, rules.review_claims)
         return False
 
@@ -94,7 +94,7 @@ def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
 
     @routes.get("/invoices/{number}/pdf", response_class=Response)
     def show_pdf(account: AnyId, number: AnyId) -> Response:
-        """Shows one of them as the customer got it."""
+        """Returns the PDF of one of the customer's invoices or credit notes, as it was issued."""
         with read_transaction(engine) as connection:
             if not _find_own_documents(connection, account, {number}):
                 raise NotFound("no such invoice")
@@ -120,8 +120,8 @@ def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
 
     @routes.post("/credits/{credit:path}/claim", response_model=OwnCreditRecord)
     def claim(account: AnyId, credit: CreditPath, body: OwnClaim) -> dict[str, Any]:
-        """Claims a credit in a contact's name. One that is claimed already, or needs no claim, stays as it
-        is; after the last day it is a 409."""
+        """Claims a credit in a contact's name. A credit that is claimed already, or needs no claim, stays
+        unchanged. Responds with 409 after the claim deadline."""
         before = show_credit(account, credit)
         if before["status"] == "claimable":
             claim_once(before["subscription"], credit, body.contact)
@@ -159,7 +159,8 @@ def _read_seller_name(connection: Connection, rules: InvoicingRules) -> str | No
 
 
 def _list_documents(connection: Connection, account: str, before: str, limit: int) -> list[dict[str, Any]]:
-    """Without invoices that have no PDF: another system finished them, with numbers and totals of its own."""
+    """Returns the account's invoices and credit notes, newest first. Invoices without a PDF are left out,
+    because another system has finished them with its own numbers and totals."""
     issued = list_invoices(connection, account=account, newest_first=True, after=before)
     notes = list_credit_notes(connection, account, before, limit, newest_first=True)
     found = [
@@ -172,7 +173,7 @@ def _list_documents(connection: Connection, account: str, before: str, limit: in
 
 
 def _find_own_documents(connection: Connection, account: str, numbers: set[str]) -> set[str]:
-    """Those of the numbers that are of the account's invoices and credit notes with a PDF."""
+    """Returns the `numbers` that belong to the account's invoices or credit notes and have a PDF."""
     return {
         number
         for c in (invoices.c, credit_notes.c)

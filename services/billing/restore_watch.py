@@ -1,4 +1,4 @@
-"""What billing's `RestoreWatch` looks at, and what it does after a restore."""
+"""Configures billing's `RestoreWatch`: how a restore of the database is detected, and what happens then."""
 
 from __future__ import annotations
 
@@ -21,10 +21,11 @@ from shared.web.support_client import SupportClient
 def describe_database(
     engine: Engine, rules: Callable[[], InvoicingRules], support: SupportClient, clock: Clock
 ) -> WatchedDatabase:
-    """Billing's database. Lost documents count too, because billing issues them without any activity."""
+    """Describes billing's database for `RestoreWatch`. Invoices and credit notes are watched too, because
+    billing issues them without an entry in the activity log."""
 
     def begin(connection: Connection, lost_tables: Collection[str]) -> None:
-        # `garant archive align --last-invoice` answers for the lost invoices, but not for the bank details.
+        # `garant archive align --last-invoice` accounts for lost invoices, but not for lost bank details.
         if sellers.name in lost_tables or not read_unreported(connection, metadata, "billing"):
             begin_restore(connection, rules(), clock())
 

@@ -21,44 +21,44 @@ class BillingSettings(ServiceSettings):
 
     port: int = Field(default=28083, ge=1, le=65_535)
     zone: ZoneName = "Europe/Zurich"
-    """The time zone of invoice dates and daily limits. Unless it is set, the terms decide: see `in_zone`."""
+    """The time zone of invoice dates and daily limits. If not set, the terms' zone applies (`in_zone`)."""
     invoiced_by: InvoicedBy = "garant"
     """Who issues the invoices. If it is not Garant, another system gets the credits to deduct."""
     webhook_upserts: bool = False
-    """Whether the webhook's receiver follows the rule of the Kafka connector, see `upserting.py`."""
+    """Whether the webhook's receiver overwrites a line that has the same reference (see `upserting.py`)."""
     round_to_5_cents: bool = True
     """Whether totals in CHF are rounded to 0.05, on a line of their own: there are no smaller coins."""
     issue_after_hours: int = Field(default=24, ge=0, le=24 * 28)
-    """How long an invoice waits, from the beginning of its term, for the months before to be closed."""
+    """How long after its billing period begins an invoice waits for the earlier months to be closed."""
     final_invoice_after_days: int = Field(default=7, ge=0, le=365)
     """How long a final invoice waits, after the end of its subscription or the last change, so that somebody
     can waive it."""
     quiet_minutes: int = Field(default=15, ge=0, le=12 * 60)
     """How long invoices, credit notes, transfers and emails wait after a subscription or credit changed."""
     seller_file: Path | None = None
-    """The file with the seller's name, address and accounts. It wins over the one in the database."""
+    """The file with the seller's name, address and bank accounts. It overrides the seller in the database."""
     require_seller: bool = False
-    """Whether invoices wait until there is a seller."""
+    """Whether invoices are blocked until the seller's details have been entered."""
     email_invoices: bool = True
     """Whether invoices and credit notes are handed to support to be emailed. If not, their emails wait."""
     support_url: str = "http://127.0.0.1:28084"
-    """The support service, which emails the invoices."""
+    """The URL of the support service, which emails the invoices."""
     support_token: SecretStr = SecretStr("")
     status_url: str = "http://127.0.0.1:28088"
-    """The status service's API for staff, which has the figures of statements, and knows which credits rest
-    on a monitor."""
+    """The URL of the status service's staff API. It supplies the figures for statements, and says which
+    credits depend on outages that only an external monitor has reported."""
     status_token: SecretStr = SecretStr("")
     issue_every_s: float = Field(default=30.0, gt=0)
     issue_invoices: bool = True
-    """Whether invoices and credit notes are issued without being asked for."""
+    """Whether invoices and credit notes are issued automatically."""
     clock_jump_hours: int = Field(default=24, ge=0)
-    """After the clock has jumped so far ahead, or billing was stopped for so long, nothing goes out unasked
-    until a person confirms the time. With 0 any time is trusted."""
+    """If the clock jumps ahead by this many hours, or billing was stopped for this long, nothing is issued or
+    sent automatically until a person confirms the time. 0 turns the check off."""
     credit_limit_per_account_day: str = "10000.00"
-    """What an account may be granted on a day without approval; "none" is no limit, and "0" holds every
-    credit. Currencies may have their own: see `parse_limits`."""
+    """How much credit one account may be granted in a day without approval. "none" means no limit, and "0"
+    holds every credit. Single currencies may have their own limits: see `parse_limits`."""
     credit_limit_per_day: str = "100000.00"
-    """The same for all accounts together."""
+    """Like `credit_limit_per_account_day`, but for all accounts together."""
     review_claims: bool = False
     """Whether a claimed credit is held until staff approve the claim."""
 
@@ -77,11 +77,11 @@ class BillingSettings(ServiceSettings):
 
     @property
     def set_zone(self) -> str | None:
-        """The time zone, if it was set."""
+        """The time zone if it was set explicitly, and otherwise None."""
         return self.zone if "zone" in self.model_fields_set else None
 
     def in_zone(self, of_terms: str) -> BillingSettings:
-        """These settings with the time zone of the terms, unless they have one of their own."""
+        """Returns a copy of the settings with the terms' time zone `of_terms`, unless `zone` was set."""
         return self.model_copy(update={"zone": self.set_zone or of_terms})
 
     @property
@@ -115,6 +115,6 @@ class BillingSettings(ServiceSettings):
 
 TOKEN = Token("billing", "GARANT_BILLING_TOKEN")
 SUPPORT_TOKEN = Token("support", "GARANT_BILLING_SUPPORT_TOKEN")
-"""The token that billing shows to the support service."""
+"""The token with which billing authenticates to the support service."""
 STATUS_TOKEN = Token("status", "GARANT_BILLING_STATUS_TOKEN")
-"""The same for the status service."""
+"""The token with which billing authenticates to the status service."""

@@ -1,5 +1,5 @@
-"""What requests need to know of all subscriptions at once, kept in memory: who depends on which target, and
-whose invoices are blocked, final or wait after an import."""
+"""An in-memory summary of every subscription, for requests that concern all of them: which targets they
+depend on, and whose invoices are blocked, final, or waiting after an import."""
 
 from __future__ import annotations
 
@@ -40,13 +40,13 @@ from shared.requests.billing.customers import CustomerSearch
 from shared.user_input.words import fold_text
 
 Promises = dict[str | None, tuple[int, str]]
-"""By target, to how many subscriptions its uptime is promised, and the account of the first."""
+"""By target: how many subscriptions are promised its uptime, and the first subscription's account."""
 DRAFTS_AHEAD = timedelta(days=32)
-"""How far ahead the summaries know the order of drafts. The console lists those of the coming 31 days."""
+"""How far ahead the summaries keep the sort keys of draft invoices. The console lists the next 31 days."""
 
 
 class NextInvoice(NamedTuple):
-    """What counts here of a `PendingInvoice`. `reason` is the kind of `blocked_by`."""
+    """The fields of a `PendingInvoice` that a summary needs. `reason` is the category of `blocked_by`."""
 
     place: str
     subscription: str
@@ -59,34 +59,35 @@ class NextInvoice(NamedTuple):
 
 
 class Summary(Struct, frozen=True, gc=False):
-    """A subscription on one date."""
+    """The summary of one subscription, as of one date."""
 
     account: str
     targets: tuple[str, ...]
-    """Those that it depends on, if it runs."""
+    """The targets that the subscription depends on. Empty if it is not running."""
     targets_or_later: tuple[str, ...]
     promised: tuple[str | None, ...]
-    """Those whose uptime is promised to it; None stands for a target that a cloud subscription lacks."""
+    """The targets whose uptime is promised to the subscription. `(None,)` if a cloud subscription has
+    none."""
     next_invoice: NextInvoice | None
     waiting: tuple[str, int, Amount] | None
     """The currency, number and sum of the invoices that wait after an import."""
     starts_on: date = date.max
     listed: str = ""
-    """Its `SubscriptionSummary` as JSON."""
+    """The subscription's `SubscriptionSummary`, as JSON."""
     name: str = ""
-    """The customer's name, or its account if it has none."""
+    """The customer's name, or the account id if the customer has no name."""
     place: str = ""
-    """The `PendingInvoice.place` of its next invoice, if that is due within `DRAFTS_AHEAD`."""
+    """The sort key (`PendingInvoice.place`) of the next invoice if it is due within `DRAFTS_AHEAD`, or ""."""
 
 
-@lru_cache(maxsize=20_000)  # after a change nearly all are as before, and building them takes longest
+@lru_cache(maxsize=20_000)  # building these is the slowest step, and few of them change
 def _describe_target(target: str | None, subscriptions: int, account: str) -> Dependents:
     return Dependents(target=target, subscriptions=subscriptions, account=account)
 
 
 class Summaries:
-    """The summaries by id, and what follows from them, each worked out when it is first needed. Callers must
-    change none of it."""
+    """All subscriptions' summaries by id, with derived views that are computed on first use. Callers must not
+    modify any of them."""
 
     def __init__(self, by_id: Mapping[str, Summary], today: date = date.min) -> None:
         self.by_id, self._today = by_id, today
@@ -128,7 +129,7 @@ class Summaries:
 
     @cached_property
     def next_invoices(self) -> list[NextInvoice]:
-        """In the order of `list_pending_invoices`."""
+        """The subscriptions' next pending invoices, in the order of `list_pending_invoices`."""
         return sorted(one.next_invoice for one in self.by_id.values() if one.next_invoice)
 
     @cached_property
@@ -147,7 +148,7 @@ class Summaries:
 
     @cached_property
     def promises_version(self) -> str:
-        """The same in every instance that has the same `promises`."""
+        """A hash of `promises`, which is equal in all instances that have the same data."""
         return sha256(json.encode((list(self.promises), list(self.promises.values())))).hexdigest()[:32]
 
     @cached_property
@@ -164,7 +165,8 @@ class Summaries:
         return ImportedInvoices(invoices=invoices, totals=totals)
 
     def describe_dependents(self, target: str, limit: int, *, or_later: bool) -> TargetDependentsResponse:
-        """The subscriptions that depend on `target`, by id. With `or_later` also those that will."""
+        """Counts the subscriptions that depend on `target`, and lists the first `limit` by id. `or_later`
+        includes subscriptions that will depend on it in future."""
         ids = self._dependents.get((target, or_later), [])
         first = [DependentResponse(subscription=id, account=self.by_id[id].account) for id in ids[:limit]]
         return TargetDependentsResponse(target=target, count=len(ids), subscriptions=first)
@@ -180,7 +182,7 @@ class Summaries:
 
 
 _caches: WeakKeyDictionary[Engine, ChangeCache[Summaries]] = WeakKeyDictionary()
-"""All routes share the cache of their database with the periodic work that keeps it up to date."""
+"""One cache for each database, shared by all routes and by the periodic task that refreshes it."""
 
 
 def read_summaries(
@@ -203,7 +205,7 @@ def read_summaries(
 
 
 def renew_summaries(engine: Engine, rules: InvoicingRules, clock: Clock) -> None:
-    """Reads what has changed ahead of the next request, which then seldom has to read all subscriptions."""
+    """Refreshes the cached summaries in advance, so that a request seldom has to read all subscriptions."""
     with read_transaction(engine) as connection:
         read_summaries(connection, rules, clock(), is_periodic=True)
 
@@ -212,7 +214,7 @@ def _summarize(
     connection: Connection, rules: InvoicingRules, now: Instant, among: Among
 ) -> dict[str, Summary]:
     today, versions = local_date(now, rules.zone), accepted_terms(connection)
-    # Spares looking up each plan where all have a promise.
+    # If every plan promises uptime, no subscription's plan needs to be looked up.
     all_count = all(terms.uptime for one in versions.versions for terms in one.terms.of_all_plans())
     invoices = {one.subscription: one for one in _read_next_invoices(connection, rules, now, among)}
     waiting = {} if rules.credits_only else dict(_read_waiting(connection, rules, among))
@@ -255,7 +257,7 @@ def _read_next_invoices(
 
 
 def _find_seller(connection: Connection, rules: InvoicingRules) -> Seller | str | None:
-    """`current_seller`, or what is wrong with it."""
+    """Returns the result of `current_seller`, or the error message if the seller's details are unusable."""
     try:
         return current_seller(connection, rules)
     except InvoiceBlocked as problem:

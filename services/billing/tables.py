@@ -1,7 +1,7 @@
-"""Billing's tables. Their constraints rule out what must never happen to money.
+"""Billing's database tables. Their constraints prevent errors with money, such as booking a credit twice.
 
-Amounts are hundredths of the currency's unit, instants ms since the epoch. Triggers refuse UPDATE and DELETE
-on the tables in `APPEND_ONLY`.
+Amounts are in hundredths of the currency's unit, and instants in ms since the epoch. Triggers refuse UPDATE
+and DELETE on the tables in `APPEND_ONLY`.
 """
 
 from __future__ import annotations
@@ -55,11 +55,11 @@ BILLING_DATABASE = DatabaseConfig(
 )
 
 Among = Sequence[str] | None
-"""The ids of up to MAX_IN_QUERY subscriptions to which a reading is confined; None: it is of all."""
+"""The ids of up to MAX_IN_QUERY subscriptions to which a query is limited. None means all subscriptions."""
 
 
 def is_among(subscription: ColumnElement[str], among: Among) -> ColumnElement[bool]:
-    """The condition that the column `subscription` has one of the ids."""
+    """Returns the SQL condition that the column `subscription` is in `among`. None matches every row."""
     return true() if among is None else subscription.in_(among)
 
 
@@ -70,7 +70,7 @@ _Number = BigInteger().with_variant(Integer, "sqlite")
 
 
 class _WholeNumber(TypeDecorator[Any]):
-    """Whole numbers that are read as a type of ours."""
+    """A BIGINT column whose values are read as a subclass of int, such as `Amount` or `Instant`."""
 
     impl, cache_ok = BigInteger, True
 
@@ -86,7 +86,7 @@ _AMOUNT, _INSTANT = _WholeNumber(Amount), _WholeNumber(Instant)
 
 
 def _partial_index(name: str, column: str, condition: str) -> Index:
-    """SQLite uses it only for a query that has this very `condition`, with no parameter in it."""
+    """Builds a partial index. SQLite uses it only if a query has exactly `condition`, without parameters."""
     return Index(name, column, sqlite_where=text(condition), postgresql_where=text(condition))
 
 
@@ -140,7 +140,7 @@ subscription_events = Table(
 )
 """The events of all subscriptions as JSON. They are published in the order of `sequence`."""
 IS_NOT_USAGE = ~subscription_events.c.event.startswith('{"type":"UsageCharged"')
-"""Leaves out the usage fees, which are among the events only to be published."""
+"""The SQL condition that excludes usage fees, which are in `subscription_events` only to be published."""
 
 outbox = Table(
     "outbox",
@@ -150,7 +150,7 @@ outbox = Table(
     Index("outbox_unsent", "sent_at", "sequence"),
     info=rebuilt_except("sent_at"),
 )
-"""When the broker acknowledged each event; NULL: it is not published yet."""
+"""When the broker acknowledged each subscription event. `sent_at` is NULL until the event is published."""
 EVENT_OUTBOX = EventOutbox("billing", SUBSCRIPTION_EVENTS, subscription_events)
 
 positions = offsets_table(metadata)
@@ -186,10 +186,10 @@ invoices = Table(
     Index("invoices_by_time", "issued_at"),
     info=PRIMARY,
 )
-"""`edition` counts the invoices of one term: 2 is the replacement of a voided first one. `held` is the credit
-that was held when the invoice was issued, so that it could not be deducted. `document` is what the customer
-reads, as JSON (see `document.py`); like `due_on` it is NULL where there was no seller's file. The
-term of a final invoice is empty (see `final_invoices.py`)."""
+"""The issued invoices. `edition` counts the invoices of one billing period: edition 2 replaces a voided first
+invoice. `held` is the credit that could not be deducted because it was on hold. `document` is the content for
+the customer, as JSON (see `document.py`). It and `due_on` are NULL if there was no seller's file. A final
+invoice has an empty billing period (see `final_invoices.py`)."""
 
 credit_notes = Table(
     "credit_notes",
@@ -207,8 +207,8 @@ credit_notes = Table(
     CheckConstraint("total >= 0", name="credit_note_gives"),
     info=PRIMARY,
 )
-"""Credit notes for voided invoices that nothing replaces (`invoice`), and for credit that is left when a
-subscription has ended. Their numbers are in one series with those of invoices."""
+"""Credit notes, either for a voided `invoice` that is not replaced, or for credit that is left when a
+subscription has ended. Credit notes and invoices share one series of numbers."""
 
 invoice_emails = Table(
     "invoice_emails",
@@ -224,11 +224,14 @@ invoice_emails = Table(
     _partial_index("invoice_emails_failed", "number", "problem <> 'no-address'"),
     info=PRIMARY,
 )
-"""The emails with invoices and credit notes. `sent_at` is when the support service had the email; then
-`recipient` is NULL. `problem` is why there is no email: no-address, no-pdf (a character cannot be
-printed), forgotten (the customer was), `refused: ...` with what support does not accept, or what support
-reports later: bounced, undeliverable, cancelled. Where all three are NULL, the customer was forgotten, and
-support still has to erase the email. `resent_at` is when somebody last asked for it to be sent again."""
+"""The emails that deliver invoices and credit notes. `sent_at` is when the support service accepted the
+email, and `recipient` is then cleared. `resent_at` is when somebody last asked to send the email again.
+
+`problem` is why the email was not delivered: no-address, no-pdf (a character cannot be printed), forgotten
+(the customer was erased), `refused: ...` with support's reason, or a later report from support (bounced,
+undeliverable, cancelled). If `recipient`, `sent_at` and `problem` are all NULL, the customer was erased and
+support still has to erase the email.
+"""
 
 customers = Table(
     "customers",
@@ -240,8 +243,8 @@ customers = Table(
     author_column(),
     info=PRIMARY,
 )
-"""The billing details of accounts as JSON, and the name in them. They are personal data
-and on no topic."""
+"""Each account's billing details as JSON, with a copy of the name. They are personal data, and are never
+published on Kafka."""
 
 
 leavers = leavers_table(metadata)
@@ -260,7 +263,7 @@ sellers = Table(
     author_column(),
     info=PRIMARY,
 )
-"""Each version of the seller as JSON. Earlier ones stay: they say who changed a bank account, and when."""
+"""Each version of the seller's details as JSON. Old versions show who changed a bank account, and when."""
 
 issuers = Table(
     "issuers",
@@ -269,7 +272,7 @@ issuers = Table(
     Column("invoiced_here", Boolean, nullable=False),
     info=PRIMARY,
 )
-"""Each choice of who issues the invoices. The last one counts."""
+"""The history of the choice whether Garant or another system issues the invoices. The last row applies."""
 
 iban_changes = Table(
     "iban_changes",
@@ -285,7 +288,8 @@ iban_changes = Table(
     Column("chat_due", Boolean, nullable=False),
     info=PRIMARY,
 )
-"""The history of the seller's IBANs, stored or in the file, and which alerts are still to be sent."""
+"""Each change of the seller's IBANs, in the database or the seller's file, and which alerts are still
+unsent."""
 
 invoice_starts = Table(
     "invoice_starts",
@@ -296,9 +300,9 @@ invoice_starts = Table(
     Column("set_at", _INSTANT, nullable=False),
     info=PRIMARY,
 )
-"""For subscriptions that another system invoiced before: the date from which on terms are invoiced here. The
-last row of a subscription counts. NULL: the subscription was restored from Kafka, which does not have that
-date, and is not invoiced until somebody sets it."""
+"""The date from which Garant invoices a subscription that another system invoiced before. A subscription's
+last row applies. `invoice_from` is NULL if the subscription was restored from Kafka, which lacks that date.
+The subscription is then not invoiced until somebody sets the date."""
 
 product_names = Table(
     "product_names",
@@ -307,7 +311,7 @@ product_names = Table(
     Column("product", Text, nullable=False),
     info=PRIMARY,
 )
-"""The names by which customers know their subscriptions. They are on no topic."""
+"""The names by which customers know their subscriptions. They are not published on Kafka."""
 
 usage_fees = Table(
     "usage_fees",
@@ -319,7 +323,7 @@ usage_fees = Table(
     Column("recorded_at", _INSTANT, nullable=False),
     info=rebuilt_except("recorded_at"),
 )
-"""The `UsageCharged` that applies to each month, whoever has published it."""
+"""Each subscription's usage fee by month, from the `UsageCharged` that applies, whoever published it."""
 
 column_mappings = Table(
     "column_mappings",
@@ -328,7 +332,7 @@ column_mappings = Table(
     Column("mapping", Text, nullable=False),
     info=PRIMARY,
 )
-"""What people have chosen for the columns of imported sheets, as JSON. `layout` is a hash of the headers."""
+"""How users have mapped the columns of imported sheets, as JSON. `layout` is a hash of the headers."""
 
 stripe_sync = Table(
     "stripe_sync",
@@ -342,7 +346,8 @@ stripe_sync = Table(
     Column("problem", Text),
     info=PRIMARY,
 )
-"""One row while subscriptions are read from Stripe. Until it `is_following`, that is only for the preview."""
+"""The state of the sync with Stripe, in at most one row. Until `is_following` is set, subscriptions are read
+only for the preview."""
 
 stripe_products = Table(
     "stripe_products",
@@ -352,7 +357,7 @@ stripe_products = Table(
     Column("sla", Text),
     info=PRIMARY,
 )
-"""`sla` is a `ProductSla`; NULL until a person decides."""
+"""The products at Stripe. `sla` is the product's `ProductSla`, or NULL until a person has chosen one."""
 
 stripe_subscriptions = Table(
     "stripe_subscriptions",
@@ -365,8 +370,8 @@ stripe_subscriptions = Table(
     Column("problem", String(20)),
     info=PARTLY_REBUILT,
 )
-"""Our copy of each subscription at Stripe. From `pending_since` it has yet to be applied, which a `problem`
-holds up."""
+"""Billing's copy of each Stripe subscription. `pending_since` is the date from which changes are still to be
+applied, or NULL if there are none. `problem` is why they cannot be applied."""
 
 import_holds = Table(
     "import_holds",
@@ -378,9 +383,9 @@ import_holds = Table(
     CheckConstraint("decision IN ('released', 'invoiced-elsewhere')", name="known_decision"),
     info=PRIMARY,
 )
-"""Subscriptions that had begun when they were imported without `invoice_from`. Their terms that began by
-`imported_on` are not invoiced until `invoice_starts` has a date. `decision` is NULL where somebody gave that
-date by hand."""
+"""Subscriptions that were already running when they were imported without `invoice_from`. Billing periods
+that began by `imported_on` are not invoiced until `invoice_starts` has a date. `decision` is NULL if somebody
+entered that date by hand."""
 
 contact_handovers = Table(
     "contact_handovers",
@@ -391,7 +396,7 @@ contact_handovers = Table(
     author_column(),
     info=PRIMARY,
 )
-"""The contacts of imported rows as JSON, until support has them."""
+"""The contacts from an import, as JSON. They wait here until they are handed to the support service."""
 
 closed_months = Table(
     "closed_months",
@@ -413,11 +418,14 @@ closed_months = Table(
     Column("year", Text),
     info=REBUILT,
 )
-"""The months that the SLA service has closed, with their latest figures. `met`: whether the promise in
-`terms` was kept; NULL, like the uptime, where nothing was measured, and in a quarter or year that is
-judged as a whole, whose last month has its figures in `quarter` or `year`, as JSON. `measured_ms` is without
-`excluded_ms` and `unmeasured_ms`, which earlier releases did not store. A month's credits are booked once
-billing has read `credits_partition` up to `credits_offset`."""
+"""The months that the SLA service has closed, with their latest figures. A month's credits are booked once
+billing has read `credits_partition` up to `credits_offset`.
+
+`met` is whether the promise in `terms` was kept. It is NULL, like the uptime, if nothing was measured, and
+also if the month's quarter or year is judged as a whole. That period's last month then has the figures in
+`quarter` or `year`, as JSON. `measured_ms` does not include `excluded_ms` and `unmeasured_ms`, which earlier
+releases did not store.
+"""
 
 voids = Table(
     "voids",
@@ -429,8 +437,8 @@ voids = Table(
     author_column(),
     info=PARTLY_REBUILT,
 )
-"""`after_end`: the subscription had been cancelled, so that the invoice's term no longer began. If it runs on
-after all, the term is invoiced again."""
+"""The voided invoices. `after_end` means that the subscription was cancelled before the invoice's billing
+period began. If the subscription continues after all, that period is invoiced again."""
 
 invoice_lines = Table(
     "invoice_lines",
@@ -490,7 +498,7 @@ ledger_entries = Table(
     UniqueConstraint("subscription", "settlement_key", name="one_settlement_per_key"),
     _partial_index("only_goodwill", "credit", IS_GOODWILL),
     Index("one_deduction_per_line", "invoice", "invoice_line", "kind", unique=True),
-    Index(  # with all that a balance needs, so that sums over the ledger read no records
+    Index(  # a covering index, so that sums over the ledger need not read the table
         "entries_by_credit",
         *("subscription", "credit", "sequence", "cause", "amount", "revision", "total", "currency"),
     ),
@@ -533,8 +541,8 @@ limit_checks = Table(
     ),
     info=PARTLY_REBUILT,
 )
-"""For each credit revision in the ledger: which daily limit holds it, if any, and the running totals of what
-was granted on that day without being held, to its account and to all accounts."""
+"""The daily limit check of each credit revision: which limit holds the revision, if any, and the day's
+running totals of credits that were not held, for its account and for all accounts."""
 
 credit_reviews = Table(
     "credit_reviews",
@@ -555,8 +563,8 @@ earlier_reviews = Table(
     Column("until", _INSTANT, nullable=False),
     info=PRIMARY,
 )
-"""What `credit_reviews` said of an entry before each change, so that a past day's holds can be read. `reason`
-is NULL where the entry needed no review."""
+"""The history of `credit_reviews`, from which the holds of a past day can be read. A row has the `reason`
+that applied to an entry `until` a change, or NULL if the entry needed no review."""
 
 unconfirmed_credits = Table(
     "unconfirmed_credits",
@@ -565,8 +573,8 @@ unconfirmed_credits = Table(
     Column("revision", BigInteger, primary_key=True),
     info=PARTLY_REBUILT,
 )
-"""The revisions that may rest on an outage which only a monitor has reported. A row is written before its
-revision is booked, and deleted once the status service has cleared that revision."""
+"""The credit revisions that may depend on an outage that only an external monitor has reported. A row is
+written before its revision is booked, and deleted once the status service has cleared that revision."""
 
 releases = Table(
     "releases",
@@ -599,8 +607,8 @@ credit_conditions = Table(
     CheckConstraint("needs_claim OR claim_until IS NULL", name="last_day_is_of_a_claim"),
     info=PARTLY_REBUILT,
 )
-"""The credit revisions in the ledger that must be claimed (`claim_until` NULL: at any time), or that are
-forfeited when the subscription ends. `is_renewed`: the time to claim runs from a decision of staff."""
+"""The conditions of credit revisions that need a claim, or are forfeited when the subscription ends. A NULL
+`claim_until` means no deadline. `is_renewed` means that the time to claim runs from a staff decision."""
 
 claims = Table(
     "claims",
@@ -620,8 +628,9 @@ claims = Table(
     Index("claims_by_credit", "subscription", "credit"),
     info=PARTLY_REBUILT,
 )
-"""When customers asked for credits. A claim that came before its credit is not `accepted`. Where it counts
-for a credit later, an accepted copy follows, with the id that it was `made_for`."""
+"""Customers' claims for credits. A claim that is made before its credit exists is not `accepted`. When a
+claim later covers a credit, an accepted copy is added, whose `made_for` is the credit id originally
+claimed."""
 
 claim_holds = Table(
     "claim_holds",
@@ -637,7 +646,7 @@ write_offs = Table(
     Column("entry", ForeignKey("ledger_entries.sequence"), primary_key=True),
     info=PARTLY_REBUILT,
 )
-"""The settlements in the ledger that write a forfeited credit off, or reverse that."""
+"""Marks the settlements in the ledger that are write-offs, or reversals of write-offs."""
 
 credit_events = Table(
     "credit_events",
@@ -650,7 +659,7 @@ credit_events = Table(
     Column("author", String(200)),
     info=rebuilt_except("idempotency_key"),
 )
-"""What other billing systems learn about credits, as JSON. `author` is who caused the event, if anybody."""
+"""The events for the topic billing.credits, as JSON. `author` is the person who caused the event, if any."""
 
 credit_outbox = Table(
     "credit_outbox",
@@ -660,7 +669,7 @@ credit_outbox = Table(
     Index("credit_outbox_unsent", "sent_at", "sequence"),
     info=rebuilt_except("sent_at"),
 )
-"""When the broker acknowledged each event; NULL: it is not published yet."""
+"""When the broker acknowledged each credit event. `sent_at` is NULL until the event is published."""
 CREDIT_OUTBOX = EventOutbox(
     "billing", BILLING_CREDITS, credit_events, "credit_outbox", PUBLISHING_CREDITS, decode_billing_event
 )
@@ -688,14 +697,13 @@ credit_transfers = Table(
     CheckConstraint("amount >= 0", name="transfer_gives"),
     info=PARTLY_REBUILT,
 )
-"""Credits that another billing system is to deduct, each under a `reference` of its own.
+"""Credits that an external billing system is to deduct, each under a unique `reference`.
 
-`amount` is what it should deduct, and `written` what it last accepted. `unanswered` is what it was asked for
-since then without an answer ("deduct" or "credit-note"), so that nobody knows whether it has done it.
-`problem` says why that did not work, or what it waits for. Once the invoice is issued, `document` is its
-number. `next_attempt_at` is NULL when nothing is left to do. `system` is the connector that has it, "api"
-where none has, and NULL where release 0.1.0 did not record that. `checked_at` is when the other system was
-last asked.
+`amount` is what the system should deduct, and `written` is the amount that it last accepted. `unanswered` is
+a later request that got no response ("deduct" or "credit-note"), so its outcome is unknown. `problem` is why
+the transfer failed or is waiting. `document` is the invoice's number, once it is issued. `next_attempt_at` is
+NULL when nothing is left to do. `system` is the connector that has the credit: "api" if there is none, and
+NULL in rows from release 0.1.0. `checked_at` is when the external system was last asked.
 """
 
 _IS_OPEN = text("state = 'open'")
@@ -728,7 +736,7 @@ country_taxes = Table(
     Column("tax", Text, nullable=False),
     info=PRIMARY,
 )
-"""For the files of batches: what the other billing system calls the tax rate of each customer's country."""
+"""By customer country, the external billing system's name for the tax rate. Batch files use these names."""
 
 credit_links = Table(
     "credit_links",
@@ -741,7 +749,7 @@ credit_links = Table(
     Column("ended_by", String(200)),
     info=PRIMARY,
 )
-"""Links to the pages that explain credits to customers, until somebody switches them off."""
+"""Links to the pages that explain credits to customers. `ended_at` is set when a link is revoked."""
 
 
 unbooked_events = Table(
@@ -753,13 +761,14 @@ unbooked_events = Table(
     Column("settled_by", String(20)),
     info=PARTLY_REBUILT,
 )
-"""Restored events that the ledger does not have yet. `settled_by` is the event's `by`, or what it must have
-been where release 0.1.0 wrote the event; NULL where that cannot be told."""
+"""Credit events that a restore has recovered, but that are not booked in the ledger yet. `settled_by` is the
+event's `by`. For an event from release 0.1.0 it is inferred, and NULL if that is impossible."""
 
 unconfirmed_restores = Table(
     "unconfirmed_restores", metadata, Column("restored_at", BigInteger, primary_key=True), info=PRIMARY
 )
-"""When billing found by itself that documents may be lost, until a person says which number was the last."""
+"""The restores that billing has detected, which may have lost invoices or credit notes. A row stays until a
+person confirms the last document number."""
 
 restores = Table(
     "restores",
@@ -768,7 +777,8 @@ restores = Table(
     Column("intact_until", _INSTANT, nullable=False),
     info=PRIMARY,
 )
-"""When the database was restored, and up to when it had its own records. Later bookings may differ since."""
+"""When the database was restored, and up to when its records were intact. Bookings between these two times
+were rebuilt, and may differ from the originals."""
 
 
 email_switches = Table(
@@ -781,7 +791,8 @@ email_switches = Table(
     Column("done_until", BigInteger, nullable=False),
     info=PRIMARY,
 )
-"""A kind without a row is off. Nothing is queued for months that ended by `done_until`."""
+"""Which kinds of customer emails are switched on. A kind without a row is off. No emails are queued for
+months that ended by `done_until`."""
 
 statement_queue = Table(
     "statement_queue",
@@ -792,7 +803,7 @@ statement_queue = Table(
     Column("next_attempt_at", BigInteger, nullable=False, index=True),
     info=PRIMARY,
 )
-"""The statements that support does not have yet. `due_at` is when the month should be closed."""
+"""The monthly statements that wait to be handed to support. `due_at` is when the month should be closed."""
 
 sent_statements = Table(
     "sent_statements",
@@ -838,7 +849,7 @@ credit_queue = Table(
     info=PRIMARY,
     sqlite_autoincrement=True,
 )
-"""A row for each change of a credit that support has not heard of; `approved_before` is in hundredths."""
+"""Credit changes that wait to be emailed to customers through support. `approved_before` is in hundredths."""
 
 quarantine = Table(
     "quarantine",
@@ -889,8 +900,8 @@ change_log = Table(
     Column("nonce", BigInteger, nullable=False),
     info=PRIMARY,
 )
-"""The subscriptions of the last 50,000 changes, in the order of their commits; see `change_cache.py`. Only
-triggers write it. The random `nonce` tells a row from one that gets the same number after a restore."""
+"""Which subscription each of the last 50,000 changes affected, in commit order (see `change_cache.py`). Only
+triggers write this table. The random `nonce` distinguishes rows that get the same number after a restore."""
 
 
 def values_of(source: object, table: Table) -> dict[str, Any]:
