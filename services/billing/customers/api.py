@@ -38,8 +38,9 @@ from shared.web.paging import PAGED, CutPage
 
 
 def _keep_address(connection: Connection, account: str, body: PutCustomer) -> PutCustomer:
-    """The details with the stored state, which older clients do not send, unless the customer has moved.
-    Raises InvalidRequest where somebody who only means to rename a customer would erase its address."""
+    """Returns `body` with the stored address's `state`, which older clients omit, unless the customer has
+    moved. Raises InvalidRequest if `body` omits a stored town or postal code, so that a request that only
+    renames the customer cannot erase the address."""
     with suppress(NotFound, ValidationError):
         stored = read_customer(connection, account)
         for name in ("town", "postal_code"):
@@ -68,7 +69,7 @@ def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.get("/customer-names", response_model=dict[str, str])
     def all_names(search: Text = "") -> Response:
-        """Shows all names that /customers finds, by account, in one answer."""
+        """Returns the names of all customers that match `search`, by account, without paging."""
         query = select(customers.c.account, customers.c.name).order_by(customers.c.account)
         query = query.where(contains_text(search, customers.c.name)) if search else query
         with read_transaction(engine) as connection:
@@ -82,15 +83,17 @@ def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
             return own
 
     async def fill_country(account: Annotated[Id, Path()], request: Request) -> None:
-        """Completes the body before it is validated, because a VAT number is checked against the country."""
+        """Adds the default country to a request body that has none. This runs before validation, because a
+        VAT number is checked against the country."""
         with suppress(ValueError):
             if isinstance(body := await request.json(), dict) and "country" not in body:
                 body["country"] = await to_thread(default_country, account) or "CH"
 
     @routes.put("/customers/{account}", dependencies=[Depends(fill_country)])
     def put(account: Annotated[Id, Path()], body: Annotated[PutCustomer, Body()]) -> StoredCustomer:
-        """Stores the billing details of an account: name, address and what else its invoices need. Once your
-        settings have a country, it is the default for a new customer, and a known one keeps its own."""
+        """Stores an account's billing details: the name, the address and the other data for its invoices. If
+        your settings have a country, a request without one gives a new customer your country, and leaves an
+        existing customer's country unchanged."""
         with write_transaction(engine) as connection:
             body = _keep_address(connection, account, body)
             put_customer(connection, account, body, clock)
@@ -108,8 +111,8 @@ def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.delete("/customers/{account}", status_code=204)
     def forget(account: AnyId) -> Response:
-        """Forgets the billing details of an account. Invoices keep the address that is on them. Support has
-        the emails with the invoices: erase them there, too."""
+        """Deletes an account's billing details. Issued invoices keep their address. The support service has
+        the emails that carried the invoices, so erase them there too."""
         with write_transaction(engine) as connection:
             delete_customer(connection, account)
             FORGOTTEN_CUSTOMERS.add(connection, [account], clock())

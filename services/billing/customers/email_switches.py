@@ -1,4 +1,4 @@
-"""Switches the emails to all customers on and off: statements, and changes of credits."""
+"""The on/off switches for two kinds of email to all customers: statements, and changes of credits."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ from shared.database import lock_name, upsert
 EmailKind = Literal["statements", "credits"]
 
 STATEMENTS_CHECKED = "statements.checked"
-"""The counter that says up to which row of the change log sent statements were queued for a check."""
+"""The name of the counter with the last change log row for which sent statements were queued for a check."""
 _QUEUES = {"statements": statement_queue, "credits": credit_queue}
 _SWITCHES = select(email_switches)
 
 
 def read_switches(connection: Connection) -> dict[str, Row[Any]]:
-    """By their kind; one that is missing is off."""
+    """Returns the email switches by kind. A kind that is missing from the result is off."""
     return {row.kind: row for row in connection.execute(_SWITCHES)}
 
 
@@ -40,7 +40,7 @@ def lock_switches(connection: Connection) -> None:
 
 
 def set_switch(connection: Connection, kind: EmailKind, is_on: bool, now: int) -> None:
-    """What is queued is dropped with any change. Setting it as it is changes nothing."""
+    """Switches one kind of email on or off. A change drops the queued emails of that kind."""
     lock_switches(connection)
     if is_on != (find_switched_on(connection, kind) is not None):
         changed = {"is_on": is_on, "changed_at": now, "author": current_author(), "done_until": now}
@@ -49,8 +49,8 @@ def set_switch(connection: Connection, kind: EmailKind, is_on: bool, now: int) -
 
 
 def skip_after_restore(connection: Connection, now: int) -> None:
-    """Drops the statements of the months that have ended: they may have gone out since the dump, and
-    support's database may have forgotten that, too. Call it before the lost events are stored."""
+    """Skips the statement emails of all months that have ended. They may have been sent since the database
+    dump, and support's database may have lost that record too. Call this before storing the lost events."""
     lock_switches(connection)
     if connection.execute(select(subscriptions).limit(1)).first() is None:
         # The database only looks new, and nobody knows whether the emails were on in the lost one.

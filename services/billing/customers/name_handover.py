@@ -1,4 +1,4 @@
-"""Gives the customers' names to the support service, whose emails tell staff whose a ticket is."""
+"""Sends the customers' names to the support service, which names a ticket's customer in emails to staff."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ log = structlog.get_logger()
 _NAMES_PER_PAGE = 2_000
 _PAUSE_S, _CHECK_EVERY_S = 5.0, 30.0
 _REPEAT_S = 3_600.0
-"""Unchanged names are sent again, because support's database may have been replaced."""
+"""Seconds after which unchanged names are sent again, because support's database may have been replaced."""
 
 
 async def hand_over_names(engine: Engine, support: SupportClient, beat: Callable[[], None]) -> None:
-    """Sends all names whenever one has changed, until it is cancelled or the database fails."""
+    """Sends all customer names to support after each change, until cancelled or the database fails."""
     sent: list[tuple[str, str]] | None = None
     sent_at = 0.0
 
@@ -40,7 +40,7 @@ async def hand_over_names(engine: Engine, support: SupportClient, beat: Callable
                     log.error("billing.names.refused", status=answer.status)
                 beat()
             sent, sent_at = names, monotonic()
-        await asyncio.sleep(_PAUSE_S)  # or every write of a busy service would read all names
+        await asyncio.sleep(_PAUSE_S)  # otherwise a busy service would read all names after every write
 
     await keep_handing_over("billing.names", send, beat, rest_until_work(engine, _CHECK_EVERY_S), _PAUSE_S)
 

@@ -20,8 +20,8 @@ _HOW = "enter it in the console under Settings, Seller, or with `garant seller s
 
 
 class InvoiceBlocked(InvalidRequest):
-    """An invoice cannot be issued before somebody completes what the message names. `code` says the same
-    to programs: a `Reason`, which a slash and a detail may follow, as in "seller/vat-rate"."""
+    """Raised if an invoice cannot be issued until staff fix the problem that the message names. `code` is the
+    machine-readable `Reason`, optionally followed by a slash and a detail, as in "seller/vat-rate"."""
 
     def __init__(self, *args: object, code: str = "other") -> None:
         super().__init__(*args)
@@ -29,12 +29,12 @@ class InvoiceBlocked(InvalidRequest):
 
 
 def iso_country(code: str) -> str:
-    """The code in ISO 3166 of a country for which the EU has one of its own."""
+    """Converts the EU's country codes "UK" and "EL" to ISO 3166. Other codes are returned unchanged."""
     return {"UK": "GB", "EL": "GR"}.get(code, code)
 
 
 def rates_for(seller: Seller, customer: Party | None) -> tuple[VatRate, ...]:
-    """The rates of VAT for a customer; one that is not known yet counts as domestic."""
+    """Returns the VAT rates that the seller charges a customer. A `customer` of None counts as domestic."""
     if not seller.charges_vat and not (customer and _is_exempt_but_reverse_charged(seller, customer)):
         return ()
     if customer is not None and not _is_domestic(seller, customer):
@@ -58,7 +58,7 @@ def _is_domestic(seller: Seller, customer: Party) -> bool:
 
 
 def check_taxable(seller: Seller, customer: Party) -> None:
-    """Raises InvoiceBlocked where a seller outside the Swiss VAT area would charge the wrong tax."""
+    """Raises InvoiceBlocked if a seller outside the Swiss VAT area would charge `customer` the wrong tax."""
     if seller.has_swiss_vat:
         return
     if seller.charges_no_tax and not _is_exempt_but_reverse_charged(seller, customer):
@@ -89,7 +89,7 @@ def check_taxable(seller: Seller, customer: Party) -> None:
 
 
 def check_required_details(seller: Seller) -> None:
-    """Raises InvoiceBlocked where the seller lacks what its country's law wants on each invoice."""
+    """Raises InvoiceBlocked if the seller lacks a detail that its country's law requires on every invoice."""
     if seller.country == "DE" and not seller.street:
         raise InvoiceBlocked(
             f"the seller has no street, which § 14 UStG requires; {_HOW}", code="seller/street"
@@ -103,14 +103,16 @@ def check_required_details(seller: Seller) -> None:
 
 
 class InvoicingRules(Struct, frozen=True):
-    """How this vendor invoices: the zone of dates, whether totals in CHF are rounded to 0.05, and for how
-    many hours after the beginning of its term an invoice waits for the months before to be closed.
+    """The vendor's invoicing settings.
 
-    The seller is the one in `seller_file`, or else the stored one; a preview puts `proposed_seller` in their
-    place. Without any, invoices wait if `requires_seller`; else they have neither addresses nor VAT, and are
-    for another system to finish.
-    With `credits_only` another system issues all invoices, and gets the credits from here. A final invoice
-    can be waived for `final_invoice_after_days` before it is issued.
+    `zone` is the time zone of dates, and `round_to_5_cents` applies to totals in CHF. An invoice waits up to
+    `issue_after_hours` from the start of its billing period for the earlier months to be closed. A final
+    invoice can be waived for `final_invoice_after_days` before it is issued.
+
+    The seller comes from `seller_file`, or else from the database. A preview overrides both with
+    `proposed_seller`. Without a seller, invoices wait if `requires_seller` is set. Otherwise they have
+    neither addresses nor VAT, and another system must complete them. With `credits_only`, another system
+    issues all invoices, and gets only the credits from Garant.
     """
 
     zone: str
@@ -122,19 +124,19 @@ class InvoicingRules(Struct, frozen=True):
     requires_seller: bool = False
     proposed_seller: Seller | None = None
     is_issuer_fixed: bool = False
-    """Whether a variable has set `credits_only`. Otherwise the stored choice decides."""
+    """Whether GARANT_BILLING_INVOICED_BY has set `credits_only`. Otherwise the stored choice decides."""
     quiet_minutes: int = 0
-    """See `credits/quiet_period.py`."""
+    """How long billing waits after a change before an irreversible step (see `credits/quiet_period.py`)."""
     credits_unchanged_since: int | None = None
-    """If it is set, an invoice leaves the credits that have changed after this instant (ms) to the next."""
+    """If set, an invoice leaves the credits that changed after this instant (ms) for the next invoice."""
     clock_jump_hours: int = 24
-    """See `runtime/clock_jumps.py`."""
+    """Billing pauses if the clock jumps this many hours ahead; 0 is off (see `runtime/clock_jumps.py`)."""
     review_claims: bool = False
 
 
 def read_seller(path: Path) -> Seller:
-    """The seller's settings file. It is read again when it changes. Raises ConfigurationInvalid, with a line
-    for each mistake."""
+    """Reads the seller's settings file, and parses it again whenever its content has changed. Raises
+    ConfigurationInvalid, with a line for each mistake."""
     hint = link_docs(f"; see {SELLER_SETTING} in docs/reference/billing.md")
     return _parse_seller(read_file(path, hint), str(path))
 
@@ -145,7 +147,8 @@ def _parse_seller(text: str, name: str) -> Seller:
 
 
 def find_seller(rules: InvoicingRules) -> Seller | None:
-    """The seller, or None where there is no settings file. Raises InvoiceBlocked where it has a mistake."""
+    """Returns the seller from the settings file, or None if no file is configured. Raises InvoiceBlocked if
+    the file is invalid."""
     if rules.seller_file is None:
         return None
     try:

@@ -1,5 +1,5 @@
-"""The customers' billing details: name, address and what else their invoices need. They are personal data, so
-they are kept here and never on the log."""
+"""Stores the customers' billing details: the name, the address and the other data for their invoices. These
+are personal data, so they stay in the database and are never published on Kafka."""
 
 from __future__ import annotations
 
@@ -30,12 +30,12 @@ from shared.user_input.countries import country_names, list_missing_parts
 
 
 def put_customer(connection: Connection, account: str, details: Customer, clock: Clock) -> None:
-    """Stores the details, or replaces those that are known. Invoices that were issued stay as they are."""
+    """Stores or replaces an account's billing details. Invoices that were already issued do not change."""
     upsert(connection, customers, _row(account, details, clock))
 
 
 def put_customers(connection: Connection, by_account: Mapping[str, Customer], clock: Clock) -> None:
-    """Like `put_customer`, with one statement for all that are new."""
+    """Like `put_customer` for many accounts. All new customers are inserted with one SQL statement."""
     rows = {account: _row(account, by_account[account], clock) for account in sorted(by_account)}
     new = set(insert_missing(connection, customers, list(rows.values())))
     for account, row in rows.items():
@@ -58,13 +58,13 @@ _DETAILS_AMONG = _DETAILS.where(customers.c.account.in_(bindparam("accounts", ex
 
 
 def _read_details(connection: Connection, accounts: list[str]) -> dict[str, str]:
-    """The billing details of `accounts` as JSON; of all where these are too many to name."""
+    """Returns billing details as JSON, by account. Reads all customers if `accounts` exceeds MAX_IN_QUERY."""
     query = _DETAILS_AMONG if len(accounts) <= MAX_IN_QUERY else _DETAILS
     return dict(connection.execute(query, {"accounts": accounts}).all())
 
 
 def read_customer(connection: Connection, account: str) -> Customer:
-    """The billing details of an account. Raises NotFound."""
+    """Returns an account's billing details. Raises NotFound if the account has none."""
     text = _read_details(connection, [account]).get(account)
     if text is None:
         raise NotFound(f"no billing details of {account}; add them with `garant customer put {account}`")
@@ -72,8 +72,7 @@ def read_customer(connection: Connection, account: str) -> Customer:
 
 
 def delete_customer(connection: Connection, account: str) -> None:
-    """Forgets the details. Invoices keep the address that is on them, since they must be kept for ten
-    years."""
+    """Deletes an account's billing details. Invoices, which must be kept ten years, keep the address."""
     connection.execute(delete(customers).where(customers.c.account == account))
 
 
@@ -84,8 +83,8 @@ def list_names(
     after: str = "",
     limit: int | None = 100,
 ) -> Sequence[Row[str, str]]:
-    """The accounts and names of the first `limit` customers after `after`, by account: all, or those of
-    `accounts`, and of these those with `search` in their name."""
+    """Returns up to `limit` (account, name) rows, ordered by account and starting after the account `after`.
+    If given, `accounts` restricts the rows to those accounts, and `search` to names that contain it."""
     c = customers.c
     query = select(c.account, c.name).where(c.account > after).order_by(c.account).limit(limit)
     if accounts:
@@ -113,9 +112,9 @@ def find_parties(
     accounts: Collection[tuple[str, str]],
     issued_on: date | None = None,
 ) -> dict[tuple[str, str], Parties | InvoiceBlocked]:
-    """For each account and currency the parties of its invoices, or why there can be none. Empty where there
-    is no seller: then invoices need neither. With `issued_on`, an invoice of that date must be payable,
-    too."""
+    """Returns the seller and customer for each (account, currency), or the InvoiceBlocked that prevents its
+    invoices. The result is empty if invoices are issued without a seller. With `issued_on`, it also checks
+    that an invoice of that date could be paid."""
     try:
         seller = current_seller(connection, rules)
     except InvoiceBlocked as problem:

@@ -18,22 +18,22 @@ from garant.money import Amount, round_half_up
 
 
 class VatRate(Struct, frozen=True):
-    """The rate from the local date `since` on; None while the seller is not registered for VAT."""
+    """A VAT rate from the local date `since` on. `percent` is None while the seller is not registered."""
 
     since: date
     percent: str | None
 
 
 NO_SWISS_VAT = (VatRate(date.min, "0"),)
-"""For customers abroad: the place of the supply is where they are."""
+"""The 0 % rate for customers abroad, whose own country is the place of supply."""
 EU_VAT_AREA = frozenset(
     "AT BE BG CY CZ DE DK EE ES FI FR GR HR HU IE IT LT LU LV MC MT NL PL PT RO SE SI SK".split()  # noqa: SIM905
 )
-"""The member states, and Monaco, which has French VAT."""
+"""The country codes of the EU's member states, and of Monaco, which has French VAT."""
 
 
 class VatAmount(Struct, frozen=True):
-    """The tax of all lines with one rate; `net` is their sum."""
+    """The VAT on all invoice lines with the same rate. `net` is the sum of those lines."""
 
     percent: str
     net: Amount
@@ -41,7 +41,7 @@ class VatAmount(Struct, frozen=True):
 
 
 class TaxedLine(Protocol):
-    """A line of an invoice. Where `vat_percent` is None it is not subject to tax."""
+    """An invoice line, as the VAT calculation sees it. A `vat_percent` of None means that it is not taxed."""
 
     @property
     def amount(self) -> int: ...
@@ -50,12 +50,12 @@ class TaxedLine(Protocol):
 
 
 def is_reverse_charged(seller_country: str, customer_country: str, customer_vat_number: str) -> bool:
-    """Whether the customer owes the VAT on a service: a business in the EU that buys from another country."""
+    """Whether the customer owes the VAT (reverse charge), as an EU business that buys from abroad does."""
     return bool(customer_vat_number) and customer_country in EU_VAT_AREA - {seller_country}
 
 
 def rate_on(rates: Sequence[VatRate], day: date) -> str | None:
-    """The percentage on `day`; None where there are no rates. The first rate holds for earlier dates too."""
+    """Returns the VAT percentage on `day`, or None without `rates`. Earlier days get the first rate."""
     begun = [rate for rate in rates if rate.since <= day]
     return begun[-1].percent if begun else rates[0].percent if rates else None
 
@@ -63,8 +63,8 @@ def rate_on(rates: Sequence[VatRate], day: date) -> str | None:
 def split_by_rate(
     rates: Sequence[VatRate], amount: int, first: date, end: date
 ) -> Iterator[tuple[date, date, Amount, str | None]]:
-    """Divides an amount for the dates from `first` to `end` (exclusive) by the day where the rate changes in
-    between. The parts add up to `amount`. Yields the dates, amount and percentage of each."""
+    """Splits `amount`, which is for the days from `first` to `end` (exclusive), pro rata at each change of
+    the VAT rate. Yields (first, end, amount, percentage) for each part. The parts add up to `amount`."""
     days, charged = max(1, (end - first).days), 0
     starts = [first, *(rate.since for rate in rates if first < rate.since < end)]
     for start, stop in zip(starts, [*starts[1:], end], strict=True):
@@ -83,7 +83,7 @@ def sum_vat(lines: Iterable[TaxedLine]) -> tuple[VatAmount, ...]:
 
 
 def total_with_vat(lines: Sequence[TaxedLine]) -> int:
-    """What the lines come to with their tax."""
+    """Returns the sum of the lines and their VAT, in hundredths."""
     taxes = (_tax(net, percent) for percent, net in _sum_by_rate(lines).items())
     return sum(line.amount for line in lines) + sum(taxes)
 

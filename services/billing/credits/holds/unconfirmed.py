@@ -73,8 +73,9 @@ class OutageCheck:
                 await asyncio.to_thread(self._write, lambda connection: mark_unchecked(connection, doubtful))
 
     async def mark_restated(self, months: Sequence[MonthClosed]) -> None:
-        """Like `mark`, for the booked credits of restated periods. A correction of other time can leave a
-        credit's amount as it is, and yet make it depend on an unconfirmed outage."""
+        """Like `mark`, for the booked credits of periods that were closed again after a correction.
+        Correcting other downtime can leave a credit's amount unchanged, and yet make it depend on an
+        unconfirmed outage."""
         missed = (month for month in months if month.revision > 1 and (month.longer or month).met is False)
         positions = {credit_of_period(month): month.journal for month in missed}
 
@@ -92,7 +93,8 @@ class OutageCheck:
         while True:
             began = time.monotonic()
             held, problem = await asyncio.to_thread(self._read_held), ""
-            for start in range(0, len(held) or 1, MAX_IN_QUERY):  # it also asks to learn of the first monitor
+            # Ask even if no credit is held, to learn when the first untrusted monitor is added.
+            for start in range(0, len(held) or 1, MAX_IN_QUERY):
                 beat()
                 cleared, problem = await self.ask(held[start : start + MAX_IN_QUERY])
                 if cleared:

@@ -1,4 +1,4 @@
-"""The route of the roll-forward."""
+"""The HTTP route of the roll-forward, which shows how the balance of credits changed in a range of days."""
 
 from __future__ import annotations
 
@@ -68,10 +68,10 @@ def roll_forward_routes(engine: Engine, status: SupportClient, clock: Clock) -> 
         wanted = (ALL_FIGURES if extended else ROLL_FORWARD_FIGURES) if figure == "all" else (figure,)
         chosen = [row for row in rows if row.figure in wanted and currency in (None, row.currency)]
         chosen.sort(key=lambda row: (ALL_FIGURES.index(row.figure), row.day or last, row.credit))
-        # Of several notes on one day, the one that reaches furthest back comes last, and so remains.
+        # Of several restores on one day, the one that reaches furthest back sorts last, so `intact` keeps it.
         restores.sort(key=lambda restore: -restore[1])
         end = day_start(last + _DAY, zone)
-        intact = {  # an empty database has left nothing intact
+        intact = {  # a restore into an empty database leaves no day intact
             local_date(at, zone): local_date(until, zone) if until else first
             for at, until in restores
             if until < end

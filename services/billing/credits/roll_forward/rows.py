@@ -28,8 +28,8 @@ _DAY = timedelta(days=1)
 
 
 class RollForwardRow(NamedTuple):
-    """A part of one figure. A positive `amount` (hundredths) raises what the vendor owes. `day` is the date
-    of a movement, or on which a balance's credit was first booked."""
+    """One credit's share of a roll-forward figure. A positive `amount` (hundredths) raises the vendor's debt.
+    `day` is the date of the movement or, for a balance, the date of the credit's first booking."""
 
     figure: AnyFigure
     day: date | None
@@ -44,23 +44,24 @@ class RollForwardRow(NamedTuple):
 
 
 class CreditHistory(Struct):
-    """What billing has recorded about one credit, with local dates. The `entries` have the holds that apply
-    without any release."""
+    """Everything that billing has recorded about one credit, with local dates. The `entries` show their holds
+    as if staff had released none."""
 
     entries: list[LedgerEntry] = []
     booked_on: list[date] = []
-    """The date of each entry."""
+    """The date on which each of the `entries` was booked."""
     claimed_on: date = date.max
     releases: list[tuple[date, int]] = []
-    """The date of each release, and the last entry that it covers."""
+    """For each release of a hold: its date, and the sequence number of the last entry that it covers."""
     earlier_reviews: list[tuple[date, int, ReviewReason | None]] = []
-    """The date of each change of a review, its entry, and the reason until then; the oldest first."""
+    """The changes of review reasons, oldest first, as (date, entry's sequence number, previous reason)."""
     rebuilt: set[int] = set()
-    """The sequences of the entries that a restore has booked again, with their times but not in order."""
+    """The sequence numbers of the entries that a restore has booked again. These entries have their original
+    times, but may be out of order."""
 
     def count_days(self) -> list[date]:
-        """Returns the day on which each entry counts. That is not before the preceding entries, whose time is
-        later if a clock was ahead. A rebuilt entry neither delays another one nor is delayed."""
+        """Returns the day on which each entry counts: its booking date, or an earlier entry's date if that is
+        later because a clock was ahead. A `rebuilt` entry neither delays other entries nor is delayed."""
         days, latest = [], self.booked_on[0]
         for entry, booked_on in zip(self.entries, self.booked_on, strict=True):
             is_rebuilt = entry.sequence in self.rebuilt
@@ -97,12 +98,12 @@ def list_rows(history: CreditHistory, first: date, last: date) -> Iterator[RollF
 
 
 def reconcile_documents(history: CreditHistory, first: date, last: date) -> Iterator[RollForwardRow]:
-    """Yields a credit's deductions on the documents that are dated from `first` through `last`, and the rows
-    that explain why these differ from the deductions that were booked on those days. It also yields the
-    rows that turn the closing balance into `closing_by_documents`.
+    """Yields the rows that reconcile a credit's booked deductions with the dates on their documents.
 
-    A document whose date is unknown counts on the day of its booking. An offset is on no document, but the
-    offsets of one day add up to 0.
+    These are the deductions on documents dated from `first` through `last`, the rows that explain the
+    difference from the deductions booked on those days, and the rows that turn the closing balance into
+    `closing_by_documents`. A document whose date is unknown counts on the day of its booking. An offset
+    between credits is on no document, but the offsets of one day add up to 0.
     """
     for row, booked_on in _list_movements(history):
         if row.figure != "deducted" or row.day is None:
@@ -138,7 +139,7 @@ def _list_movements(history: CreditHistory) -> Iterator[tuple[RollForwardRow, da
 
 
 def _split_balance(history: CreditHistory, day: date) -> tuple[dict[RollForwardFigure, int], int]:
-    """Returns the parts of what the vendor owed at the end of `day`, and the amount that had expired."""
+    """Returns the vendor's debt at the end of `day`, split by figure, and the amount that had expired."""
     if (balance := _compute_balance(history, day)) is None:
         return {}, 0
     expired = balance.claimable if balance.is_late(day) else 0
@@ -168,7 +169,7 @@ def _compute_balance(history: CreditHistory, day: date) -> CreditBalance | None:
 
 
 def _classify(entries: Sequence[LedgerEntry]) -> Iterator[RollForwardFigure]:
-    """Yields the figure of each entry of one credit."""
+    """Yields the roll-forward figure (such as "granted" or "deducted") for each entry of one credit."""
     write_off: RollForwardFigure = "written_off"
     for entry in entries:
         if entry.kind == "credit":
@@ -176,7 +177,7 @@ def _classify(entries: Sequence[LedgerEntry]) -> Iterator[RollForwardFigure]:
         elif entry.decline_reason is not None:
             yield "declined"
         elif entry.kind == "write-off":
-            if entry.amount < 0:  # a reversal counts where the write-off before it did
+            if entry.amount < 0:  # a reversal counts in the same figure as the write-off before it
                 write_off = "declined" if entry.purpose == "unpromised" else "written_off"
             yield write_off
         elif _name_document(entry) or entry.is_offset:

@@ -1,4 +1,4 @@
-"""Reads the roll-forward of a range of days from the ledger. Nothing of it is stored."""
+"""Computes the roll-forward of a range of days from the ledger. The result is not stored."""
 
 from __future__ import annotations
 
@@ -49,7 +49,8 @@ _DATED = (
     .subquery()
     .c
 )
-"""The ledger entries of credits. As in `list_rows`, `at` is never before that of the credit's last entry."""
+"""The ledger entries of credits, with `at` as the time at which each entry counts. As in `list_rows`, an
+entry never counts before the credit's previous entry, unless a restore has rebuilt one of the two."""
 
 
 def compute_roll_forward(
@@ -63,8 +64,8 @@ def compute_roll_forward(
 def read_rows(
     connection: Connection, first: date, last: date, zone: str, now: Instant
 ) -> list[RollForwardRow]:
-    """Returns the rows of all figures except "expected". What has a time in the future, because a clock was
-    ahead, counts as today's until that time has come."""
+    """Returns the roll-forward's rows for all figures except "expected". An entry that is dated in the
+    future, because a clock was ahead, counts as today's until its time has come."""
     today = local_date(now, zone)
     through = min(last, today)
     start, end = day_start(min(first, today), zone), day_start(through + _DAY, zone)
@@ -120,7 +121,7 @@ def _read_histories(
 
 
 def _read_open_batches(connection: Connection, first: date, last: date) -> Iterator[RollForwardRow]:
-    """Yields the rows for credit notes whose batch nobody has settled yet."""
+    """Yields the roll-forward's rows for credit notes in exported batches that staff have not settled yet."""
     for line in connection.execute(select(batch_lines).where(IS_OPEN)):
         if (day := batch_date(line.batch)) <= last:
             of_credit = line.account, line.subscription, line.credit, line.currency
@@ -132,8 +133,8 @@ def _read_open_batches(connection: Connection, first: date, last: date) -> Itera
 
 
 def count_undated(connection: Connection, first: date, last: date, zone: str) -> int:
-    """Returns how many deductions on another system's documents may belong to the range, but have no date.
-    Those that were booked in the month after it count too."""
+    """Counts the deductions on another system's documents that have no document date and may belong to the
+    range. These are the deductions that were booked in the range, or up to 31 days after it."""
     start, end = day_start(first, zone), day_start(last + _DAY + SETTLED_WITHIN, zone)
     undated = (
         select(_entry.credit)
@@ -165,7 +166,8 @@ def _read_booked_later(
 
 
 def touches_range(period: str, first: date, last: date, zone: str) -> bool:
-    """Whether a credit's period has a day in the range, or its outage began or its response was due in it."""
+    """Whether a credit's `period` overlaps the days from `first` through `last`. For an outage or a late
+    response, the day on which the outage began or the response was due must be in that range."""
     if dates := period_dates(period):
         return dates[0] <= last and first < dates[1]
     return first <= (credit_day(period, zone) or date.max) <= last

@@ -1,5 +1,4 @@
-"""How much of each credit of a subscription is to be written off. This module reads no clock and no
-database."""
+"""Computes how much of each credit of a subscription to write off. It reads no clock and no database."""
 
 from __future__ import annotations
 
@@ -19,7 +18,8 @@ write-off."""
 
 
 class InvoiceRoom(NamedTuple):
-    """When an invoice was issued (ms), and what it charged before credits and VAT (hundredths)."""
+    """How much credit an invoice could deduct: `amount` is its charges before credits and VAT (hundredths),
+    and `at` is its time of issue (ms)."""
 
     at: float
     amount: int
@@ -32,12 +32,12 @@ def add_owed(
     invoices: Iterable[InvoiceRoom],
     transferred: Iterable[tuple[str, int]] = (),
 ) -> list[CreditBalance]:
-    """Returns one subscription's balances with `owed`: what its invoices would have deducted of each
-    forfeiting credit, had the credit been usable from `due_at` (ms) on, and the customer has not got.
+    """Returns one subscription's balances with `owed` filled in. `owed` is the unpaid part of a forfeitable
+    credit that the invoices would have deducted if the credit had been usable from `due_at` (ms) on.
 
-    The reason for the delay does not matter. Credits that do not forfeit take no room, because an invoice
-    deducts them last. The amounts that are `transferred` to another billing system, by credit, get room
-    first, because that system may have paid them without having reported it yet.
+    The reason for the delay does not matter. Credits that are never forfeited use none of an invoice's room,
+    because an invoice deducts them last. The amounts that were `transferred` to another billing system, by
+    credit, get room first, because that system may have paid them without having reported it yet.
     """
     rooms = sorted(invoices)
 
@@ -80,7 +80,7 @@ def plan_write_offs(balances: Iterable[CreditBalance], *, is_over: bool) -> list
     balances = list(balances)
     usable = [one for one in balances if is_deductible(one, one.account, one.currency)]
     debt = -sum(min(one.open + one.written_off, 0) for one in usable)
-    # A declined credit that has risen is held as a whole again, since a release pays all of it.
+    # A declined credit that has risen is held in full again, because a release pays all of it.
     changes = [(one, -one.written_off) for one in balances if one.is_unpromised_write_off and one.held]
     for balance in sorted(usable, key=lambda one: one.written_off > 0):
         is_lost = balance.is_unpromised_write_off or (balance.forfeits and is_over)

@@ -41,8 +41,8 @@ _entry = ledger_entries.c
 def book_decline(
     connection: Connection, of: CreditBalance | CreditApproved, decision: CreditDecision, event: int = 0
 ) -> None:
-    """Brings the credit's declined amount to that of `decision`. A restore gives the number of its `event`,
-    which is booked once. The caller must hold the lock of the subscription."""
+    """Books the write-off that sets the credit's declined amount to `decision.amount`. A restore passes the
+    `event` number, so that each event is booked only once. The caller must hold the subscription's lock."""
     revision = of.revision if isinstance(of, CreditApproved) else max(of.revisions)
     key = f"write-off/{DECLINE}/{event or uuid4()}/{revision}"  # earlier releases read the revision here
     sums = select(func.sum(_entry.amount), func.count().filter(_entry.settlement_key == key))
@@ -62,15 +62,16 @@ def book_decline(
 def find_replacements(
     connection: Connection, credits: Sequence[Credit], now: Instant, is_restore: bool = False
 ) -> set[str]:
-    """Returns the ids of the `credits` that share time or late tickets with a declined credit. A correction
-    can grant a declined amount again under such an id, even before it withdraws the declined credit.
+    """Returns the ids of the `credits` that cover some of the same time or the same late tickets as a
+    declined credit. A correction can grant a declined amount again under a new id, even before it withdraws
+    the declined credit.
 
     With `is_restore`, declines that were recovered from Kafka count too, although they are not booked yet.
     """
     of_batch = _entry.subscription.in_({one.subscription for one in credits}), _entry.cause != GOODWILL
     changes = select(*_entry["credit", "note", "booked_at"]).join(write_offs).where(*of_batch, IS_DECLINE)
     last = {row.credit: row for row in connection.execute(changes.order_by(_entry.sequence))}
-    # A restore books the withdrawal of a decline ahead of its time.
+    # A restore books the withdrawal of a decline early, so a withdrawal after `now` does not count yet.
     declined = [row.credit for row in last.values() if row.note or row.booked_at > now]
     if is_restore:
         declined += _list_recovered_declines(connection, credits)
@@ -84,8 +85,8 @@ def find_replacements(
 
 
 def _list_recovered_declines(connection: Connection, credits: Sequence[Credit]) -> list[str]:
-    """Returns the credits whose decline a restore has yet to book. Nothing records when billing first booked
-    a held credit, so any of these declines may have come before it."""
+    """Returns the ids of the credits whose decline a restore has yet to book. All of these declines count,
+    because nothing records whether a held credit was first booked before or after them."""
     waiting = select(credit_events.c.event).join(unbooked_events)
     waiting = waiting.where(unbooked_events.c.subscription.in_({one.subscription for one in credits}))
     events = (decode_billing_event(text.encode()) for text in connection.scalars(waiting))
@@ -108,8 +109,8 @@ def _span(credit: Credit, zone: str) -> list[str]:
 
 
 def end_increase_hold(connection: Connection, credit: str) -> None:
-    """Ends the hold on a declined credit's increase, as of the decision that was just booked. Any other
-    reason for a review applies again."""
+    """Ends the hold that was placed on a declined credit because its amount rose. The hold ends at the time
+    of the decision that was just booked. Any other reason for a review applies again."""
     decided = (
         select(_entry.booked_at).where(_entry.credit == credit).order_by(_entry.sequence.desc()).limit(1)
     )
@@ -123,7 +124,7 @@ def end_increase_hold(connection: Connection, credit: str) -> None:
 
 
 def lower_decline(connection: Connection, balance: CreditBalance, by: int, now: Instant) -> CreditBalance:
-    """Lowers the declined amount by up to `by` hundredths, publishes that, and returns the new balance."""
+    """Lowers the declined amount by up to `by` hundredths, publishes the change, and returns the balance."""
     if balance.declined and by > 0:
         balance = replace(balance, declined=Amount(max(balance.declined - by, 0)))
         decision = CreditDecision(DECLINE, balance.declined, balance.decline_reason or "", "", now)
@@ -133,8 +134,9 @@ def lower_decline(connection: Connection, balance: CreditBalance, by: int, now: 
 
 
 def adjust_declines(connection: Connection, entries: Sequence[LedgerEntry], now: Instant) -> None:
-    """Keeps the declines among `entries` from costing the customer more than was declined. A decline shrinks
-    with its credit, and a credit that was declined on the last day for its claim counts as claimed."""
+    """Adjusts the declines among `entries`, so that they cost the customer no more than was declined. A
+    decline shrinks with its credit. A credit that was in the declined state on its claim deadline counts as
+    claimed."""
     for balance in (one for one in compute_balances(entries) if one.declined_revision):
         unbooked = select(unbooked_events).filter_by(subscription=balance.subscription, credit=balance.credit)
         if balance.incomplete or connection.execute(unbooked).first():

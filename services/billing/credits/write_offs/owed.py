@@ -1,5 +1,6 @@
-"""Reads which credits a customer is owed although the terms forfeit them. A customer who leaves is owed what
-an invoice had room for (see `add_owed`), and one who moves on to a successor is owed everything.
+"""Reads which credits a customer is owed although the terms forfeit them. A customer who leaves is owed as
+much as an invoice could have deducted (see `add_owed`). A customer who moves on to a successor subscription
+is owed everything.
 
 The amounts follow from the ledger, the claims, the invoices and the account's subscriptions, so they are
 neither stored nor restored.
@@ -34,7 +35,7 @@ CHARGES = ("fee", "price-settlement")
 
 
 def read_owed(connection: Connection, balance: CreditBalance) -> Amount:
-    """Returns `CreditBalance.owed` for one credit."""
+    """Returns how much of a credit the customer is owed although the terms forfeit it (see `add_owed`)."""
     if not balance.forfeits or (subscription := find_subscription(connection, balance.subscription)) is None:
         return Amount(0)
     balances = read_with_owed(connection, subscription, read_entries(connection, subscription.id))
@@ -48,9 +49,11 @@ def read_with_owed(
     drafted: dict[date, InvoiceRoom] | None = None,
     assumed_claims: Mapping[str, date] | None = None,
 ) -> list[CreditBalance]:
-    """Returns the balances of the subscription's ledger `entries`, with `owed` filled in. `drafted` has an
-    invoice that is about to be issued, by the first date of its billing period. A preview gives the dates of
-    claims that are still to be made as `assumed_claims`, by credit."""
+    """Returns the balances of the subscription's ledger `entries`, with `owed` filled in (see `add_owed`).
+
+    `drafted` adds an invoice that is about to be issued, keyed by the first date of its billing period. For a
+    preview, `assumed_claims` maps credit ids to the dates of claims that the customer has yet to make.
+    """
     balances = compute_balances(entries)
     own = (balance for balance in balances if (balance.account, balance.currency) == subscription.payer)
     forfeiting = [balance for balance in own if balance.forfeits]
@@ -103,8 +106,9 @@ def _read_due_times(
     zone: str,
     assumed_claims: Mapping[str, date],
 ) -> Iterator[tuple[str, int]]:
-    """Yields each credit's id, and from when (ms) an invoice could have deducted it had the vendor caused no
-    delay: the end of its period, outage or late response, plus the days that the customer took to claim."""
+    """Yields each credit's id with the time (ms) from which an invoice could have deducted the credit if the
+    vendor had caused no delay. That time is the end of the credit's period, outage or late response, plus the
+    days that the customer took to claim."""
     records = read_last_revisions(connection, [credit.credit for credit in credits])
     claims = list_claims(connection, credits[0].subscription)
     asked_on = {**assumed_claims, **{claim.credit: claim.asked_on for claim in claims if claim.accepted}}

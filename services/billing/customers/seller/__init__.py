@@ -1,1 +1,1 @@
-"""The seller who is stored in the database, where there is no settings file."""
+"""The seller's details in the database, which apply if no settings file is configured."""

@@ -46,7 +46,7 @@ from shared.user_input.countries import check_real_country
 def seller_routes(
     engine: Engine, rules: InvoicingRules, clock: Clock, on_switch: Callable[[], object] = lambda: None
 ) -> APIRouter:
-    """The routes. `on_switch` is called when somebody has chosen who issues the invoices."""
+    """Builds the routes for the seller. `on_switch` is called after staff choose who issues the invoices."""
     routes = APIRouter(prefix="/seller", tags=["invoices"])
 
     def check(seller: Seller) -> Seller:
@@ -56,7 +56,7 @@ def seller_routes(
 
     @routes.get("")
     def show() -> SellerResponse:
-        """Shows who sends the invoices."""
+        """Shows the seller: your company, as it is named on invoices."""
         with read_transaction(engine) as connection:
             return _describe(connection, rules)
 
@@ -77,14 +77,14 @@ def seller_routes(
 
     @routes.post("/preview", response_model=SellerPreviewResponse)
     def preview(body: Annotated[Seller, Body()]) -> SellerPreview:
-        """Checks a seller, and counts the invoices and emails that would follow. Changes nothing."""
+        """Checks a seller's details, and counts the invoices and emails that would follow. Saves nothing."""
         seller = check(body)
         with read_transaction(engine) as connection:
             return preview_seller(connection, with_chosen_issuer(connection, rules), seller, clock())
 
     @routes.put("")
     def put(body: Annotated[Seller, Body()]) -> SellerResponse:
-        """Stores who sends the invoices from now on. Those that were issued stay as they are."""
+        """Stores the seller's details for future invoices. Issued invoices do not change."""
         seller = check(body)
         with write_transaction(engine) as connection:
             store_seller(connection, seller, clock)
@@ -101,8 +101,9 @@ def seller_routes(
 
 
 def _check(seller: Seller, rules: InvoicingRules, stored: Seller | None, today: date) -> Seller:
-    """Raises Conflict where it would have no effect, and RequestValidationError for an impossible country or
-    IBAN. An IBAN that is `stored` may stay while invoices can have it."""
+    """Validates and returns `seller`. Raises Conflict if a settings file overrides it, and
+    RequestValidationError for an invalid country or IBAN. A QR-IBAN for EUR is accepted only if the `stored`
+    seller already has it and an invoice of `today` may still use it."""
     if rules.seller_file is not None:
         raise Conflict(f"the seller is in {rules.seller_file}; edit that file, or unset {SELLER_SETTING}")
     mistakes: list[dict[str, object]] = []

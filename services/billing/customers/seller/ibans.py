@@ -16,14 +16,14 @@ IBAN_LOCK = "seller/ibans"
 def record_ibans(
     connection: Connection, seller: Seller, now: int, *, in_file: bool, author: str | None = None
 ) -> None:
-    """Records each IBAN that differs from the last known one, with an alert that is due. The file's first
-    IBANs cause no alert: after an upgrade they are not new."""
+    """Records each IBAN that differs from the last known one, and marks an alert as due. The first IBANs from
+    a settings file cause no alert, because after an upgrade they are not really new."""
     lock_name(connection, IBAN_LOCK)
     history = connection.execute(select(iban_changes).order_by(iban_changes.c.sequence))
     before = {row.currency: row.new for row in history}
     after = {currency: iban.compact(number) for currency, number in seller.accounts.items()}
     if seller.payment_instructions:
-        after[""] = seller.payment_instructions  # they are for every currency
+        after[""] = seller.payment_instructions  # the instructions apply to every currency
     is_news = bool(before) or not in_file
     made = insert(iban_changes).values(at=now, author=author, source="file" if in_file else "database")
     for currency in sorted(before | after):

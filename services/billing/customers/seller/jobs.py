@@ -25,8 +25,8 @@ _CHECK_EVERY_S = 5.0
 
 
 class IbanWatch:
-    """Each alert goes to support for the email, and to status for chats and the list of alerts. Neither
-    waits for the other, and both know a repeated alert by its id."""
+    """Alerts staff when the seller's IBANs change. Each alert goes independently to the support service (for
+    email) and to the status service (for chats and the alert list). Both ignore a repeated alert id."""
 
     def __init__(
         self,
@@ -41,13 +41,13 @@ class IbanWatch:
         self._seen: object = None
 
     async def run(self, beat: Callable[[], None]) -> None:
-        """Runs until it is cancelled."""
+        """Checks for changed IBANs every few seconds, until the task is cancelled."""
         await keep_handing_over(
             "billing.iban-alerts", self.check, beat, lambda: asyncio.sleep(_CHECK_EVERY_S)
         )
 
     async def check(self) -> None:
-        """Records changes, and sends the alerts that are due. Raises SupportAway if one has to wait."""
+        """Records changed IBANs and sends the due alerts. Raises SupportAway if sending one fails."""
         problems: dict[str, str] = {}
         for row in await asyncio.to_thread(self._find_due):
             about = IbanChanged.model_validate(row)
@@ -71,7 +71,7 @@ class IbanWatch:
             written_at = rules.seller_file and rules.seller_file.stat().st_ctime_ns
             with read_transaction(self._engine) as connection:
                 seller = current_seller(connection, rules)
-            # Instances get a new file at different times. One that still has the old file must not undo it.
+            # Instances get a new file at different times. One with the old file must not record it again.
             if seller is not None and (seller, written_at) != self._seen:
                 with write_transaction(self._engine) as connection:
                     lock_name(connection, IBAN_LOCK)

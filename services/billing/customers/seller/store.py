@@ -1,4 +1,4 @@
-"""Who sends the invoices now: the seller in the settings file, or else the one who was stored last."""
+"""Reads and stores the current seller, which comes from the settings file, or else from the database."""
 
 from __future__ import annotations
 
@@ -22,15 +22,15 @@ LATEST = select(sellers).order_by(sellers.c.sequence.desc()).limit(1)
 
 
 def with_chosen_issuer(connection: Connection, rules: InvoicingRules) -> InvoicingRules:
-    """The rules with the stored choice of who issues the invoices, unless a variable decides that."""
+    """Returns `rules` with `credits_only` set by the stored choice of invoice issuer, unless it is fixed."""
     last = select(issuers.c.invoiced_here).order_by(issuers.c.sequence.desc()).limit(1)
     chosen = None if rules.is_issuer_fixed else connection.scalar(last)
     return rules if chosen is None else structs.replace(rules, credits_only=not chosen)
 
 
 def store_seller(connection: Connection, seller: Seller, clock: Clock) -> None:
-    """Makes `seller` the one of the invoices that are issued from now on."""
-    # Without defaults, so that a later release's VAT rates apply to whoever has not chosen their own.
+    """Stores `seller` as the seller of all future invoices, and records any changed IBANs."""
+    # Omit the defaults, so that a later release's VAT rates apply to a seller who has not set its own.
     details = seller.model_dump_json(exclude_defaults=True)
     latest = connection.execute(LATEST).one_or_none()
     if latest is None or latest.details != details:
@@ -39,13 +39,13 @@ def store_seller(connection: Connection, seller: Seller, clock: Clock) -> None:
 
 
 def has_seller(connection: Connection, rules: InvoicingRules) -> bool:
-    """Whether invoices have a seller, be it one with a mistake."""
+    """Whether a seller is configured, in a file or in the database, even if its details are invalid."""
     return rules.seller_file is not None or connection.execute(LATEST).first() is not None
 
 
 def current_seller(connection: Connection, rules: InvoicingRules) -> Seller | None:
-    """The seller; None where invoices go without one. Raises InvoiceBlocked where it has a mistake, or is
-    required and missing."""
+    """Returns the current seller, or None if invoices are issued without one. Raises InvoiceBlocked if the
+    seller's details are invalid, or if they are required and missing."""
     seller = _find_entered(connection, rules)
     if seller is None or seller.has_swiss_vat or seller.vat_rates or seller.charges_no_tax:
         return seller
@@ -59,7 +59,7 @@ def current_seller(connection: Connection, rules: InvoicingRules) -> Seller | No
 
 
 class _SwissTaxedSeller(Seller):
-    """A seller abroad whom an earlier release gave Swiss VAT. That lasts until it enters its own rates."""
+    """A foreign seller for whom an earlier release charged Swiss VAT, which applies until it sets rates."""
 
     @property
     def has_swiss_vat(self) -> bool:
