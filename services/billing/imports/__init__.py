@@ -1,1 +1,1 @@
-"""Imports of subscriptions with their billing details, and the invoices that wait after one."""
+"""Imports subscriptions with their billing details, and lists the invoices that then wait for a decision."""

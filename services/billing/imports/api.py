@@ -1,5 +1,5 @@
-"""The part of billing's HTTP API that imports many subscriptions at once, and decides on the invoices that
-wait after that."""
+"""The routes that import many subscriptions at once, and that let staff decide whether to invoice the billing
+periods from before an import."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ from shared.web.paging import PAGED, CutPage
 
 
 def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partitions: int = 1) -> APIRouter:
-    """The routes for imports. `partitions` is how many subscription.events has."""
+    """Builds the import routes. `partitions` is the number of partitions of the topic subscription.events."""
     routes = APIRouter(tags=["imports"])
 
     def fill_currencies(body: ImportRows) -> None:
@@ -68,7 +68,7 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
 
     @routes.post("/imports/check", response_model=CheckedResponse)
     def check(body: ImportRows) -> dict[str, Any]:
-        """Shows what would become of each row. Changes nothing."""
+        """Shows what importing each row would do. Changes nothing."""
         fill_currencies(body)
         with read_transaction(engine) as connection:
             plan = plan_import(connection, body.rows, local_date(clock(), rules.zone))
@@ -76,7 +76,7 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
 
     @routes.post("/imports/preview", response_model=PreviewResponse)
     def preview(body: ImportRows) -> dict[str, Any]:
-        """Shows what would become of each row, and the invoices that would follow. Changes nothing."""
+        """Shows what importing each row would do, and the invoices that would follow. Changes nothing."""
         fill_currencies(body)
         plan, invoices = preview_import(engine, body.rows, rules, clock)
         events = [encode(event).decode() for row in plan.rows for event in row.events]
@@ -85,7 +85,7 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
     @routes.post("/imports", response_model=ImportedResponse)
     def apply(body: ImportRows) -> dict[str, Any]:
         """Starts, changes and ends subscriptions, and stores billing details, in one transaction. A row is
-        applied wholly or not at all. The same request again changes nothing."""
+        applied completely or not at all. Repeating the request changes nothing."""
         fill_currencies(body)
         with write_transaction(engine) as connection:
             plan = import_rows(connection, body.rows, local_date(clock(), rules.zone), clock, partitions)
@@ -95,13 +95,13 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
 
     @routes.delete("/contact-handovers/{handover}", status_code=204)
     def finish(handover: AnyId) -> Response:
-        """Notes that support has the contacts of an import, so that billing need not hand them over."""
+        """Confirms that the support service has an import's contacts, so that billing need not send them."""
         finish_handover(engine, handover)
         return Response(status_code=204)
 
     @routes.get("/import-settings")
     def show_settings() -> ImportSettingsResponse:
-        """Shows what is needed to read a sheet: the region, and the remembered column mappings."""
+        """Shows the settings for reading a spreadsheet: the region, and the saved column mappings."""
         with read_transaction(engine) as connection:
             stored = connection.scalars(select(column_mappings.c.mapping).order_by(column_mappings.c.layout))
             mappings = [ColumnMapping.model_validate_json(one) for one in stored]
@@ -112,7 +112,7 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
 
     @routes.put("/column-mappings", status_code=204)
     def remember(body: PutColumnMapping) -> Response:
-        """Remembers a mapping for the sheets that have these headers, in place of an earlier one."""
+        """Saves the column mapping for spreadsheets with these headers, replacing any earlier mapping."""
         layout = sha256(json.dumps(sorted(body.headers)).encode()).hexdigest()
         with write_transaction(engine) as connection:
             upsert(connection, column_mappings, {"layout": layout, "mapping": body.model_dump_json()})
@@ -122,12 +122,13 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
 
 
 def waiting_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
-    """The routes for waiting invoices. Where another system issues the invoices, none is listed."""
+    """Builds the routes for the invoices that wait for a decision after an import. The routes list nothing if
+    another system issues the invoices."""
     routes = APIRouter(tags=["invoices"])
 
     @routes.get("/waiting-invoices", responses=PAGED, response_model=list[WaitingResponse])
     def list_all(page: Annotated[WaitingQuery, Query()], cut: CutPage) -> list[dict[str, Any]]:
-        """Lists the subscriptions whose terms began before they were imported, and wait for a person."""
+        """Lists the imported subscriptions whose earlier billing periods wait for a decision by staff."""
         with read_transaction(engine) as connection:
             every = () if rules.credits_only else list_waiting_terms(connection, page.after, page.account)
             waiting = cut(list(islice(every, page.limit + 1)), page, lambda one: one.subscription.id)
@@ -148,7 +149,7 @@ def waiting_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) 
 
     @routes.get("/waiting-invoices/summary", response_model=WaitingSummaryResponse)
     def summary(totals: bool = True) -> dict[str, Any]:
-        """Counts the invoices that wait after an import. Without `totals` that is quicker."""
+        """Counts the invoices that wait after an import. Pass `totals=false` for a faster answer."""
         sums = Counter[str]()
         with read_transaction(engine) as connection:
             waiting = [] if rules.credits_only else list(list_waiting_terms(connection))
@@ -162,12 +163,12 @@ def waiting_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) 
 
     @routes.post("/waiting-invoices/release", response_model=TermCountResponse)
     def release(body: DecideWaiting) -> dict[str, Any]:
-        """Has the invoice run issue and email the waiting invoices, however many they are."""
+        """Releases the waiting invoices, so that billing issues and emails them, however many there are."""
         return decide("released", body)
 
     @routes.post("/waiting-invoices/invoiced-elsewhere", response_model=TermCountResponse)
     def mark_invoiced(body: DecideWaiting) -> dict[str, Any]:
-        """Notes that another system has invoiced the waiting terms, so that they get no invoice here."""
+        """Marks the waiting billing periods as invoiced by another system, so that Garant skips them."""
         return decide("invoiced-elsewhere", body)
 
     return routes
@@ -182,8 +183,8 @@ def quota_check_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> A
 
     @routes.get("/quota-mismatch", response_model=QuotaMismatchResponse | None)
     def quota_mismatch(sold: Annotated[PricedSubscription, Query()]) -> QuotaMismatch | None:
-        """Shows `currency`, `annual_price`, `per_hour` and the resulting `hours` where the support quota of
-        the terms seems meant for another currency; else null."""
+        """Checks whether the support quota in the terms seems meant for another currency. If so, shows
+        `currency`, `annual_price`, `per_hour` and the resulting `hours`. Otherwise returns null."""
         with read_transaction(engine) as connection:
             return check_quota(sold, accepted_terms(connection), local_date(clock(), rules.zone))
 

@@ -1,7 +1,7 @@
-"""Sees to it that support gets the contacts of imported rows.
+"""Ensures that the support service gets the contacts of imported rows, so that no row stays half applied.
 
-They are stored in the transaction of their rows. Whoever imports passes them on and deletes them here; if
-that process dies or support is away, billing does it. So no row stays half applied.
+The contacts are queued in the same transaction as their rows. The importing client passes them to support and
+then deletes them from the queue. If that client dies or support is unreachable, billing passes them on.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _CHECK_EVERY_S = 10.0
 
 
 def list_contacts(plan: ImportPlan) -> list[dict[str, str]]:
-    """The contacts of the rows that are applied, as support takes them."""
+    """Returns the contacts of the accepted rows, in the format of the support service's contact import."""
     return [
         {
             "account": one.result.account,
@@ -44,12 +44,12 @@ def list_contacts(plan: ImportPlan) -> list[dict[str, str]]:
 
 
 def _known_language(language: str) -> str:
-    """Another system may have published any language tag."""
+    """Returns the supported language for a tag, or "en". Another system may have published any tag."""
     return language[:2] if language[:2] in LANGUAGES else "en"
 
 
 def queue_handover(connection: Connection, contacts: list[dict[str, str]], clock: Clock) -> str:
-    """Stores the contacts, and returns the id of their handover."""
+    """Queues the contacts for the support service, and returns the id of this handover."""
     id = secrets.token_hex(16)
     connection.execute(
         insert(contact_handovers).values(handover=id, contacts=json.dumps(contacts), queued_at=clock())
@@ -58,7 +58,7 @@ def queue_handover(connection: Connection, contacts: list[dict[str, str]], clock
 
 
 def finish_handover(engine: Engine, id: str) -> None:
-    """Forgets contacts that support has."""
+    """Deletes the queued contacts of the handover `id`, once the support service has them."""
     with write_transaction(engine) as connection:
         connection.execute(delete(contact_handovers).where(contact_handovers.c.handover == id))
 
@@ -66,14 +66,15 @@ def finish_handover(engine: Engine, id: str) -> None:
 async def hand_over_contacts(
     engine: Engine, support: SupportClient, clock: Clock, beat: Callable[[], None]
 ) -> None:
-    """Hands over what is left until it is cancelled or the database fails. Several instances may do so at
-    once: support adds a contact only once."""
+    """Sends the support service the queued contacts that an importing client left behind. Runs until it is
+    cancelled or the database fails. Several instances may run at once: support adds a contact only once."""
     send = partial(hand_over_next, engine, support, clock)
     await keep_handing_over("billing.contacts", send, beat, lambda: asyncio.sleep(_CHECK_EVERY_S))
 
 
 async def hand_over_next(engine: Engine, support: SupportClient, clock: Clock) -> bool:
-    """Hands over the oldest contacts that were left; False where there are none. Raises SupportAway."""
+    """Sends support the oldest contacts that an importing client left behind. Returns False if there are
+    none. Raises SupportAway if support is unreachable."""
     left = await asyncio.to_thread(_read_oldest, engine, clock() - _LEFT_TO_CALLER_MS)
     if left is None:
         return False

@@ -43,7 +43,8 @@ _FIXED = ("account", "term", "currency", "starts_on")
 
 
 class RowPlan(Struct):
-    """A row that can be applied: the `subscription` after its `events`, and an `invoice_from` to store."""
+    """The planned changes for one import row: the `events` to publish, the `subscription` after those events,
+    and the `invoice_from` date to store, if any."""
 
     row: ImportRow
     result: RowResult
@@ -57,8 +58,8 @@ class RowPlan(Struct):
 
 
 class ImportPlan(Struct):
-    """The `results` of all rows in their order, the `rows` that are not refused, and the billing details that
-    change, by account."""
+    """The planned changes of an import. `results` has every row's result in order, `rows` has the plans of
+    the accepted rows, and `customers` has the changed billing details by account."""
 
     results: list[RowResult]
     rows: list[RowPlan]
@@ -66,7 +67,7 @@ class ImportPlan(Struct):
 
 
 def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) -> ImportPlan:
-    """What importing the rows on the local date `today` would do."""
+    """Plans the import of `rows` on the local date `today`, without storing anything."""
     check_terms_come_first(region := read_region(connection))
     ids = [row.subscription for row in rows]
     known, c = read_subscriptions(connection, ids), invoice_starts.c
@@ -120,7 +121,7 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
 
 
 def _fill_targets(row: ImportRow, current: Subscription | None, today: date) -> ImportRow:
-    """The row with its `default_targets`, if it would leave a cloud subscription without any."""
+    """Returns the row, with `default_targets` filled in if a cloud subscription would have no targets."""
     targets, deployment = row.targets, row.deployment
     if current is not None:
         day = max(today, current.started.starts_on)
@@ -180,8 +181,8 @@ def _plan_change(row: ImportRow, result: RowResult, current: Subscription, today
 
 
 def _plan_from_start(plan: RowPlan) -> None:
-    """Backdates first targets and the correction of a first price, or warns that they apply from today. A
-    subscription whose targets or price have a history keeps it."""
+    """Backdates a subscription's first targets, or a correction of its first price, to its start if the row
+    asks for that. Otherwise warns that they apply from today. Values with a history are skipped."""
     row, started, changes = plan.row, plan.subscription.started, plan.subscription.changes
     backdated = dict[str, Any]()
     if row.targets and not started.targets and not any(one.targets for one in changes):
@@ -202,7 +203,7 @@ def _plan_from_start(plan: RowPlan) -> None:
 
 
 def _describe_result(plan: RowPlan, today: date, versions: TermsVersions) -> None:
-    """Notes the price, and warns where uptime is promised but nothing is measured."""
+    """Adds the price to the row's result, and warns if uptime is promised but there are no targets."""
     after, started = plan.subscription, plan.subscription.started
     day = max(today, started.starts_on)
     plan.result.price = Price(format_amount(after.price_on(day)), started.currency, started.term)
@@ -231,8 +232,8 @@ def _plan_end(plan: RowPlan, today: date) -> None:
 
 
 def _plan_sla_plan(plan: RowPlan, today: date, versions: TermsVersions) -> None:
-    """Gives a new subscription its plan of the terms from its start, and a known one from today. A plan that
-    the terms get only later applies from then."""
+    """Sets the row's SLA plan: from the start for a new subscription, and from today for an existing one. If
+    the terms introduce the plan only later, it applies from that day."""
     typed, current, result = plan.row.plan, plan.subscription, plan.result
     starts_on = current.started.starts_on
     day = starts_on if result.is_new else max(today, starts_on)
@@ -287,14 +288,15 @@ def _warn_of_quota(plan: RowPlan, today: date, versions: TermsVersions) -> None:
 
 
 def _warn(plan: RowPlan, column: str, kind: str, message: str, /, **values: object) -> None:
-    """Released clients fail on a code that they do not know, so a new warning is a kind of a known one."""
+    """Adds a warning to the row's result. Every `kind` uses the code "invalid", because released clients fail
+    on a code that they do not know."""
     plan.result.warnings.append(
         finding("invalid", column, kind=kind, reason=message.format(**values), **values)
     )
 
 
 def _warn_of(plan: RowPlan, column: str, code: str) -> None:
-    """Gives one row a warning that importers count for the whole file."""
+    """Adds a warning with a `count` of 1, which importing clients add up over the whole file."""
     _warn(plan, column, code, MESSAGES[code], count=1)
 
 
@@ -318,7 +320,8 @@ def _check_country(plan: RowPlan) -> None:
 
 
 def _plan_customer(plans: list[RowPlan], stored: dict[str, str], home: str) -> Customer | None:
-    """The account's billing details after its rows, if they change. Each row may have a part of them."""
+    """Merges the billing details in an account's rows into the `stored` details. Returns the result, or None
+    if it is unchanged, invalid or without a name. `home` is the vendor's country."""
     given = {name: value for plan in plans for name, value in plan.row.customer.items() if value}
     with_address = [plan for plan in plans if any(plan.row.customer.values())]
     assumed = {} if stored or "country" in given or home in ("", "CH") else {"country": home}
@@ -366,8 +369,8 @@ def _plan_customer(plans: list[RowPlan], stored: dict[str, str], home: str) -> C
 
 
 def _check_postal_code(plan: RowPlan, given: dict[str, str], before: dict[str, str]) -> dict[str, str]:
-    """Warns of a postal code that does not fit the address's country. Returns what to store instead: the
-    country that the code shows, or the code with the leading zero that a spreadsheet has dropped."""
+    """Warns if the postal code does not fit the country, and returns the corrected fields, if any: the
+    country inferred from the code, or the code with the leading zero that a spreadsheet dropped."""
     code, country = given["postal_code"], given.get("country") or before.get("country", "CH")
     if fits_country(code, country):
         return {}
@@ -386,8 +389,8 @@ def _check_postal_code(plan: RowPlan, given: dict[str, str], before: dict[str, s
 
 
 def _leave_out_invalid(plans: list[RowPlan], details: dict[str, str]) -> set[str]:
-    """Warns of the invalid fields of an incomplete address, and returns their names. No invoice goes to such
-    an address, so they need not keep a subscription out."""
+    """Warns about the invalid fields of an incomplete address, and returns their names. No invoice goes to an
+    incomplete address, so these fields need not block the subscription's import."""
     try:
         if "name" in details and list_missing_parts(details):
             Customer.model_validate(details)
@@ -412,15 +415,15 @@ def _name_kept_values(plans: list[RowPlan], stored: dict[str, str], given: dict[
 
 
 def _plan_language(plans: list[RowPlan], details: dict[str, str]) -> list[RowPlan]:
-    """A subscription keeps its language, but that in the billing `details` comes first. Sets it there if the
-    rows agree, and returns those for which it changes."""
+    """Sets the language in the billing `details` if the rows agree on it, and returns the rows whose language
+    changes. A subscription's own language is fixed, but the billing details override it."""
     wanted = {plan.row.language for plan in plans if plan.row.language}
     of_account, changed = details.get("language"), []
     for plan in plans:
         language, current = plan.row.language, of_account or plan.subscription.started.language
         if language is None or language == current:
             continue
-        # A file of subscriptions alone repeats their language, and must not undo that of the billing details.
+        # A row that only repeats its subscription's language must not overwrite the customer's language.
         is_repeated = language == plan.subscription.started.language and not plan.row.customer
         if details and len(wanted) == 1 and not is_repeated:
             details["language"] = language

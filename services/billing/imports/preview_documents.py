@@ -1,7 +1,7 @@
-"""Finds the invoices and credit notes that follow from an import.
+"""Previews the invoices and credit notes that would follow from an import.
 
-The rows are imported in a transaction that is rolled back. Where one document depends on the one before it,
-that is issued there, too. So the figures are those of the invoice run.
+The rows are imported in a transaction that is rolled back. If a document depends on an earlier one, the
+earlier document is issued in that transaction too. So the figures match those of the real invoice run.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ from shared.requests.billing.imports import ImportRow
 def preview_import(
     engine: Engine, rows: Sequence[ImportRow], rules: InvoicingRules, clock: Clock
 ) -> tuple[ImportPlan, list[PlannedInvoice]]:
-    """What importing the rows would do, and the documents of every subscription that it touches."""
+    """Returns the import's plan, and the invoices and credit notes that would follow. Nothing is stored."""
     today = local_date(clock(), rules.zone)
     with engine.connect() as connection:
         try:
@@ -52,7 +52,7 @@ def preview_import(
 
 
 def _lock_first(connection: Connection, rows: Sequence[ImportRow]) -> None:
-    """Takes the locks in the order of the invoice run: subscriptions, then invoices."""
+    """Takes the locks in the same order as the invoice run: first the subscriptions, then the invoices."""
     lock_names(connection, (row.subscription for row in rows))
     lock_invoices(connection)
 
@@ -88,7 +88,7 @@ def _list_documents(
 
 
 class _Forecast(Struct):
-    """The documents of one subscription. Without a history of invoices or credits they need no query."""
+    """Forecasts one subscription's documents. It needs no query if there are no invoices or credits yet."""
 
     connection: Connection
     subscription: Subscription
@@ -99,7 +99,7 @@ class _Forecast(Struct):
     has_history: bool
 
     def list_documents(self, terms: Iterator[Term], hold: ImportHold | None) -> Iterator[PlannedInvoice]:
-        """`terms` are those that are to be invoiced. Of those to come only the first is listed."""
+        """Yields the documents for the uninvoiced billing periods `terms`, up to the first future period."""
         if hold is not None and (waiting := hold.waiting_terms(self.subscription)):
             yield self._sum_up(waiting, "waiting")
         begun = []

@@ -20,10 +20,8 @@ from shared.requests.billing.imports import ImportRow
 def import_rows(
     connection: Connection, rows: Sequence[ImportRow], today: date, clock: Clock, partitions: int = 1
 ) -> ImportPlan:
-    """Stores the rows that are not refused, without their contacts. Returns what was done.
-
-    `partitions` is how many subscription.events has.
-    """
+    """Stores the accepted rows, without their contacts, and returns the plan that was applied. `partitions`
+    is the number of partitions of the topic subscription.events."""
     lock_names(connection, (row.subscription for row in rows))
     plan = plan_import(connection, rows, today)
     store_import(connection, plan, today, clock, partitions)
@@ -33,7 +31,7 @@ def import_rows(
 def store_import(
     connection: Connection, plan: ImportPlan, today: date, clock: Clock, partitions: int
 ) -> None:
-    """Stores a plan. Its subscriptions must have been locked before it was made."""
+    """Stores an import's changes. The caller must have locked the subscriptions before making `plan`."""
     new = [one for one in plan.rows if one.result.is_new]
     ids = [{"subscription": one.subscription.id, "account": one.result.account} for one in new]
     holds = [
@@ -49,7 +47,7 @@ def store_import(
     insert_all(connection, subscriptions, ids)
     insert_all(connection, import_holds, holds)
     insert_all(connection, invoice_starts, starts)
-    # Without a date, the import's own hold asks about the billing periods that have begun.
+    # A row without `invoice_from` gets the import's hold, so staff decide on its past periods anyway.
     dated = ((one.subscription, one.invoice_from) for one in new if one.invoice_from)
     hold_entered_again(connection, dated, clock())
     changes = ((one.subscription.id, change) for one in plan.rows for change in one.result.changes)

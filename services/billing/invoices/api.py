@@ -103,7 +103,7 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
 
     @routes.get("/invoice-export", response_class=Response)
     def export(query: Annotated[ExportQuery, Query()]) -> Response:
-        """Exports the invoices, credit notes and voids of some days as CSV, by default of last month."""
+        """Exports the invoices, credit notes and voids in a date range as CSV. The default is last month."""
         today = local_date(clock(), rules.zone)
         last = query.through or (today if query.first else month_of(today) - timedelta(days=1))
         if (first := query.first or month_of(last)) > last:
@@ -183,7 +183,8 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
 def _choose_drafts(
     connection: Connection, rules: InvoicingRules, now: Instant, page: DraftQuery
 ) -> list[str] | None:
-    """Returns the subscriptions that a page of drafts can have, or None if the summaries cannot tell."""
+    """Returns the ids of the subscriptions that can be on this page of drafts, according to the cached
+    summaries. Returns None if the summaries cannot answer this query."""
     latest = local_date(now, rules.zone) + DRAFTS_AHEAD
     if page.account is not None or (page.through and (page.only_final or page.through > latest)):
         return None

@@ -22,7 +22,7 @@ from shared.terms.credit_periods import credit_day
 
 
 def preview_cancellation(connection: Connection, ending: Subscription, today: date) -> CancellationPreview:
-    """Returns what would lapse of the subscription `ending`, which has the proposed end."""
+    """Returns the credits that would be forfeited. `ending` is the subscription with its proposed end."""
     versions, ends_on = accepted_terms(connection), ending.ends_on or date.max
     lapsing = list(_list_lapsing(connection, ending, today, versions.zone))
     successor = find_successor(connection, ending)
@@ -39,8 +39,8 @@ def preview_cancellation(connection: Connection, ending: Subscription, today: da
 
 
 def _list_lapsing(connection: Connection, ending: Subscription, today: date, zone: str) -> Iterator[WriteOff]:
-    """Yields each credit with the amount that would be written off in the end, if all that wait for a claim
-    or a release got it today."""
+    """Yields each credit with the amount that would be written off when the subscription ends. It assumes
+    that every claimable credit is claimed today, and that every held credit is released."""
     entries = [  # a credit for time after the end does not lapse: the SLA service withdraws it
         entry
         for entry in read_entries(connection, ending.id)

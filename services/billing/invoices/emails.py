@@ -166,7 +166,8 @@ def queue_email(connection: Connection, number: str, recipient: str, now: Instan
 
 
 def accept_no_address(connection: Connection, account: str) -> None:
-    """Notes that staff have saved the customer without an email address, so its documents go another way."""
+    """Records that staff saved the customer without an email address on purpose. The account's documents that
+    had no address then no longer count as undelivered."""
     lost = update(invoice_emails).where(_is_of(account), invoice_emails.c.problem == _ADDRESS_LOST)
     connection.execute(lost.values(problem="no-address"))
 

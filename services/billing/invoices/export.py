@@ -76,8 +76,8 @@ def _sum_credits(invoice: Invoice) -> int:
 def _sum_lines(
     sign: int, lines: Sequence[TaxedLine], credits: int, rounding: int, total: int
 ) -> dict[str, int]:
-    """The VAT is what is left of the total, because an invoice that was entered after a restore may lack
-    its rates."""
+    """Returns the amount columns of one CSV row, multiplied by `sign`. The VAT is the total minus the net
+    amount and the rounding, because an invoice that was entered after a restore may lack its VAT rates."""
     net = sum(line.amount for line in lines)
     sums = dict(
         zip(_AMOUNTS, (net - credits, credits, net, total - net - rounding, rounding, total), strict=True)
@@ -88,7 +88,7 @@ def _sum_lines(
 
 
 def write_export_csv(rows: Sequence[dict[str, Any]], csv_format: str) -> bytes:
-    """Writes the rows of `list_export_rows`. Each VAT rate has two columns at the end."""
+    """Returns the rows of `list_export_rows` as a CSV file, with two more columns for each VAT rate."""
     delimiter, decimal_mark = CSV_FORMATS[csv_format]
     by_rate = {name for row in rows for name in row if "_at_" in name}
     columns = *_AMOUNTS, *sorted(by_rate, key=lambda name: (float(name.rpartition("_")[2]), name))
@@ -97,4 +97,4 @@ def write_export_csv(rows: Sequence[dict[str, Any]], csv_format: str) -> bytes:
     for row in rows:
         amounts = (format_amount(row.get(name, 0)).replace(".", decimal_mark) for name in columns)
         writer.writerow([row["date"], *(as_text_cell(row.get(name) or "") for name in _TEXTS), *amounts])
-    return text.getvalue().encode("utf-8-sig")  # without the mark, Excel garbles accents
+    return text.getvalue().encode("utf-8-sig")  # without a byte order mark, Excel garbles accents

@@ -64,7 +64,7 @@ def _to_terms(fees: Iterable[Row[Any]]) -> dict[date, InvoicedTerm]:
     for _, rows in groupby(fees, lambda row: row.number):
         first, *later = rows
         rates: tuple[VatRate, ...] = ()
-        # The parts of a free term over a change of the rate have no dates.
+        # If a free billing period spans a change of the VAT rate, its fee lines have no dates.
         if first.due_on is not None and all(one.period for one in later):
             rates = (
                 VatRate(first.term_start, first.vat_percent),

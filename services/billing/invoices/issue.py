@@ -67,7 +67,8 @@ def issue_due_invoices(
     """Issues the invoices in `pending` that are due, and returns their numbers. Calls `beat` before each
     invoice, for the liveness check."""
     now, numbers = clock(), []
-    if rules.quiet_minutes:  # an invoice cannot always wait, and a credit may change during this round
+    # An invoice cannot always wait out the quiet period, and a credit may change during this round.
+    if rules.quiet_minutes:
         rules = structs.replace(rules, credits_unchanged_since=now - rules.quiet_minutes * MINUTE)
     for one in pending:
         if one.is_due(now):
@@ -188,7 +189,7 @@ def issue_term(
     parties = find_parties(connection, rules, [subscription.payer], today).get(subscription.payer)
     if isinstance(parties, InvoiceBlocked):
         raise parties
-    if parties and rules.seller_file:  # the file may be changed back before the watch reads it
+    if parties and rules.seller_file:  # the file may be changed back before `IbanWatch` reads it
         record_ibans(connection, parties.seller, clock(), in_file=True)
     return issue_for_parties(connection, subscription, term, parties, rules, clock, replaced)
 
@@ -296,7 +297,7 @@ def void_invoice(
     with write_transaction(engine) as connection:
         lock_name(connection, read_invoice(connection, number).subscription)
         lock_invoices(connection)
-        invoice = read_invoice(connection, number)  # as it is now that nobody else can change it
+        invoice = read_invoice(connection, number)  # read it again, now that the locks are held
         subscription = read_subscription(connection, invoice.subscription)
         is_after_end = not invoice.is_final and not subscription.runs_on(invoice.term_start)
         if invoice.voided_at is None:
@@ -334,12 +335,8 @@ def _reopen_credits(connection: Connection, subscription: str, number: str, now:
 
 
 def reopen_restored_credits(connection: Connection, subscription: str, number: str, now: Instant) -> None:
-    """Reopens the credits of the voided invoice `number`, for the case that the database once lost this
-    invoice.
-
-    A restore, or staff, then booked the invoice's deductions as settlements. This function reverses those
-    settlements.
-    """
+    """Reopens the credits of the voided invoice `number`, if the database once lost this invoice. A restore,
+    or staff, then booked the invoice's deductions as settlements, which this function reverses."""
     entries = [one for one in read_entries(connection, subscription) if one.document == number]
     for credit, entry in {one.credit: one for one in entries}.items():
         if used := sum(one.amount for one in entries if one.credit == credit):

@@ -53,7 +53,8 @@ def preview_for_parties(
     (`parties`)."""
     entries = read_entries(connection, subscription.id)
     balances = compute_balances(entries)
-    promised = (one for one in balances if one.review != "unpromised")  # the invoice names what is held
+    # The invoice shows the held amount, which must not reveal credits that were never promised.
+    promised = (one for one in balances if one.review != "unpromised")
     held = [one for one in promised if one.held and (one.account, one.currency) == subscription.payer]
     changes = _choose_price_changes(read_price_changes(connection, subscription, entries), term, replaced)
     charged: Sequence[VatRate] = ()
@@ -95,7 +96,7 @@ def preview_for_parties(
 def _find_lapsing(
     connection: Connection, subscription: Subscription, entries: Sequence[LedgerEntry], last: InvoiceDraft
 ) -> dict[str, int]:
-    """Returns how much of each credit lapses once the subscription's `last` invoice is issued."""
+    """Returns the amount of each credit, by id, that is forfeited once the `last` invoice is issued."""
     of_credit = {entry.credit: entry for entry in entries}
     deductions = [
         structs.replace(of_credit[line.credit], kind="deduction", amount=line.amount)
@@ -147,14 +148,14 @@ def _choose_price_changes(
         changes = [one for one in changes if one.term_start.isoformat() in periods]
     if term[0] == term[1]:
         return [one for one in changes if one.is_rise or one.amount < 0]
-    # The term's own invoice is void only until this one is issued: what was settled for it stands.
+    # The period's own invoice is void only until this one replaces it, so its settlements stay valid.
     return [one for one in changes if one.term_start != term[0]]
 
 
 def deductible_credits(balances: Sequence[CreditBalance], subscription: Subscription) -> list[CreditBalance]:
     """Returns the open credits that the subscription's next invoice may deduct or take back. Credits that
     would be forfeited at the subscription's end come first, so that they are used first."""
-    # An invoice after a write-off shows that it came too early.
+    # If an invoice follows a write-off, the write-off was premature, so the credit counts in full.
     whole = (structs.replace(one, written_off=Amount(0)) for one in balances)
     deductible = [one for one in whole if one.open and is_deductible(one, *subscription.payer)]
     return sorted(deductible, key=lambda one: not one.forfeits)

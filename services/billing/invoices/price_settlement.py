@@ -161,9 +161,10 @@ def _open_change(
         days, is_void = _changed_days(subscription, invoiced.term, invoiced.fee), False
         by_rate.subtract(settled.by_rate)
         if waived and min(settled.amount, amount + settled.amount) <= 0:
-            # No rise stays charged, so days at a lower price are given back whatever was waived.
+            # No price rise remains charged, so the days at a lower price are refunded despite any waiver.
             of_rise = min(waived, _rise(subscription, invoiced))
-            amount, waived = amount - of_rise, waived - of_rise  # the rest may waive a refund's excess
+            # The rest of the waiver may cover a refund that turned out too high.
+            amount, waived = amount - of_rise, waived - of_rise
     # The customer never paid what was waived, so it must not become a refund when the rise shrinks.
     if amount > 0:
         amount = max(0, amount - waived)

@@ -381,7 +381,7 @@ def _uninvoiced_terms(
         if hold is not None and hold.covers(term):
             if hold.is_waiting:
                 continue
-            last = hold.last_invoiced  # later terms may have been invoiced while this one waited
+            last = hold.last_invoiced  # later periods may have been invoiced while this one waited
         is_open = last is None or term[0] > last or term[0] in cancelled
         if is_open and (invoice_from is None or term[0] >= invoice_from):
             yield term

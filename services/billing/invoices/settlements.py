@@ -35,7 +35,8 @@ from shared.database import Clock, lock_name, write_transaction
 
 _KEY_LENGTH = 600
 _UNREADABLE = ("kafka", "webhook", None)
-"""The systems that cannot be asked what they have invoiced. A restored transfer names no system at first."""
+"""The kinds of external billing system that Garant cannot ask what they have invoiced. None stands for a
+restored transfer, which names no system at first."""
 
 
 def settle_credit(
@@ -97,7 +98,7 @@ def settle_credit(
                     "with the same document, the right date and a new ID"
                 )
             if document and document_date and its and not any(one.document_date for one in its):
-                fields["settlement_key"] = f"dated/{uuid4()}"  # the repeat brings the date that was missing
+                fields["settlement_key"] = f"dated/{uuid4()}"  # the repeated request adds the missing date
                 record_use(connection, clock(), document, its[0], 0, **fields)
             return False
         if document and document_date and not amount:
@@ -121,8 +122,9 @@ def settle_credit(
             raise NotFound(f"no credit {credit} of {subscription}; see `garant credit list`")
         if is_paid_before and amount != (unpaid := balance.open + balance.claimable):
             raise Conflict(f"{format_amount(unpaid)} is unpaid by now, not {format_amount(amount)}")
-        is_batched = settle_line(connection, credit, amount, document)  # whatever the credit has become since
-        # Another system may have deducted it just before it needed a claim again.
+        # An exported batch line is settled even if the credit has changed since the export.
+        is_batched = settle_line(connection, credit, amount, document)
+        # Another system may have deducted the credit just before a revision made it need a claim.
         if balance.is_unclaimed and not (
             is_paid_before or is_batched or (document is not None and balance.was_automatic)
         ):
@@ -174,8 +176,8 @@ def _is_by_hand(entry: LedgerEntry) -> bool:
 
 
 def undo_settlement(engine: Engine, credit: str, entry: int, author: str, reason: str, clock: Clock) -> None:
-    """Books the counter-entry of the ledger entry number `entry`, unless it is booked already. Raises
-    NotFound for an unknown credit, and InvalidRequest if the entry is not its settlement by hand."""
+    """Reverses a manual settlement, the ledger entry number `entry`, unless it is already reversed. Raises
+    NotFound for an unknown credit, and InvalidRequest if the entry is not a manual settlement of `credit`."""
     with write_transaction(engine) as connection:
         lock_name(connection, subscription := credit_subscription(credit))
         (_, entries), now = read_credit(connection, credit), clock()
@@ -207,11 +209,11 @@ def _is_on_lost_invoice(connection: Connection, balance: CreditBalance, amount: 
 def _follows_approvals(
     connection: Connection, balance: CreditBalance, ledger: list[LedgerEntry], amount: Amount
 ) -> bool:
-    """Whether a settlement of `amount` follows the credit's approved totals on billing.credits.
+    """Whether a settlement of `amount` matches the approved totals that were published on billing.credits.
 
-    It does if it moves what the customer has received from one total to a later one. It also does if it takes
-    back a decrease of money that the customer had received. Offsets are left out, because a program that
-    follows the totals knows nothing of them.
+    It matches if it takes the amount that the customer has received from one published total to a later one,
+    or if it recovers money that was overpaid because the total fell. Offsets between credits are left out,
+    because a program that follows the totals does not see them.
     """
     uses = [one for one in ledger if one.credit == balance.credit and one.kind not in ("credit", "write-off")]
     paid = [-one.amount for one in uses if not one.is_offset]
@@ -226,7 +228,7 @@ def _follows_approvals(
 
 
 def _was_sent(connection: Connection, balance: CreditBalance, reference: str) -> bool:
-    """Whether a line with this reference went to a system that cannot be asked what it has invoiced."""
+    """Whether the transfer `reference` was sent to a billing system that cannot be asked what it invoiced."""
     query = select(credit_transfers).filter_by(reference=reference, credit=balance.credit)
     rows = connection.execute(query)
     return any(row.system in _UNREADABLE and (row.written is not None or row.unanswered) for row in rows)
@@ -253,7 +255,8 @@ def _is_deducted(
     references = set(connection.execute(select(transfer.reference).where(*of_credit)).scalars())
     if key in references:
         return not references.issuperset(same)
-    if same[-1] == document or same[-1].startswith(RESTORED):  # all that a restore knew of its key
+    # these keys come from a restore, which did not know the original key
+    if same[-1] == document or same[-1].startswith(RESTORED):
         return True
     if is_approved:
         return False

@@ -108,7 +108,7 @@ def lock_invoices(connection: Connection) -> None:
     Issuing and voiding both lock the counter for document numbers and the counter for events, but in
     different orders. Without this lock they could deadlock.
     """
-    lock_name(connection, "\0invoices")  # no subscription's id holds this character
+    lock_name(connection, "\0invoices")  # no subscription id contains a NUL character
 
 
 def next_invoice_number(connection: Connection, today: date, prefix: str = "") -> str:
@@ -137,7 +137,7 @@ def read_document(connection: Connection, number: str) -> InvoiceDocument:
 
 
 def read_invoice(connection: Connection, number: str) -> Invoice:
-    """The invoice `number`. Raises NotFound."""
+    """Returns the invoice `number` with its lines. Raises NotFound if the number is unknown."""
     matching = _read(connection, _invoices.where(invoices.c.number == number))
     if not matching:
         raise NotFound(f"no invoice {number}; see `garant invoice list`")

@@ -48,7 +48,7 @@ async def follow_deliveries(engine: Engine, support: SupportClient, clock: Clock
     deliveries = await _ask(support)
     listed = {(one.number, one.resent_at) for one in deliveries}
     for number, resent_at in reported:
-        # That an email is not listed proves nothing: support may have been restored.
+        # An email that is missing from the list may still have failed: support may have been restored.
         if (number, resent_at) not in listed:
             deliveries += await _ask(support, number=number)
     changed = [
@@ -91,7 +91,7 @@ def _store_deliveries(engine: Engine, deliveries: Sequence[InvoiceEmailDelivery]
     with write_transaction(engine) as connection:
         for one in deliveries:
             problem = _PROBLEMS.get(one.state)
-            # What became of an earlier email says nothing about the one that took its place.
+            # The result of an earlier email says nothing about the resent email that replaced it.
             is_latest = _email.number == one.number, _email.resent_at.is_not_distinct_from(one.resent_at)
             change = update(invoice_emails).where(*is_latest, _is_with_support)
             is_changed = connection.execute(change.values(problem=problem, sent_at=None if problem else now))
@@ -145,7 +145,7 @@ def resend_document(engine: Engine, number: str, clock: Clock) -> str:
             if email.recipient == recipient:
                 return recipient
             raise Conflict(f"support does not have the last email with {number} yet; try again once it has")
-        resent_at = max(clock(), (email.resent_at or 0) + 1)  # support knows each email by it
+        resent_at = max(clock(), (email.resent_at or 0) + 1)  # support tells emails apart by this time
         again = {"resent_at": resent_at, "resent_by": current_author(), "sent_at": None, "problem": None}
         connection.execute(update(invoice_emails).where(is_this).values(recipient=recipient, **again))
     log.info("billing.invoice-email.resent", number=number)

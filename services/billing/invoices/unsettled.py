@@ -99,7 +99,7 @@ def _find_ended(connection: Connection, some: Mapping[str, Subscription], credit
     if not ending:
         return set()
     ended = {id for id, terms in read_uninvoiced_terms(connection, ending).items() if not next(terms, None)}
-    # For terms that wait after an import an invoice may still come, and deduct the credits.
+    # A billing period that waits after an import may still get an invoice, which deducts credits.
     holds = {} if credits_only else read_holds(connection, ended)
     return ended - {id for id, hold in holds.items() if hold.waiting_terms(some[id])}
 
@@ -133,11 +133,11 @@ def _unsettled_credits(
     balances = read_with_owed(connection, subscription, ledger) if ended else compute_balances(ledger)
     prices = []
     if credits_only:
-        # The other system knows nothing of terms that were invoiced here, and no invoice follows from here.
+        # The other system does not know the periods that Garant invoiced, and Garant issues no more invoices.
         prices = [as_price_change(price_credit(subscription, one)) for one in changes]
     elif ended:
-        # A refund after a lower price is like credit that is left over; one that was paid before its invoice
-        # was voided is to be taken back. After a higher price a final invoice comes, which deducts credits.
+        # A refund for a lower price counts as leftover credit, and is taken back if it was paid before its
+        # invoice was voided. A higher price leads to a final invoice, which deducts credits.
         balances += [price_credit(subscription, one) for one in changes if not one.is_rise]
         ended = not any(one.is_rise for one in changes)
     started = subscription.started

@@ -83,7 +83,7 @@ def sum_fees(
     """Returns the sum of the invoices for the billing periods `terms`, with VAT, but without credits and
     price settlements."""
     rates = rates_for(parties.seller, parties.customer) if isinstance(parties, Parties) else ()
-    # Years of monthly terms have few different totals, so one term stands for all that are alike.
+    # Years of monthly periods have few different totals, so draft one example for each group of equals.
     alike, examples = Counter[object](), dict[object, tuple[Term, Amount]]()
     for term in terms:
         fee = subscription.price_on(term[0])

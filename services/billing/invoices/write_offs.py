@@ -105,8 +105,8 @@ def _find_wrongly_lapsed(
 def _plan_keeping_old(
     balances: Sequence[CreditBalance], entries: Sequence[LedgerEntry], is_over: bool
 ) -> Iterator[WriteOff]:
-    """Like `plan_write_offs`, but an earlier release's write-off is not reversed for being owed. That would
-    send a credit note to a customer who left long ago, and whom the vendor may have paid in another way."""
+    """Like `plan_write_offs`, but keeps an earlier release's write-off even if the credit is owed. A reversal
+    would send a credit note to a customer who left long ago and may have been paid in another way."""
     old, total = Counter[str](), Counter[str]()
     for entry in (one for one in entries if one.kind == "write-off" and one.decline_reason is None):
         total[entry.credit] -= entry.amount
@@ -133,7 +133,7 @@ def _read_credits(
     connection: Connection, ids: Sequence[str], rules: InvoicingRules, today: date
 ) -> Iterator[tuple[list[CreditBalance], list[LedgerEntry], bool]]:
     """Yields each subscription's balances, its ledger, and whether it gets no further invoice."""
-    # Nobody tells us when another system has issued its last invoice, so that gets as long as ours does.
+    # Another system does not report its last invoice, so allow it as many days as our own final invoice.
     ended_by = today - timedelta(days=rules.final_invoice_after_days) if rules.credits_only else today
     for page in read_subscription_pages(connection, ids):
         ended = {id: one for id, one in page.items() if one.ends_on is not None and one.ends_on <= ended_by}

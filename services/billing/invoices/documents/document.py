@@ -36,7 +36,7 @@ _VERSION = 4
 
 
 class DocumentParty(Struct, frozen=True):
-    """The seller or the customer."""
+    """The seller or the customer, as printed on an invoice or credit note."""
 
     address: Address
     vat_number: str = ""
@@ -131,7 +131,6 @@ class InvoiceDocument(Struct, frozen=True):
 
 
 def encode_document(document: InvoiceDocument) -> str:
-    """The document as JSON."""
     return json.encode(document, enc_hook=int).decode()  # amounts are whole hundredths
 
 

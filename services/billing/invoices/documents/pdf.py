@@ -238,7 +238,7 @@ def _sums(document: InvoiceDocument, locale: Locale) -> list[tuple[str, str]]:
 def _payment_part(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
     """Returns the template's data for the QR-bill: the texts of its payment part and receipt, and the QR code
     as SVG."""
-    # Where the code names one rate, programs apply it to the whole amount.
+    # Untaxed lines count as 0 %: if the code names only one rate, programs apply it to the whole amount.
     lines = [structs.replace(line, vat_percent=line.vat_percent or "0") for line in document.lines]
     information = billing_information(
         document.number,

@@ -51,7 +51,7 @@ def fit_address(address: Address) -> Address:
         name: _FORBIDDEN.sub(_in_ascii, getattr(address, name))[:most].strip()
         for name, most in _LONGEST_IN_ADDRESS.items()
     }
-    return structs.replace(address, **parts, state="")  # a QR-bill has no field for it
+    return structs.replace(address, **parts, state="")  # a QR-bill has no field for the state
 
 
 def _in_ascii(found: re.Match[str]) -> str:
@@ -124,7 +124,7 @@ def qr_code_text(
     reference: str,
     information: str,
 ) -> str:
-    """The content of the QR code, a line for each field; `amount` is in hundredths."""
+    """Returns the text of the QR code, with one line for each field. `amount` is in hundredths."""
     debtor = fit_debtor(customer)
     return "\n".join(
         [

@@ -22,8 +22,8 @@ _CACHE_AGE = 10
 """The number of compilations for which Typst keeps a result in its cache."""
 _malloc_trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
 
-# One document at a time, however many are asked for: each needs megabytes, and a compiler is not for two
-# threads. Always on the same thread, because malloc keeps freed memory for the thread that used it.
+# Typeset one document at a time: each needs megabytes, and a compiler is not thread-safe. Always use the same
+# thread, because malloc keeps freed memory for the thread that used it.
 _typesetter = ThreadPoolExecutor(1, thread_name_prefix="typst")
 
 
