@@ -1,1 +1,1 @@
-"""What billing does after its database was restored from a dump."""
+"""Recovers billing's data after its database was restored from a dump."""

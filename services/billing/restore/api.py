@@ -1,4 +1,4 @@
-"""The part of billing's HTTP API with which a person enters what a restored database has lost."""
+"""The routes with which staff enter the invoices and voids that a restored database has lost."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from shared.requests.billing.invoices import EnterLostInvoice, EnterLostVoid, Re
 
 
 def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
-    """Enters lost invoices and voids, and resumes invoicing."""
+    """Builds the routes that enter lost invoices and voids, and that resume invoicing after a restore."""
     routes = APIRouter(tags=["restore"])
 
     def read(number: str) -> Invoice:
@@ -30,9 +30,9 @@ def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
 
     @routes.post("/lost-invoices", status_code=201, response_model=InvoiceResponse)
     def enter_invoice(body: EnterLostInvoice, response: Response) -> Invoice:
-        """Enters an invoice that was issued after the dump, so that its term and its price settlements are
-        not charged again, nor its credits deducted again. The customer gets nothing. A total that billing
-        cannot explain is refused. The same request again changes nothing (200)."""
+        """Enters an invoice that was issued after the database dump, so that its billing period, price
+        settlements and credits are not invoiced twice. Nothing is sent to the customer. A total that billing
+        cannot explain is refused. Repeating the request changes nothing, and returns 200."""
         with read_transaction(engine) as connection:
             if read_counter(connection, counters, DUMPED_AT):
                 check_plausible(connection, body.number, rules, clock())
@@ -51,7 +51,7 @@ def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
 
     @routes.post("/lost-voids", response_model=InvoiceResponse)
     def enter_void(body: EnterLostVoid) -> Invoice:
-        """Enters that an invoice was voided after the dump. The customer gets no second credit note."""
+        """Records that an invoice was voided after the database dump. No second credit note is issued."""
         at = Instant(round(body.voided_at.timestamp() * 1_000))
         if not read(body.number).issued_at <= at <= clock():
             raise InvalidRequest(f"give a time between the issue of {body.number} and now")
@@ -60,7 +60,7 @@ def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
 
     @routes.get("/invoice-hold")
     def show_hold() -> InvoiceHold | None:
-        """Shows that invoicing waits after a restore; null where it does not."""
+        """Shows the last known document number while invoicing is paused after a restore, or else null."""
         with read_transaction(engine) as connection:
             is_held = is_restore_unconfirmed(connection)
             return InvoiceHold(last_number=read_last_number(connection)) if is_held else None
@@ -68,7 +68,7 @@ def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
     @routes.post("/invoice-hold/release", status_code=204, response_class=Response)
     def resume(body: ResumeInvoicing) -> None:
         """Resumes invoicing after a restore, or confirms the clock after it has jumped. After a restore,
-        first enter those of `GET /drafts` that customers have already."""
+        first check `GET /drafts`, and enter the invoices that customers already have as lost invoices."""
         with write_transaction(engine) as connection:
             resume_invoicing(connection, body.last_number, rules, clock())
 

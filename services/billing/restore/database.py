@@ -1,7 +1,7 @@
 """Brings a database that was restored from a dump up to date with Kafka, before billing uses it.
 
-Billing gets its own events back with their numbers, in one transaction. Then it books those events and the
-credits since the dump, in their original order. After a crash in between, the next start continues.
+Billing first stores its own lost events with their numbers, in one transaction. Then it books those events
+and the credits since the dump, in their original order. After a crash, the next start resumes the work.
 """
 
 from __future__ import annotations
@@ -95,10 +95,10 @@ _OUTBOXES = (EVENT_OUTBOX, CREDIT_OUTBOX)
 
 
 def restore_at_start(kafka: KafkaSettings, engine: Engine, settings: BillingSettings, clock: Clock) -> None:
-    """Books what Kafka has and the database has lost, if anything. Other instances may start meanwhile.
+    """At startup, books any events that are in Kafka but not in the database. Other instances may start too.
 
-    Raises DatabaseOutOfSync where Kafka is the older one, or the database was used after it was restored, and
-    like `read_topic`.
+    Raises DatabaseOutOfSync if Kafka is older than the database, or if the database was used after it was
+    restored. Also raises the errors of `read_topic`.
     """
     try:
         for outbox in _OUTBOXES:
@@ -116,7 +116,7 @@ def restore_at_start(kafka: KafkaSettings, engine: Engine, settings: BillingSett
 def align_stopped(
     kafka: KafkaSettings, home: Path, last_invoice: str | None, dumped_at: int | None = None
 ) -> list[str]:
-    """`restore_database` for `garant archive align`, on the database that the settings name."""
+    """Runs `restore_database` on the configured database, for the command `garant archive align`."""
     settings = BillingSettings()
     with open_stopped_database(settings.engine_url(home), BILLING_DATABASE) as engine:
         return restore_database(kafka, engine, settings, last_invoice, wall_clock, dumped_at)
@@ -130,11 +130,11 @@ def restore_database(
     clock: Clock,
     dumped_at: int | None = None,
 ) -> list[str]:
-    """Resynchronises the database of a stopped billing with Kafka, whichever of them was restored. Returns
-    what was done, in lines. The next document gets a number after `last_invoice`; without it, invoicing
-    waits until somebody resumes it.
+    """Resynchronises a stopped billing service's database with Kafka, after either of them was restored.
 
-    Raises NotAligned, InvalidRequest for a `last_invoice` that is none, and like `read_topic`.
+    Returns the lines of a report. The next document gets a number after `last_invoice`. If that is None,
+    invoicing is paused until staff resume it. Raises NotAligned, the errors of `read_topic`, and
+    InvalidRequest if `last_invoice` is not a valid invoice number.
     """
     of_subscriptions, of_credits = _read_own_events(kafka, engine)
     catch_up_with_terms(kafka, engine, terms_records)
@@ -151,10 +151,10 @@ def restore_database(
                 _OUTBOXES, restored, (of_subscriptions, of_credits), strict=True
             )
         ]
-        accept_clock(connection)  # the age of a dump is no jump of the clock
+        accept_clock(connection)  # the time since the dump is not a clock jump
         if last_invoice is not None:
             confirm_restore(connection, last_invoice)
-        if is_restore_unconfirmed(connection) and dumped_at is None:  # `garant restore` says it at its end
+        if is_restore_unconfirmed(connection) and dumped_at is None:  # `garant restore` prints this itself
             report.append(WAITING)
         held = find_held_subscriptions(connection)
         if held and not with_chosen_issuer(connection, rules).credits_only:
@@ -167,7 +167,7 @@ def restore_database(
 def _read_own_events(
     kafka: KafkaSettings, engine: Engine
 ) -> tuple[list[PublishedEvent], list[PublishedEvent]]:
-    of_credits = list(read_published(kafka, CREDIT_OUTBOX))  # first: their subscriptions came before them
+    of_credits = list(read_published(kafka, CREDIT_OUTBOX))  # first, so that their subscriptions are read too
     of_subscriptions = list(read_published(kafka, EVENT_OUTBOX))
     with read_transaction(engine) as connection:
         check_consumed(kafka, connection, positions, "billing")
@@ -182,19 +182,21 @@ def _store_lost(
     now: Instant,
     dumped_at: int | None = None,
 ) -> tuple[int, int]:
-    """Begins a restore, and returns how many events about subscriptions and about credits it got back."""
+    """Begins a restore and stores the lost events. Returns the counts of subscription and credit events."""
     begin_restore(connection, rules, now, dumped_at)
     count = restore_subscription_events(connection, of_subscriptions, rules)
     counts = count, restore_credit_events(connection, of_credits, rules)
-    ask_for_confirmation(connection, rules, now, dumped_at)  # only Kafka may know of Garant's first invoice
+    # Ask again, because Garant's first invoice may be known only from the restored events.
+    ask_for_confirmation(connection, rules, now, dumped_at)
     return counts
 
 
 def restore_subscription_events(
     connection: Connection, published: Sequence[PublishedEvent], rules: InvoicingRules
 ) -> int:
-    """Stores those of our events that only Kafka has; returns their number. Where another system issues the
-    invoices, they belong between its events, and are read with those. Raises NotAligned."""
+    """Stores billing's subscription events that are only in Kafka, and returns how many there are. If another
+    system issues the invoices, they are only counted here, and are read later in order with that system's
+    events. Raises NotAligned if an event does not fit the database."""
     lost = take_lost_events(connection, EVENT_OUTBOX, published)
     for one in () if rules.credits_only else lost:
         event = one.event
@@ -219,8 +221,8 @@ def restore_subscription_events(
 def restore_credit_events(
     connection: Connection, published: Sequence[PublishedEvent], rules: InvoicingRules
 ) -> int:
-    """Stores the events that only Kafka has, for `book_lost_credits`; returns their number. Raises
-    NotAligned."""
+    """Stores the credit events that are only in Kafka, for `book_lost_credits` to book, and returns how many
+    there are. Raises NotAligned if an event does not fit the database."""
     lost = take_lost_events(connection, CREDIT_OUTBOX, published)
     for one in lost:
         event, by, at = one.event, None, Instant(one.recorded_at)
@@ -242,7 +244,8 @@ def _never_published(one: PublishedEvent) -> NotAligned:
 
 
 def _catch_up(kafka: KafkaSettings, engine: Engine, settings: BillingSettings, clock: Clock) -> None:
-    """Reads ahead of the consumer, which will find these records stored already."""
+    """Finishes a restore by booking the lost credits and transfers. It reads Kafka ahead of the consumer,
+    which later finds these records already stored."""
     if settings.rules.credits_only:
         store_published(engine, _read_unconsumed(kafka, engine, SUBSCRIPTION_EVENTS), clock)
     with read_transaction(engine) as connection:
@@ -274,8 +277,8 @@ def book_lost_credits(
     clock: Clock,
     rules: InvoicingRules | None = None,
 ) -> None:
-    """Books the restored events and the `records` of sla.credits since the dump in the order of their times,
-    so that the daily limits hold the same credits as the first time. With `rules`, it also books the lost
+    """Books the restored events, and the `records` of sla.credits since the dump, in time order. The daily
+    limits then hold back the same credits as they did originally. With `rules`, it also books the lost
     write-offs in between."""
     with read_transaction(engine) as connection:
         events = _read_unbooked(connection)

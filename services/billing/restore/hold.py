@@ -1,4 +1,4 @@
-"""Keeps billing from issuing documents after a restore, until a person confirms the last number sent."""
+"""Pauses invoicing after a restore, until staff confirm the last document number that was sent out."""
 
 from __future__ import annotations
 
@@ -31,16 +31,16 @@ from shared.database.outbox_restore import open_stopped_database, read_counter
 from shared.restore.notes import note_restored, read_unreported
 
 UNFINISHED = "restore.unfinished"
-"""The counter that exists from noticing a restore until the lost credits are booked again."""
+"""The name of a counter that exists from the detection of a restore until the lost credits are rebooked."""
 WAITING = "Invoicing waits for the last number sent: see Today, or `garant invoice resume`."
-"""What the commands that restore billing say about the hold."""
+"""The message with which the restore commands report that invoicing is paused."""
 
 
 def begin_restore(
     connection: Connection, rules: InvoicingRules, now: Instant, dumped_at: int | None = None
 ) -> None:
-    """Does all that follows from noticing a restore. Call it before the lost events are stored. Calling it
-    again for the same restore does no harm, but pauses invoicing again if somebody has resumed it."""
+    """Records a restore, skips past statement emails and pauses invoicing. Call this before storing the lost
+    events. A second call for the same restore is harmless, but pauses invoicing again if it was resumed."""
     note_restore(connection, now, dumped_at)
     note_restored(connection, metadata, "billing", now)
     insert_missing(connection, counters, [{"name": UNFINISHED, "last": now}])
@@ -49,11 +49,12 @@ def begin_restore(
 
 
 def hold_invoicing(home: Path, dumped_at: int) -> bool:
-    """Makes a stopped billing wait. Returns False where another system has issued all invoices."""
+    """Pauses invoicing in the database of a stopped billing service. Returns False if no pause is needed,
+    because another system has issued all invoices."""
     settings = BillingSettings()
     database = open_stopped_database(settings.engine_url(home), BILLING_DATABASE)
     with database as engine, write_transaction(engine) as connection:
-        if not read_unreported(connection, metadata, "billing"):  # it was not aligned
+        if not read_unreported(connection, metadata, "billing"):  # the database was not aligned with Kafka
             begin_restore(connection, settings.rules, wall_clock(), dumped_at)
         return ask_for_confirmation(connection, settings.rules, Instant(dumped_at), dumped_at)
 
@@ -63,7 +64,8 @@ def _order(number: str) -> list[int]:
 
 
 def check_plausible(connection: Connection, text: str, rules: InvoicingRules, now: Instant) -> str:
-    """Returns a document's number without its prefix. Raises InvalidRequest for a likely typing error."""
+    """Checks a document number that staff typed after a restore, and returns it without the seller's prefix.
+    Raises InvalidRequest if the number is malformed or is probably a typing error."""
     seller = current_seller(connection, rules) if has_seller(connection, rules) else None
     prefix = seller.invoice_prefix if seller else ""
     this_year, parts = local_date(now, rules.zone).year, NUMBER.fullmatch(text.strip().upper())
@@ -83,8 +85,9 @@ def check_plausible(connection: Connection, text: str, rules: InvoicingRules, no
 
 
 def resume_invoicing(connection: Connection, last_number: str, rules: InvoicingRules, now: Instant) -> None:
-    """Confirms the clock and, after a restore, continues after `last_number`, which is empty if nothing was
-    ever issued. Raises InvalidRequest, and Conflict where invoicing does not wait."""
+    """Resumes invoicing after a restore or a clock jump. After a restore, numbering continues after
+    `last_number`, which is empty if nothing was ever issued. Raises InvalidRequest if that number is
+    implausible or too low, and Conflict if invoicing is not paused."""
     lock_invoices(connection)
     if not is_restore_unconfirmed(connection):
         if read_clock_jump(connection, now, rules.clock_jump_hours):

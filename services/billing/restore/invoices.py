@@ -1,7 +1,7 @@
-"""What a restore can tell about the invoices and credit notes that the database has lost.
+"""Protects against duplicates of the invoices and credit notes that a restored database has lost.
 
-Kafka has only those that used a credit, and of these only the number. So billing continues after the highest
-number that it learns of, and invoices nothing that a lost invoice may have charged until a person has looked.
+Kafka has only the numbers of the documents that used a credit. So billing continues after the highest number
+that it finds, and waits for staff before it invoices anything that a lost invoice may have charged.
 """
 
 from __future__ import annotations
@@ -43,17 +43,17 @@ UNCONFIRMED = (
     "the database was restored, and customers may have invoices that it lacks: confirm the last number on "
     "Today, or with `garant invoice resume`; docs/operations/recover.md says more"
 )
-"""Why no document is issued while `is_restore_unconfirmed`."""
+"""The message that explains why no document is issued while `is_restore_unconfirmed` is true."""
 DUMPED_AT = "restore.dumped_at"
-"""The counter that has the time of the dump while invoicing waits after `garant restore`."""
+"""The name of the counter that holds the dump's time while invoicing is paused after `garant restore`."""
 NUMBER = re.compile(r"(?P<prefix>.*?)(?P<year>\d{4})-(?P<number>\d{6,18})")
 
 
 def find_settled_by(
     connection: Connection, event: CreditSettled, at: Instant, rules: InvoicingRules
 ) -> SettledBy | None:
-    """What settled a credit at `at`. Release 0.1.0 did not say, but its own documents have numbers of our
-    series. None where it was a person or another system."""
+    """Returns how the credit in `event` was settled, such as by "invoice". Events of release 0.1.0 do not
+    say, so this is inferred from the document's number. For those, None means a person or another system."""
     if event.by is not None:
         return event.by
     if find_voided_deduction(connection, event) is not None:
@@ -72,8 +72,8 @@ def find_settled_by(
 def note_lost_document(
     connection: Connection, event: CreditSettled, by: SettledBy | None, at: Instant
 ) -> None:
-    """Keeps the number of the document in `event` from being used again, and its term from being invoiced
-    again. An invoice that the database has, and that was voided since, becomes void."""
+    """Ensures that the document number in `event` is not reused, and its billing period not invoiced twice.
+    If the event voids an invoice that the database still has, that invoice is marked as void."""
     if by not in ("invoice", "void", "credit-note") or not NUMBER.fullmatch(event.document):
         return
     skip_invoice_numbers(connection, event.document)
@@ -87,7 +87,7 @@ def note_lost_document(
 
 
 def note_void(connection: Connection, number: str, at: Instant) -> None:
-    """Notes that an invoice was voided at `at`, unless it is void."""
+    """Records that an invoice was voided at the time `at`, unless it is already void."""
     invoice = connection.execute(select(invoices).where(invoices.c.number == number)).one()
     c = subscription_events.c
     known = select(func.count()).where(
@@ -100,7 +100,7 @@ def note_void(connection: Connection, number: str, at: Instant) -> None:
 
 
 def hold_subscription(connection: Connection, subscription: str, at: Instant) -> None:
-    """Keeps a subscription from being invoiced until somebody says from when."""
+    """Stops a subscription's invoices until staff set the date from which to invoice it (`invoice_from`)."""
     if not find_held_subscriptions(connection, subscription):
         connection.execute(
             insert(invoice_starts).values(subscription=subscription, invoice_from=None, set_at=at)
@@ -108,7 +108,7 @@ def hold_subscription(connection: Connection, subscription: str, at: Instant) ->
 
 
 def end_needless_hold(connection: Connection, subscription: Subscription, today: date, now: Instant) -> None:
-    """Lets a held subscription be invoiced again once every billing period that has begun has its invoice."""
+    """Lifts a restore's hold on a subscription if every billing period that has begun is invoiced."""
     term, c = next_term(connection, subscription), invoice_starts.c
     if find_held_subscriptions(connection, subscription.id) and term is not None and term[0] > today:
         dated = select(c.invoice_from).where(c.subscription == subscription.id, c.invoice_from.is_not(None))
@@ -121,7 +121,7 @@ def end_needless_hold(connection: Connection, subscription: Subscription, today:
 
 
 def finish_voids(connection: Connection, subscription: str, now: Instant) -> None:
-    """Undoes what voided invoices still deduct: Kafka may have got only the first events of a void."""
+    """Reverses the remaining deductions of voided invoices, because Kafka may have only part of a void."""
     c = ledger_entries.c
     waiting = select(unbooked_events.c.credit).where(unbooked_events.c.subscription == subscription)
     is_void = c.invoice.in_(select(voids.c.number))
@@ -138,8 +138,8 @@ def finish_voids(connection: Connection, subscription: str, now: Instant) -> Non
 
 
 def skip_invoice_numbers(connection: Connection, last_invoice: str) -> None:
-    """Lets billing continue after an invoice or credit note that the database has lost. Raises InvalidRequest
-    for what is no number."""
+    """Advances the document numbering past `last_invoice`, an invoice or credit note that the database has
+    lost. Raises InvalidRequest if `last_invoice` is not a valid document number."""
     number = NUMBER.fullmatch(last_invoice)
     if number is None:
         raise InvalidRequest(f"{last_invoice} is no number of an invoice; write it like 2026-000123")
@@ -147,7 +147,7 @@ def skip_invoice_numbers(connection: Connection, last_invoice: str) -> None:
 
 
 def read_last_number(connection: Connection) -> str:
-    """The highest number that billing knows to be used, without the seller's prefix; empty if none is."""
+    """Returns the highest document number known to be used, without the seller's prefix, or "" if none is."""
     years = connection.execute(select(counters).where(counters.c.name.startswith("invoices/")))
     year, last = max(map(tuple, years), default=("", 0))
     return year and f"{year.removeprefix('invoices/')}-{last:06d}"
@@ -156,9 +156,9 @@ def read_last_number(connection: Connection) -> str:
 def ask_for_confirmation(
     connection: Connection, rules: InvoicingRules, now: Instant, dumped_at: int | None = None
 ) -> bool:
-    """Stops all documents until a person resumes them, because the database may have lost invoices, addresses
-    and bank details. Returns False, and does nothing, where another system has issued all invoices. Otherwise
-    a void can still issue a document."""
+    """Pauses all invoices and credit notes until staff resume them, because the database may have lost
+    invoices, addresses and bank details. Returns False and does nothing if another system has issued all
+    invoices. If Garant has ever issued one, the pause is needed, because a void can issue a credit note."""
     if with_chosen_issuer(connection, rules).credits_only and not read_last_number(connection):
         return False
     insert_missing(connection, unconfirmed_restores, [{"restored_at": now}])
@@ -168,13 +168,13 @@ def ask_for_confirmation(
 
 
 def is_restore_unconfirmed(connection: Connection) -> bool:
-    """Whether no document may be issued, because its number may be on one that the database has lost."""
+    """Whether invoicing is paused after a restore, because the next number may be on a lost document."""
     return connection.execute(select(unconfirmed_restores).limit(1)).first() is not None
 
 
 def confirm_restore(connection: Connection, last_invoice: str | None) -> None:
-    """Lets documents be issued again, after `last_invoice` if customers have any that the database lacks."""
-    accept_clock(connection)  # the age of a dump is no jump of the clock
+    """Resumes invoicing after a restore. If `last_invoice` is given, numbering continues after it."""
+    accept_clock(connection)  # the time since the dump is not a clock jump
     if last_invoice is not None:
         skip_invoice_numbers(connection, last_invoice)
     connection.execute(delete(counters).where(counters.c.name == DUMPED_AT))

@@ -1,8 +1,7 @@
-"""Invoices and voids that a restored database has lost, as a person enters them from the customer's copy.
+"""Records invoices and voids that a restored database has lost. Staff enter them from the customer's copy.
 
-Billing then knows what each term was charged, and settles price changes against that. What such an invoice
-deducted has come back from Kafka, or follows from its total. Nothing is issued or emailed here, and there is
-no PDF.
+Billing then knows what was charged for each billing period, and can settle price changes against that. The
+invoice's deductions come from Kafka, or are inferred from its total. No PDF or email is produced.
 """
 
 from __future__ import annotations
@@ -35,9 +34,9 @@ from shared.database import Clock, lock_name, wall_clock, write_transaction
 
 
 class LostInvoice(Struct, frozen=True):
-    """`fee` and `price_settlements` (by the first date of the term that each is about) are hundredths without
-    VAT; `total` is what the customer had to pay. A final invoice has no fee, and its `term_start` is the date
-    on which the subscription ended."""
+    """An invoice that the restored database lacks, as staff enter it. `fee` and `price_settlements` (by their
+    billing period's first date) are hundredths without VAT, and `total` is what the customer had to pay. A
+    final invoice has no fee, and its `term_start` is the subscription's end date."""
 
     number: str
     subscription: str
@@ -47,7 +46,7 @@ class LostInvoice(Struct, frozen=True):
     price_settlements: Mapping[date, Amount]
     total: Amount
     accept_total: bool = False
-    """Whether to record it even if no credits explain its total."""
+    """Whether to record the invoice even if no combination of credits explains its total."""
 
 
 def record_lost_invoice(
@@ -57,9 +56,12 @@ def record_lost_invoice(
     rules: InvoicingRules | None = None,
     clock: Clock = wall_clock,
 ) -> bool:
-    """Stores an invoice under its number, and settles the credits that it deducted. Returns False where it is
-    there already. Without `rules`, those of the settings apply. Raises NotFound, Conflict where another
-    document has the number or the term, and InvalidRequest, also for a total that billing cannot explain."""
+    """Stores a lost invoice under its number, and settles the credits that it deducted. Returns False if it
+    is already stored. `rules` defaults to billing's settings.
+
+    Raises NotFound for an unknown subscription, and Conflict if another document has the number or the
+    billing period. Raises InvalidRequest for impossible dates or fees, or an unexplained total.
+    """
     rules = rules or BillingSettings().in_zone(zone).rules
     with write_transaction(engine) as connection:
         lock_name(connection, lost.subscription)
@@ -101,8 +103,9 @@ def record_lost_invoice(
 
 
 def record_lost_void(engine: Engine, number: str, at: Instant, reopen_at: Instant | None = None) -> None:
-    """Notes that an invoice was voided at `at`, unless it is void. Credits that it still uses are opened
-    again at `reopen_at`; without that, they raise InvalidRequest. Also raises NotFound."""
+    """Records that an invoice was voided at `at`, unless it is already void. Credits that the invoice still
+    deducts are reopened at `reopen_at`. Raises InvalidRequest if there are such credits but no `reopen_at`,
+    and NotFound for an unknown invoice."""
     with write_transaction(engine) as connection:
         lock_name(connection, read_invoice(connection, number).subscription)
         invoice = read_invoice(connection, number)
@@ -134,7 +137,8 @@ def _is_recorded(connection: Connection, lost: LostInvoice) -> bool:
 
 
 def _check_term(connection: Connection, subscription: Subscription, lost: LostInvoice) -> Term:
-    """The invoice's term. Raises InvalidRequest for dates and fees that the subscription never had."""
+    """Returns the lost invoice's billing period. Raises InvalidRequest for a date or fee that the
+    subscription never had, and Conflict if the period already has a valid invoice."""
     last = max(lost.term_start, *lost.price_settlements, date.min)
     terms = dict(takewhile(lambda term: term[0] <= last, structs.replace(subscription, ends_on=None).terms()))
     for day in (*lost.price_settlements, *([] if lost.fee is None else [lost.term_start])):
@@ -175,8 +179,8 @@ def _charged_lines(lost: LostInvoice) -> list[InvoiceLine]:
 def _find_lines(
     connection: Connection, subscription: Subscription, lost: LostInvoice, term: Term, rules: InvoicingRules
 ) -> Sequence[InvoiceLine]:
-    """The lines that lead to the invoice's total. Raises InvalidRequest where none do, unless the total is
-    accepted."""
+    """Returns the invoice lines that explain the lost invoice's total. Raises InvalidRequest if no draft has
+    that total, unless `lost.accept_total` is set."""
     charged = _charged_lines(lost)
     drafts = list(draft_lost_invoice(connection, subscription, lost.number, term, charged, rules))
     for draft in drafts:
@@ -197,7 +201,7 @@ def _find_lines(
 def _settle_credits(
     connection: Connection, lost: LostInvoice, lines: Sequence[InvoiceLine], now: Instant
 ) -> None:
-    """Books the deductions that Kafka has not brought back, in the same form as those that it has."""
+    """Books the lost invoice's deductions that were not restored from Kafka, just like the restored ones."""
     entries, number = read_entries(connection, lost.subscription), lost.number
     booked = {one.credit for one in list_booked_lines(entries, number)}
     balances = {one.credit: one for one in compute_balances(entries)}

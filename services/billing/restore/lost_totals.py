@@ -27,7 +27,7 @@ from services.billing.subscriptions.state import Subscription, Term
 
 
 def sum_charges(lines: Iterable[InvoiceLine]) -> dict[str | None, int]:
-    """The fee under None, and each price settlement under its period, summed over the rates of VAT."""
+    """Sums the charges across VAT rates. The fee's key is None, and a price settlement's is its period."""
     sums = Counter[str | None]()
     for line in lines:
         if line.kind in ("fee", "price-settlement"):
@@ -36,8 +36,8 @@ def sum_charges(lines: Iterable[InvoiceLine]) -> dict[str | None, int]:
 
 
 def list_booked_lines(entries: Iterable[LedgerEntry], number: str) -> list[InvoiceLine]:
-    """The credits that the ledger has under the number of a lost invoice. A credit's second entry is the
-    void."""
+    """Returns an invoice line for each credit that the ledger has under the lost invoice `number`. Only a
+    credit's first entry counts, because a second entry comes from voiding the invoice."""
     lines: dict[str, InvoiceLine] = {}
     for one in entries:
         if one.document == number and one.credit not in lines:
@@ -55,9 +55,9 @@ def draft_lost_invoice(
     charged: Sequence[InvoiceLine],
     rules: InvoicingRules,
 ) -> Iterator[InvoiceDraft]:
-    """Yields what the invoice `number` with the `charged` lines can have been: first with only the credits
-    that are booked under its number, then with those that are open now, and then with those that were open
-    before each revision of a credit, back in time."""
+    """Yields candidate drafts for the lost invoice `number` with the `charged` lines. The first deducts only
+    the credits that are booked under that number, and the next deducts the credits that are open now. The
+    rest go back in time, and deduct the credits that were open before each revision of a credit."""
     entries, charges = read_entries(connection, subscription.id), sum_charges(charged)
     parties = find_parties(connection, rules, [subscription.payer]).get(subscription.payer)
     rates: Sequence[VatRate] = ()

@@ -1,5 +1,5 @@
-"""Keeps billing from changing anything until it has compared its database with Kafka: the database may have
-been restored, and lack what was paid since its dump."""
+"""Keeps billing from changing anything until it has compared its database with Kafka. The database may have
+been restored, and would then lack the payments since its dump."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from shared.runtime.checkout import link_docs
 from shared.settings import KafkaSettings
 
 _WAIT_S = 30.0
-"""How long a request waits for the comparison."""
+"""How long a request waits for the startup comparison of the database with Kafka, in seconds."""
 _MOVES_MONEY = re.compile(
     r"/invoices(/.*)?|/lost-.*|/seller/issuer|/invoice-hold/.*"
     r"|/(credit-batches|declines|goodwill|paid-before|settlements|releases).*"
@@ -33,27 +33,27 @@ _NOT_COMPARED = (
 
 
 class StartupGate:
-    """Opens once the database has all that Kafka has."""
+    """Blocks changes at startup. The gate opens once the database has all of billing's events from Kafka."""
 
     def __init__(self, kafka: KafkaSettings, engine: Engine) -> None:
         self._kafka, self._engine, self._open = kafka, engine, asyncio.Event()
 
     async def open_after(self, restore: Callable[[], None]) -> None:
-        """Calls `restore` in a thread, and opens unless that raises."""
+        """Calls `restore` in a thread, and then opens the gate. The gate stays closed if `restore` raises."""
         await asyncio.to_thread(restore)
         self._open.set()
 
     def is_open(self) -> bool:
-        """Returns whether the comparison is done. A GET that writes must ask, because `guard` lets it by."""
+        """Whether the comparison with Kafka is done. `guard` ignores GETs, so one that writes must check."""
         return self._open.is_set()
 
     async def wait(self, beat: Callable[[], None]) -> None:
-        """Returns once it is open. Calls `beat` meanwhile, for the liveness check."""
+        """Waits until the gate is open. Calls `beat` meanwhile, for the liveness check."""
         while not await self._opens_within(1):
             beat()
 
     def guard(self, app: ASGIApp) -> ASGIApp:
-        """Wraps `app`, so that requests which change something wait, or are refused."""
+        """Wraps `app`, so that requests that change something wait for the gate to open, or are refused."""
 
         async def application(scope: Scope, receive: Receive, send: Send) -> None:
             changes = scope["type"] == "http" and scope["method"] not in ("GET", "HEAD")
@@ -65,7 +65,7 @@ class StartupGate:
     async def _find_problem(self, path: str) -> JSONResponse | None:
         if not self._open.is_set():
             if await self._is_kafka_away():
-                # Subscriptions wait in the outbox. If their numbers were used, the comparison will say so.
+                # Subscription events can wait in the outbox. The comparison detects reused event numbers.
                 return _unavailable(_NOT_COMPARED) if _MOVES_MONEY.fullmatch(path) else None
             if not await self._opens_within(_WAIT_S):
                 return _unavailable(_NOT_COMPARED)

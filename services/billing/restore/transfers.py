@@ -1,8 +1,8 @@
-"""Plans those transfers to another billing system again that a restored database has lost.
+"""Recreates the transfers of credits to another billing system that a restored database has lost.
 
-The other system knows a credit by the reference that it had when it was planned. Planned anew after a
-correction, it would get a second line under another one. No event names the reference of an open transfer,
-so this module works out from the credit's events what `credit_transfers` must have done.
+The other system knows a credit by the reference that its transfer got when it was planned. A transfer that is
+planned anew after a correction would get another reference, and so a second line. No event names an open
+transfer's reference, so this module infers from the credit's events what `credit_transfers` contained.
 """
 
 from __future__ import annotations
@@ -33,7 +33,8 @@ class _Recorded(NamedTuple):
 
     @property
     def is_lost_deduction(self) -> bool:
-        """Whether the other system has used a transfer since the dump. Booking the event has stored that."""
+        """Whether this event is a deduction by the other system after the dump. Booking such an event has
+        already stored its transfer."""
         event = self.event
         is_theirs = isinstance(event, CreditSettled) and event.by == "other-system"
         return self.is_lost and is_theirs and event.amount > 0
@@ -42,8 +43,8 @@ class _Recorded(NamedTuple):
 def restore_transfers(
     engine: Engine, first_event: int, planned_every_ms: int, clock: Clock, upserts: bool = False
 ) -> None:
-    """Brings the transfers up to date for the credits that have an event with the number `first_event` or a
-    later one. These events are booked already. For a system that `upserts`, the reference is known."""
+    """Updates the transfers of the credits that have an event numbered `first_event` or higher. These events
+    must already be booked. If the other system `upserts` its lines, the references need not be inferred."""
     c = credit_transfers.c
     for (subscription, credit), events in _read_events(engine, first_event).items():
         with write_transaction(engine) as connection:
@@ -54,7 +55,7 @@ def restore_transfers(
                 one for one in read_entries(connection, subscription) if one.credit == credit
             )
             lost_since = next(one.at for one in events if one.is_lost)
-            # Another instance has been here, or has gone on planning.
+            # Another instance has already restored this credit's transfers, or has planned new ones.
             is_done = any(row.changed_at > lost_since and row.document is None for row in stored)
             if not balances or balances[0].cause == PRICE:
                 continue
@@ -70,7 +71,8 @@ def restore_transfers(
 def _replay(
     events: Sequence[_Recorded], stored: Sequence[Row[Any]], planned_every_ms: int
 ) -> tuple[list[str], str | None]:
-    """The references of a credit after all its `events`, and the one whose transfer is open."""
+    """Replays a credit's `events`. Returns all references that its transfers have used, and the reference of
+    the open transfer, or None if no transfer is open."""
     references = [row.reference for row in stored]
     deductions = [index for index, one in enumerate(events) if one.is_lost_deduction]
     last_known = deductions[-1] if deductions else sum(not one.is_lost for one in events) - 1
@@ -82,7 +84,7 @@ def _replay(
         else:
             amount -= event.amount
         lasted_ms = events[index + 1].at - at if index + 1 < len(events) else inf
-        # What was corrected at once was most likely never planned.
+        # An amount that was corrected right away most likely never got a transfer.
         if index < last_known or lasted_ms < planned_every_ms:
             continue
         if amount > 0 and current is None:
@@ -96,7 +98,7 @@ def _replay(
 def _store(
     connection: Connection, balance: CreditBalance, references: list[str], current: str | None, now: Instant
 ) -> None:
-    """Closed transfers are stored too, so that their references are not used again."""
+    """Stores a transfer for each reference. Only `current` is open; the closed ones prevent their reuse."""
     c = credit_transfers.c
     names = {name: getattr(balance, name) for name in ("account", "subscription", "credit", "currency")}
     for reference in references:
@@ -104,7 +106,7 @@ def _store(
         if reference == current:
             state |= {
                 "amount": 0 if balance.held else max(balance.open, 0),
-                "unanswered": "deduct",  # nobody knows what the other system was told
+                "unanswered": "deduct",  # it is unknown what the other system received
                 "next_attempt_at": now,
             }
         else:
@@ -115,7 +117,7 @@ def _store(
 
 
 def _read_events(engine: Engine, first_event: int) -> dict[tuple[str, str], list[_Recorded]]:
-    """All events of those credits that have one from `first_event` on, by subscription and credit."""
+    """Returns all events of each credit that has one from `first_event` on, by subscription and credit."""
     c = credit_events.c
     events: dict[tuple[str, str], list[_Recorded]] = defaultdict(list)
     changed = select(c.subscription).where(c.sequence >= first_event)

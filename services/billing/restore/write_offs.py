@@ -33,8 +33,8 @@ _CHANGED_AT = (
 
 
 def restore_write_offs(engine: Engine, rules: InvoicingRules, until: int, among: Among = None) -> None:
-    """Books the write-offs that were due by `until` (ms), and before the subscription's next event that is
-    still to be booked. A write-off becomes due with the subscription's end, or with its latest record."""
+    """Books the lost write-offs that became due by `until` (ms), and no later than the subscription's next
+    unbooked event. A write-off becomes due at the subscription's end, or at its latest change if later."""
     due, wait = {}, timedelta(days=rules.final_invoice_after_days if rules.credits_only else 0)
     with read_transaction(engine) as connection:
         for id in list_to_write_off(connection, rules, local_date(until, rules.zone), among):
@@ -46,7 +46,8 @@ def restore_write_offs(engine: Engine, rules: InvoicingRules, until: int, among:
             )
             latest = (select(func.max(at)).where(at.table.c.subscription == id) for at in _CHANGED_AT)
             times = [connection.scalar(query) or 0 for query in latest]
-            times.append(max(list_restores(connection), default=(0, 0))[1])  # the dump has the earlier ones
+            # The dump already has the write-offs that were due before it.
+            times.append(max(list_restores(connection), default=(0, 0))[1])
             ends_on = read_subscription(connection, id).ends_on
             if ends_on and (over_at := day_start(ends_on + wait, rules.zone)) <= until:
                 times.append(over_at)

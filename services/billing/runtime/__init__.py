@@ -1,1 +1,1 @@
-"""What billing's periodic work stands on."""
+"""Infrastructure for billing's periodic work: caching, polling, stopping, and detecting clock jumps."""

@@ -1,7 +1,7 @@
-"""Keeps what was read about subscriptions, and reads again only those that have changed.
+"""Caches values that are computed from subscriptions, and recomputes only those whose subscription changed.
 
-Triggers note each change in `change_log`, so it makes no difference who writes to the database. Everything is
-read again where the log cannot tell what has changed: after a restore, new terms, or a trigger that was off.
+Triggers record each change in `change_log`, whoever writes to the database. Everything is recomputed if that
+table cannot tell what has changed: after a restore, after new terms, or after a trigger was disabled.
 """
 
 from __future__ import annotations
@@ -44,10 +44,11 @@ V = TypeVar("V")
 
 _LOGGED = (subscription_events, invoice_starts, invoices, voids, ledger_entries, releases, claims)
 COUNTED = (*_LOGGED, subscriptions, invoice_lines, limit_checks, credit_conditions, write_offs, claim_holds)
-"""The append-only tables whose new rows are noticed. Those that have no trigger for it get a row only in the
-same transaction as a table that has."""
+"""The append-only tables whose new rows invalidate the cache. A table without a logging trigger gets rows
+only in the same transaction as a table that has one."""
 MUTABLE = (import_holds, credit_reviews, customers, credit_transfers, usage_fees)
-"""The other tables whose changes are noticed; of a transfer only its amount, and whether it is open."""
+"""The updatable tables whose changes invalidate the cache. For a transfer, only its amount and whether it is
+open count."""
 
 _LOGGING = [
     *(f"{one.name}_log_insert" for one in (*_LOGGED, *MUTABLE)),
@@ -67,7 +68,8 @@ _TRIGGER_VERSIONS = {
     .where(text("tgenabled IN ('O', 'A') AND pg_table_is_visible(tgrelid)"))
     .order_by(column("oid")),
 }
-"""A row for each trigger that is on. It changes when somebody has had it off, or has restored its table."""
+"""By SQL dialect, a query with one row for each enabled trigger that the cache relies on. Its result changes
+if a trigger was disabled in between, or if its table was restored."""
 
 _log = change_log.c
 _STATE = (
@@ -80,17 +82,17 @@ _STATE = (
     .order_by(_log.sequence.desc())
     .limit(1)
 )
-"""The last row of the log, the nonce of the row `seen`, and a number that changes with the terms."""
+"""The query for the change log's last row, the nonce of the row `seen`, and a checksum of the terms."""
 _CHANGED = select(_log.subscription).where(_log.sequence > bindparam("seen")).distinct()
 _known, _sibling = subscriptions.c, subscriptions.alias().c
 _SIBLINGS = select(_sibling.subscription).where(
     _sibling.account.in_(select(_known.account).where(_known.subscription.in_(_CHANGED)))
 )
-"""All subscriptions of the accounts that have a change after the row `seen`."""
+"""The query for all subscriptions of the accounts that have a change after the change log's row `seen`."""
 
 
 class _Kept(NamedTuple):
-    """A result, and the `values` that it comes from, as of the row `sequence` of the log."""
+    """A cached `result` and the `values` that it was computed from, as of the change log's row `sequence`."""
 
     mark: object = None
     sequence: int = 0
@@ -100,11 +102,11 @@ class _Kept(NamedTuple):
 
 
 class ChangeCache(Generic[T]):
-    """The last result of one reading, for any number of threads.
+    """A thread-safe cache for the result of one `reading` function, which database changes invalidate.
 
-    A reading may depend on the tables in `COUNTED` and `MUTABLE`, on the terms, and on nothing else that is
-    not in its key. It must use the `connection` given, which must be a `read_transaction`; one that has read
-    something before may be older than what is kept, and then has to read everything.
+    The function may depend only on the tables in `COUNTED` and `MUTABLE`, on the terms, and on its key. It
+    must use the given `connection`, which must be a `read_transaction`. A transaction that has already read
+    something may be older than the cache, and then has to read everything again.
     """
 
     def __init__(self) -> None:
@@ -112,8 +114,8 @@ class ChangeCache(Generic[T]):
         self._hour: int | None = None
 
     def read(self, connection: Connection, now: Instant, key: object, reading: Callable[[], T]) -> T:
-        """What `reading` returns, or has returned for the same `key` and tables. It is for short readings:
-        any change repeats the whole of it."""
+        """Returns the cached result, or calls `reading` if the `key`, the tables or the hour have changed.
+        Use this for quick queries only, because any change repeats the whole `reading`."""
         with self._lock:
             state, is_continued = _read_state(connection, (key, now // HOUR), self._kept)
             if not is_continued or state.sequence != self._kept.sequence:
@@ -129,14 +131,15 @@ class ChangeCache(Generic[T]):
         combine: Callable[[Mapping[str, V]], T],
         now: Instant | None = None,
     ) -> T:
-        """What `combine` makes of the values of all subscriptions, which it gets in the order of their ids.
-        `reading` returns the values of the subscriptions that it is asked for, and may leave some out. A
-        value must depend on the rows of its own subscription alone, with one exception: what a cancelled
-        subscription forfeits depends on its successor, so it is read again with any other of its account.
-        `key` is a function, so that it too reads nothing before it is this thread's turn.
+        """Caches a value for each subscription, and returns `combine(values)`, with the values in id order.
 
-        A superuser can get past the triggers without a trace. So periodic work gives `now`, and then reads
-        everything once an hour, while other threads go on with what is kept.
+        `reading` returns the values of the requested subscriptions, and may leave some out. A value must
+        depend only on its own subscription's rows. The exception is a cancelled subscription's forfeited
+        credit, which depends on its successor, so it is reread whenever a subscription of its account
+        changes. `key` is a function, so that it does not read the database before this thread holds the lock.
+
+        A superuser can bypass the triggers without a trace. So periodic work passes `now`, and then rereads
+        everything once an hour, while other threads keep using the cached result.
         """
 
         def renew(kept: _Kept) -> _Kept:
@@ -169,7 +172,7 @@ def read_changes(connection: Connection, seen: int | None) -> tuple[int | None, 
 
 
 def _read_state(connection: Connection, key: object, kept: _Kept) -> tuple[_Kept, bool]:
-    """Where the database stands, and whether the log has all that has changed since `kept`."""
+    """Returns the database's current state, and whether the change log has every change since `kept`."""
     dialect = connection.dialect.name
     triggers = tuple(connection.scalars(_TRIGGER_VERSIONS[dialect]))
     row = connection.execute(_STATE, {"seen": kept.sequence}).one_or_none()
@@ -183,13 +186,13 @@ def _read_state(connection: Connection, key: object, kept: _Kept) -> tuple[_Kept
 def _update_values(
     connection: Connection, kept: _Kept, state: _Kept, reading: Callable[[Among], Mapping[str, V]]
 ) -> Mapping[str, V]:
-    """The values as of `state`; the very object that is `kept` where none differs."""
+    """Rereads the changed subscriptions' values. Returns the same object, `kept.values`, if none differs."""
     if state.sequence == kept.sequence:
         return kept.values
     affected = _find_predecessors(connection, kept.sequence)
     changed, new = sorted({*connection.scalars(_CHANGED, {"seen": kept.sequence}), *affected}), dict[str, V]()
     if len(changed) > max(MAX_IN_QUERY, len(kept.values) // 3):
-        return reading(None)  # it takes about a third of the time for each subscription
+        return reading(None)  # a full read takes about a third of the time per subscription
     for start in range(0, len(changed), MAX_IN_QUERY):
         new.update(reading(changed[start : start + MAX_IN_QUERY]))
     if all(new.get(id) == kept.values.get(id) for id in changed):
@@ -199,8 +202,8 @@ def _update_values(
 
 
 def _find_predecessors(connection: Connection, seen: int) -> set[str]:
-    """The subscriptions whose successor may have changed after the row `seen`, where that matters: they have
-    a forfeiting credit, and were cancelled."""
+    """Returns the cancelled subscriptions with a forfeitable credit whose successor may have changed after
+    the change log's row `seen`."""
     entry, event = ledger_entries.c, subscription_events.c
     owners = select(entry.subscription).join(credit_conditions).where(credit_conditions.c.forfeits).distinct()
     if ids := set(connection.scalars(owners.where(entry.subscription.in_(_SIBLINGS)), {"seen": seen})):

@@ -1,8 +1,8 @@
-"""Keeps billing from sending anything out by a clock that may be days ahead.
+"""Keeps billing from sending anything automatically while its clock may be days ahead.
 
-Billing notes the time in its database while it runs. When the clock is far beyond the last note, either the
-clock is wrong or billing was stopped for that long, and only a person can tell which. No further note is made
-then, so the pause outlasts restarts, and ends by itself if the clock is corrected.
+Billing records the time in its database while it runs. If the clock is far beyond the recorded time, either
+the clock is wrong or billing was stopped for that long, and only a person can tell which. The record is not
+updated then, so the pause survives restarts, and ends by itself if the clock is corrected.
 """
 
 from __future__ import annotations
@@ -19,20 +19,20 @@ from shared.database.outbox_restore import advance_counter, read_counter
 log = structlog.get_logger()
 
 _NOTED_AT = "clock.noted_at"
-"""The counter that has the latest time (ms) at which billing ran with a clock that it trusted."""
+"""The name of the counter that holds the latest time (ms) at which billing ran with a trusted clock."""
 _NOTE_EVERY_MS = 10 * MINUTE
 
 
 def read_clock_jump(connection: Connection, now: Instant, max_hours: int) -> int:
-    """How far `now` is beyond the last note (ms), if that is `max_hours` or more; otherwise 0. With 0 hours,
-    or before the first note, any time is trusted."""
+    """Returns how far `now` is ahead of the last recorded time (ms), if that is at least `max_hours`. Returns
+    0 otherwise, and also if `max_hours` is 0 or no time is recorded yet."""
     noted_at = read_counter(connection, counters, _NOTED_AT)
     return now - noted_at if noted_at and 0 < max_hours * HOUR <= now - noted_at else 0
 
 
 def check_clock(engine: Engine, clock: Clock, max_hours: int) -> bool:
-    """Returns whether billing may act by the clock without being asked, and notes the time if so. Call it
-    before each round of such work."""
+    """Returns False if the clock has jumped ahead, so that automatic work must pause. Otherwise records the
+    time and returns True. Call this before each round of automatic work."""
     now = clock()
     with read_transaction(engine) as connection:
         jump = read_clock_jump(connection, now, max_hours)
@@ -48,5 +48,5 @@ def check_clock(engine: Engine, clock: Clock, max_hours: int) -> bool:
 
 
 def accept_clock(connection: Connection) -> None:
-    """Makes billing trust the time that it reads next."""
+    """Ends the pause after a clock jump: deletes the recorded time, so that billing trusts the clock."""
     connection.execute(delete(counters).where(counters.c.name == _NOTED_AT))

@@ -12,12 +12,12 @@ from collections.abc import Callable
 
 
 class _RoundStopped(Exception):
-    """Nobody waits for the round any more."""
+    """Raised in a round's thread to stop it, after the task that waited for the round was cancelled."""
 
 
 async def run_round(work: Callable[..., object], beat: Callable[[], None]) -> None:
-    """Runs `work` in a thread. It must call its argument `beat` before each step, outside of a transaction
-    that writes: once this task is cancelled, that call raises."""
+    """Runs `work(beat=...)` in a thread. `work` must call `beat` before each step, outside of any write
+    transaction, because that call raises once this task is cancelled."""
     stopped = threading.Event()
 
     def beat_or_stop() -> None:

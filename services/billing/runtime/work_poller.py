@@ -1,7 +1,7 @@
 """Asks the database once a second whether any task has work, in one statement for all of them.
 
-A task that looked for itself would need the event loop, a thread and a transaction each time, which is most
-of what billing would use at rest.
+If each task polled on its own, every poll would need the event loop, a thread and a transaction. That would
+be most of an idle billing service's load.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from shared.database import WriteWatch
 
 _POLL_EVERY_S = 1.0
 _LONGEST_WAIT_S = 10.0
-"""After so long a task looks for itself, and so tells the liveness check that it is there."""
+"""Seconds after which a waiting task checks for work anyway, and so reports to the liveness check."""
 
 
 class WorkPoller:
-    """Wakes tasks when there are rows for them, whoever has written those."""
+    """Wakes tasks when the database has rows for them to process, whichever process wrote those rows."""
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
@@ -35,15 +35,15 @@ class WorkPoller:
     def watch(
         self, key: ColumnElement[Any], *conditions: ColumnElement[bool]
     ) -> Callable[[], Awaitable[None]]:
-        """A function that waits until a row meets the `conditions`, or this process has written anything. It
-        may return without a reason. An index must lead to the lowest such `key`. Call it before `run`."""
+        """Returns a function that waits until a row meets the `conditions`, or this process writes anything.
+        It may wake spuriously. An index must find the lowest matching `key`. Call `watch` before `run`."""
         # For EXISTS PostgreSQL would read the whole table, in the hope of an early match.
         self._questions.append(select(func.min(key)).where(*conditions).scalar_subquery().is_not(None))
         self._watches.append(WriteWatch(self._engine))
         return partial(self._watches[-1].wait, _LONGEST_WAIT_S)
 
     async def run(self) -> None:
-        """Polls until it is cancelled. It outlasts failures of the database, and raises any other."""
+        """Polls until the task is cancelled. It survives database errors, and raises any other error."""
         stop, ended = threading.Event(), Future[None]()
         ended.set_running_or_notify_cancel()
 
@@ -73,11 +73,11 @@ class WorkPoller:
                 while not stop.is_set():
                     self._wake(connection.execute(statement).fetchall()[0])
                     stop.wait(_POLL_EVERY_S)
-            # Each task finds out for itself whether the database has failed, and says so.
+            # After a database error, wake all tasks, so that each detects and reports it.
             self._wake([True] * len(self._watches))
 
     def _connect(self) -> Any:
-        """A connection of the driver that takes no place in the pool, and begins no transactions."""
+        """Returns a raw driver connection that is detached from the pool, and begins no transactions."""
         pooled = self._engine.raw_connection()
         connection: Any = pooled.driver_connection
         pooled.detach()

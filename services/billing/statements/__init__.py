@@ -1,1 +1,1 @@
-"""Monthly statements, and the emails with them and about credits."""
+"""Monthly statements, and the emails that send statements and credit changes to customers."""

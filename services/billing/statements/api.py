@@ -1,4 +1,4 @@
-"""The routes with an account's statements. The portal has them, too."""
+"""The routes for an account's monthly statements, which the customer portal also uses."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ MonthName = Annotated[str, Path(pattern=r"^[12][0-9]{3}-(0[1-9]|1[0-2])$", examp
 
 
 def statement_routes(engine: Engine, rules: InvoicingRules, sources: Sources, clock: Clock) -> APIRouter:
-    """They show nothing that the customer may not see."""
+    """Builds the routes for an account's statements. They return only what the customer may see."""
     routes = APIRouter(prefix="/accounts/{account}/statements", tags=["statements"])
-    # Those who wait for figures or the typesetter must not take all the threads that the consumer needs, too.
+    # Limit the requests that wait for figures or the typesetter, so that the consumer still gets threads.
     gathering, typesetting = asyncio.Semaphore(4), asyncio.Semaphore(1)
 
     @routes.get("")
@@ -46,7 +46,7 @@ def statement_routes(engine: Engine, rules: InvoicingRules, sources: Sources, cl
 
     @routes.get("/{month}", response_model=GET_STATEMENT.answer)
     async def show_statement(account: AnyId, month: MonthName) -> Statement:
-        """Shows the figures of a statement. The answer is 503 while it would be incomplete."""
+        """Shows a monthly statement's figures. Responds with 503 while they would be incomplete."""
         first_day = date.fromisoformat(f"{month}-01")
         async with gathering:
             return await gather_statement(engine, rules, sources, account, first_day, clock)
@@ -57,7 +57,7 @@ def statement_routes(engine: Engine, rules: InvoicingRules, sources: Sources, cl
         month: MonthName,
         language: Annotated[Language | None, Query(description="The customer's if left out")] = None,
     ) -> Response:
-        """Shows a statement as the customer gets it. The answer is 503 while it would be incomplete."""
+        """Returns a monthly statement as a PDF. Responds with 503 while it would be incomplete."""
         statement = await show_statement(account, month)
         async with typesetting:
             pdf = await asyncio.to_thread(render_statement, statement, language or statement.language)

@@ -1,4 +1,4 @@
-"""The credits on a statement, and what has become of each. No internal note of staff is among it."""
+"""Lists the credits on a statement, and how each was used. Internal notes of staff are never included."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ from shared.terms.credit_periods import is_for_month
 
 
 def is_under_review(balance: CreditBalance) -> bool:
-    """Whether the amount is not certain yet; that of an unclaimed credit may be held once it is claimed."""
+    """Whether the credit's amount is uncertain: it is incomplete, held, or will be held once claimed."""
     return balance.incomplete or balance.held or (balance.needs_release and balance.claimable > 0)
 
 
 def list_credits(
     entries: Sequence[LedgerEntry], month: date, today: date, zone: str
 ) -> list[StatementCredit]:
-    """The credits for the month, then those that were booked or revised in it."""
+    """Returns a statement's credits: first those for `month`, then others booked or revised in it."""
     by_credit = defaultdict[str, list[LedgerEntry]](list)
     for entry in entries:
         by_credit[entry.credit].append(entry)
@@ -62,13 +62,14 @@ def list_credits(
 
 
 def add_calculations(credits: Sequence[StatementCredit], records: Mapping[str, Mapping[str, Any]]) -> None:
-    """Gives each credit the calculation in its last revision."""
+    """Sets each credit's `calculation` from `records`, which has each credit's last revision by id."""
     for one in credits:
         one.calculation = records[one.credit].get("calculation", {})
 
 
 def _used_parts(entries: Sequence[LedgerEntry]) -> Iterator[CreditPart]:
-    """What a voided invoice deducted cancels out with its reversal."""
+    """Yields the parts of a credit that were deducted, settled or written off. A voided invoice's deduction
+    and its reversal cancel out."""
     sums = Counter[tuple[Outcome, str | None, str | None, str | None]]()
     for entry in entries:
         if entry.kind == "write-off":
@@ -85,7 +86,7 @@ def _used_parts(entries: Sequence[LedgerEntry]) -> Iterator[CreditPart]:
 
 
 def _name_settlement(entry: LedgerEntry) -> str:
-    """An entry that undoes a payout or a waiver gets the same name, so that the two cancel out."""
+    """Returns a settlement's kind, like "payout". Its undo entry gets the same kind, so they cancel out."""
     if entry.purpose in ("offset", "credit-note"):
         return entry.purpose
     return "payout" if (entry.amount < 0) != entry.is_undo else "waiver"

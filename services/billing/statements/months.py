@@ -1,4 +1,4 @@
-"""The months of which an account has statements, and whether billing has all that belongs on each."""
+"""Finds the months for which an account has statements, and whether each month's figures are final."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ from shared.terms.versions import TermsVersions
 
 
 class AccountMonths(Struct, frozen=True):
-    """`revisions` has the closed months by subscription and month, and `booked` those of them whose credits
-    are in the ledger."""
+    """An account's subscriptions and closed months. `revisions` has each closed month's revision by
+    (subscription, month), and `booked` has the keys of the months whose credits are in the ledger."""
 
     subscriptions: list[Subscription]
     versions: TermsVersions
@@ -33,7 +33,7 @@ class AccountMonths(Struct, frozen=True):
         return [one for one in begun if one.runs_on(max(month, one.started.starts_on))]
 
     def until(self, today: date) -> list[date]:
-        """The months in which any subscription was in service, the present one first."""
+        """Returns the months up to `today` in which any subscription was in service, the newest first."""
         months, month = [], month_of(min(one.started.starts_on for one in self.subscriptions))
         while month <= today:
             months += [month] if self.in_service(month) else []
@@ -41,21 +41,21 @@ class AccountMonths(Struct, frozen=True):
         return months[::-1]
 
     def is_final(self, month: date, today: date) -> bool:
-        """Whether the month is over and, where it has a promise of uptime, closed with its credits booked."""
+        """Whether the month is over and, if uptime was promised, is closed with its credits booked."""
         return next_month(month) <= today and not any(
             (one.id, month) not in self.booked and is_ever_closed(one, month, self.versions)
             for one in self.in_service(month)
         )
 
     def closes_at(self, month: date) -> int:
-        """When the terms close the month for the last of the subscriptions (ms)."""
+        """Returns the time (ms) by which the terms close the month for all of the account's subscriptions."""
         promises = (uptime_promise(one, month, self.versions) for one in self.in_service(month))
         hours = max((one.close_after_hours for one in promises if one is not None), default=0)
         return day_start(next_month(month), self.versions.zone) + hours * HOUR
 
 
 def read_account_months(connection: Connection, account: str) -> AccountMonths:
-    """Raises NotFound for an account without a subscription."""
+    """Reads an account's subscriptions and closed months. Raises NotFound if it has no subscription."""
     ids = list_subscription_ids(connection, account=account)
     pages = list(read_subscription_pages(connection, ids))
     revisions = {

@@ -23,11 +23,11 @@ from shared.locales.locale import Language, Locale
 from shared.locales.postal_address import format_address, paper_size, window_side
 
 MOST_ROWS = 400
-"""Typst lays a document out in memory, and billing has little."""
+"""The most table rows in a statement's PDF. Typst lays it out in memory, and billing has little memory."""
 
 
 def render_statement(statement: Statement, language: Language) -> bytes:
-    """Raises InvalidRequest where Typst cannot set it."""
+    """Renders a statement as a PDF in `language`. Raises InvalidRequest if Typst cannot typeset it."""
     page = _printable(to_builtins(_page(statement, statement_locale(language))))
     if MISSING in json.encode(page).decode():
         page["notes"].append(statement_locale(language).text("missing", sign=MISSING))
@@ -41,7 +41,7 @@ def render_statement(statement: Statement, language: Language) -> bytes:
 
 
 def _page(statement: Statement, locale: Locale) -> dict[str, Any]:
-    """Everything that `templates/statement.typ` prints."""
+    """Returns the data for the template `templates/statement.typ`."""
 
     def write_address(address: Address) -> list[str]:
         if address.country == statement.country:
@@ -78,7 +78,7 @@ def _page(statement: Statement, locale: Locale) -> dict[str, Any]:
 
 
 def _shorten(sections: Sequence[Section], locale: Locale) -> None:
-    """Cuts the middle out of the longest tables until all fit into MOST_ROWS, and says so below each."""
+    """Drops the middle rows of the longest tables until all fit into MOST_ROWS, and adds a note to each."""
     parts = [part for section in sections for part in section.parts]
     if sum(len(one.rows) for one in parts) <= MOST_ROWS:
         return

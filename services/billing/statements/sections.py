@@ -1,4 +1,4 @@
-"""The sections of a statement in words: tables with notes below them."""
+"""Builds the translated sections of a statement, which are tables with notes below them."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ _MOST_TARGETS = 10
 
 
 class Cell(Struct, frozen=True):
-    """`detail` stands in small print below the text."""
+    """A table cell on a statement. `detail` is printed in small type below `text`."""
 
     text: str
     detail: str = ""
@@ -50,7 +50,7 @@ class Cell(Struct, frozen=True):
 
 
 class Column(Struct, frozen=True):
-    """`width` is its share of the table."""
+    """A table column on a statement. `width` is relative to the widths of the table's other columns."""
 
     head: str
     width: int
@@ -58,7 +58,7 @@ class Column(Struct, frozen=True):
 
 
 class Part(Struct):
-    """A table, which is left out if it has no rows, and the notes below it."""
+    """One table of a statement's section, with the notes below it. A table without rows is not printed."""
 
     title: str = ""
     columns: Sequence[Column] = ()
@@ -72,7 +72,8 @@ class Section(Struct, frozen=True):
 
 
 def write_sections(statement: Statement, locale: Locale) -> list[Section]:
-    """Uptime and credits first: they fit on the first page, however many outages and tickets follow."""
+    """Returns a statement's sections. Uptime and credits come first, so that they fit on the first page
+    however many outages and tickets follow."""
     return _Writer(statement, locale).write()
 
 
@@ -136,7 +137,7 @@ class _Writer:
         return Section(text("title"), [Part("", columns, rows, [text("text")])])
 
     def _columns(self, **widths: int) -> list[Column]:
-        """Those with a width below zero hold numbers."""
+        """Builds columns from their names and relative widths. A negative width marks a column of numbers."""
         return [Column(self._text(f"head_{name}"), abs(width), width < 0) for name, width in widths.items()]
 
     def _instant(self, ms: int | None) -> str:
@@ -356,7 +357,7 @@ class _Writer:
         return Part("", columns, rows, notes if responses else [self._text("no_tickets")])
 
     def _resolutions(self) -> Iterator[Part]:
-        """A table like that of the first responses, for the tickets that have to be resolved in time."""
+        """Yields the table of the tickets that have a resolution deadline, if there are any."""
         tickets = [(one, one.resolution) for one in self._statement.responses if one.resolution]
         if tickets:
             columns = self._columns(ticket=52, received=40, resolved=42, result=36)

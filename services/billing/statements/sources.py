@@ -1,4 +1,4 @@
-"""What statements need from other services: the figures from status, and tickets' subjects from support."""
+"""Fetches a statement's figures from the status service, and its ticket subjects from the support service."""
 
 from __future__ import annotations
 
@@ -21,14 +21,15 @@ _TICKETS_AT_ONCE = 50
 
 
 class StatusAway(Unavailable):
-    """The status service gives no figures now, whatever the account."""
+    """Raised if the status service currently cannot supply the figures for any account."""
 
     def __init__(self, reason: str) -> None:
         super().__init__(f"A statement needs the figures of the status service, which {reason}.")
 
 
 class Sources:
-    """Asks the status service at `status_url`, whose token `status_token` gives, and `support`."""
+    """The client for a statement's data from the status and support services. `status_token` returns the
+    token for the status service at `status_url`."""
 
     def __init__(self, status_url: str, status_token: Callable[[], str], support: SupportClient) -> None:
         self._url, self._token, self.support = status_url.rstrip("/"), status_token, support
@@ -36,7 +37,8 @@ class Sources:
     async def fetch_figures(
         self, account: str, month: date, reviews: CreditReviews | None = None
     ) -> AccountMonth:
-        """Raises StatusAway, and Unavailable where the service does not know the account."""
+        """Fetches an account's figures for a month from the status service. Raises StatusAway if that fails,
+        and Unavailable if the service does not know the account."""
         query = {"signed": "true", **dict(reviews or {})}
         url = self._url + add_query(GET_ACCOUNT_MONTH.path_to(account, f"{month:%Y-%m}"), query)
         try:
@@ -64,7 +66,8 @@ class Sources:
             raise StatusAway("answered something else; see GARANT_BILLING_STATUS_URL") from None
 
     async def fetch_subjects(self, account: str, tickets: Sequence[str]) -> dict[str, str]:
-        """The subjects of those of the account's `tickets` that have one. Raises SupportAway."""
+        """Fetches the subjects of the account's `tickets` by id, leaving out tickets without a subject.
+        Raises SupportAway if the support service is unreachable."""
         subjects: dict[str, str] = {}
         for start in range(0, len(tickets), _TICKETS_AT_ONCE):
             batch = tickets[start : start + _TICKETS_AT_ONCE]

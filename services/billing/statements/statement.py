@@ -1,7 +1,7 @@
-"""Gathers a statement: the status service's figures, the ledger's credits, and who it is from and for.
+"""Assembles a statement from the status service's figures, the ledger's credits, and the two addresses.
 
-The two services read Kafka each at its own pace. A statement is made only while both have the same revision
-of the month, so that its uptime and its credits belong together.
+Billing and the status service each read Kafka at their own pace. A statement is made only while both have the
+same revision of the month, so that its uptime and its credits match.
 """
 
 from __future__ import annotations
@@ -45,16 +45,17 @@ from shared.web.support_client import SupportAway
 
 
 class Statement(statements.Statement):
-    """A customer's month, with the names, addresses and signed list that only its PDF and its email need."""
+    """A customer's monthly statement, with extra fields for its PDF and email, such as the addresses.
+    `signed_list` is a signed file with the month's outages and credits."""
 
     seller: Seller | None = Field(default=None, exclude=True)
     customer: Customer | None = Field(default=None, exclude=True)
     brand: Brand | None = Field(default=None, exclude=True)
     signed_list: str | None = Field(default=None, exclude=True)
     severity_names: dict[str, dict[str, str]] = Field(default={}, exclude=True)
-    """The vendor's own, by language and severity, as the terms had them at the month's end."""
+    """The vendor's own names for the severities, by language and severity, as of the month's end."""
     ending: set[str] = Field(default=set(), exclude=True)
-    """The subscriptions that have an end, and so may get no further invoice."""
+    """The ids of the subscriptions that have an end date, and so may get no further invoice."""
     country: str = Field(default="CH", exclude=True)
     tax: Tax = Field(default="vat", exclude=True)
 
@@ -64,7 +65,7 @@ class Statement(statements.Statement):
 
     @property
     def tickets(self) -> list[str]:
-        """Those that it names."""
+        """The sorted ids of the tickets that the statement mentions."""
         quotas = (quota for one in self.subscriptions for quota in one.quotas)
         worked_on = {one.ticket for quota in quotas for one in quota.work if one.done_on >= self.first_day}
         return sorted(worked_on | {one.ticket for one in self.responses})
@@ -73,8 +74,8 @@ class Statement(statements.Statement):
 async def gather_statement(
     engine: Engine, rules: InvoicingRules, sources: Sources, account: str, month: date, clock: Clock
 ) -> Statement:
-    """The statement of the month that begins on `month`. Raises NotFound where the account had no
-    subscription then, and Unavailable while the services disagree or status is away."""
+    """Assembles the account's statement for the month that begins on `month`. Raises NotFound if the account
+    had no subscription then, and Unavailable while the status service is unreachable or disagrees."""
     await asyncio.to_thread(_check_in_service, engine, account, month, clock())
     reviews = await asyncio.to_thread(_read_reviews, engine, account, local_date(clock(), rules.zone))
     figures = await sources.fetch_figures(account, month, reviews)
@@ -175,8 +176,9 @@ def _check_same_revisions(known: AccountMonths, figures: AccountMonth, month: da
 def _check_same_totals(
     connection: Connection, signed_list: str, credits: list[statements.StatementCredit]
 ) -> None:
-    """A credit can change without a new revision of its month. Credits that staff must look at are exempt:
-    waiting would not make them agree."""
+    """Raises Unavailable if a credit's total in the ledger differs from the status service's signed list.
+    This can happen without a new revision of the month. Credits under review or in quarantine are exempt,
+    because waiting would not make their totals agree."""
     signed = MonthlyList.model_validate_json(signed_list.partition("\n")[0])
     exempt = {one.credit for one in credits if one.is_under_review}
     exempt.update(connection.scalars(select(quarantine.c.credit).filter_by(account=signed.account)))

@@ -1,4 +1,5 @@
-"""The country whose paper and addresses a statement follows, and the tax that credits do not include."""
+"""Finds the vendor's country, which decides a statement's paper size and address format, and the kind of tax
+(VAT or GST) that the credits do not include."""
 
 from __future__ import annotations
 
@@ -16,7 +17,7 @@ _NO_VAT = ("BR", "GU", "HK", "JP", "MO", "MY", "PR", "US")
 
 
 def find_usable_seller(connection: Connection, rules: InvoicingRules) -> Seller | None:
-    """The seller, or None if it is missing or has a mistake. Unlike an invoice, a statement needs none."""
+    """Returns the seller, or None if it is missing or invalid. Unlike an invoice, a statement needs none."""
     try:
         return current_seller(connection, rules)
     except InvoiceBlocked:
@@ -24,8 +25,8 @@ def find_usable_seller(connection: Connection, rules: InvoicingRules) -> Seller 
 
 
 def read_country_and_tax(connection: Connection, rules: InvoicingRules) -> tuple[str, Tax]:
-    """The vendor's country and its kind of tax: the seller's if Garant issues the invoices, and otherwise
-    those of the vendor's profile."""
+    """Returns the vendor's country and its kind of tax. The country is the seller's if Garant issues the
+    invoices, and otherwise comes from the vendor's profile, if that has one."""
     seller, country = find_usable_seller(connection, rules), BRANDS.read(connection).country
     is_issuer = not with_chosen_issuer(connection, rules).credits_only
     if seller and (is_issuer or not country):

@@ -1,4 +1,4 @@
-"""The languages of statements, and a credit in their words."""
+"""The translations for statements, and the text that describes a credit on a statement."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from shared.terms.credit_periods import split_credit_id
 
 @cache
 def statement_locale(language: Language) -> Locale:
-    """With the texts of invoices, so that a credit has the same name on both."""
+    """Returns the locale for statements. It includes the invoice texts, so a credit has one name on both."""
     own = read_translations("services.billing.statements", "locales", language)
     return Locale(language, invoice_locale(language).translations | own)
 
@@ -23,9 +23,9 @@ def statement_locale(language: Language) -> Locale:
 def name_credit(
     credit: str, calculation: Mapping[str, Any], currency: str, locale: Locale, zone: str
 ) -> tuple[str, str]:
-    """What the credit with this id is for, and how much of the fee it is, as an invoice says it. Goodwill
-    has its reasons instead, which invoices leave out."""
-    # A correction that leaves the amount as it is makes no revision, so these two may be out of date.
+    """Returns two texts for a credit, worded as on an invoice: what it is for, and what share of the fee it
+    is. For a goodwill credit, the second text gives the reasons instead, which invoices leave out."""
+    # A correction that does not change the amount makes no revision, so these two fields may be stale.
     calculation = {
         name: one for name, one in calculation.items() if name not in ("uptime_percent", "down_ms")
     }

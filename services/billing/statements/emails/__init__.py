@@ -1,1 +1,1 @@
-"""The emails with statements and about credits."""
+"""Emails monthly statements and credit changes to customers."""

@@ -1,4 +1,4 @@
-"""The routes that show and set whether customers get the emails, and that correct sent statements."""
+"""The routes that switch statement and credit emails on or off, and that correct sent statements."""
 
 from __future__ import annotations
 
@@ -19,7 +19,6 @@ from shared.web.paging import PAGED, CutPage, PageById
 
 
 def customer_email_routes(engine: Engine, clock: Clock) -> APIRouter:
-    """The routes."""
     routes = APIRouter(prefix="/customer-emails", tags=["statements"])
 
     @routes.get("")
@@ -30,7 +29,7 @@ def customer_email_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.put("")
     def switch_customer_emails(body: SwitchCustomerEmails) -> CustomerEmailsResponse:
-        """Switches the emails on or off. None is sent for a month that ended before it was switched on."""
+        """Switches statement and credit emails on or off. Months that ended before switching on get none."""
         with write_transaction(engine) as connection:
             if body.statements is not None:
                 set_switch(connection, "statements", body.statements, clock())
@@ -40,7 +39,7 @@ def customer_email_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.get("/outdated-statements", responses=PAGED)
     def list_outdated(page: Annotated[PageById, Query()], cut: CutPage) -> list[OutdatedStatement]:
-        """Lists the sent statements on which a verdict, a right or an amount has changed since."""
+        """Lists the sent statements whose SLA results, termination rights or amounts have changed."""
         c = sent_statements.c
         id = c.account + "/" + func.substr(cast(c.month, Text), 1, 7)
         query = select(sent_statements).where(c.outdated_at > 0, id > page.after).order_by(id)
@@ -55,12 +54,12 @@ def customer_email_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.post("/outdated-statements/send")
     def send_corrections(body: ChooseStatements) -> DecidedStatements:
-        """Queues the corrected statements, even if the monthly emails are off. A repeat changes nothing."""
+        """Queues the corrected statements, even if monthly emails are off. Repeating this changes nothing."""
         return decide(body, send=True)
 
     @routes.post("/outdated-statements/dismiss")
     def dismiss_corrections(body: ChooseStatements) -> DecidedStatements:
-        """Takes statements off the list without sending them, until they change again."""
+        """Removes outdated statements from the list without sending corrections, until they change again."""
         return decide(body, send=False)
 
     return routes

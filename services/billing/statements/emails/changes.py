@@ -1,4 +1,4 @@
-"""Decides whether a statement that was sent is outdated: whether a verdict, a right or an amount differs."""
+"""Finds out whether a sent statement is outdated: whether a result, termination right or amount changed."""
 
 from __future__ import annotations
 
@@ -10,19 +10,20 @@ from shared.locales.durations import format_downtime
 from shared.terms.credit_periods import split_credit_id
 
 _Result = tuple[str, bool]
-"""A verdict, a right or an amount, and whether it is under review."""
+"""One result on a statement (such as "missed", "granted" or an amount), and whether it is under review."""
 
 
 def summarize(statement: Statement) -> str:
-    """The results that the customer relies on, as JSON. The summary leaves out what moves on by itself, such
-    as the invoice that deducts a credit. It is stored, so a new format would outdate every statement."""
+    """Returns the statement's results that the customer relies on, as JSON. It omits routine changes, such as
+    which invoice deducts a credit. Summaries are stored, so a new format would outdate every statement."""
     results: dict[tuple[str, str, str, str], _Result] = {}
     for figures in statement.subscriptions:
         id, uptime = figures.subscription, figures.year or figures.quarter or figures.uptime
         if uptime and uptime.met is not None:
             verdict = "met" if uptime.met else "missed"
             results["uptime", id, uptime.period, ""] = verdict, uptime.is_under_review
-        elif (month := figures.uptime) and month.down_ms:  # it counts towards a later verdict
+        # downtime counts towards the quarter's or year's result
+        elif (month := figures.uptime) and month.down_ms:
             is_doubted = any(outage.is_under_review for outage in figures.outages)
             results["downtime", id, month.period, ""] = format_downtime(month.down_ms), is_doubted
         if right := figures.termination:
@@ -45,7 +46,8 @@ def summarize(statement: Statement) -> str:
 
 
 def find_changes(sent: str, present: str) -> list[StatementChange]:
-    """The differences between two summaries. A deadline that was still running had no verdict to correct."""
+    """Returns the differences between two results of `summarize`. A deadline that was still running in `sent`
+    is ignored, because it had no result to correct."""
     old, new = ({tuple(key): result for key, result in json.decode(text)} for text in (sent, present))
     changes = []
     for key in old | new:

@@ -35,8 +35,9 @@ from shared.web.support_client import Refusal, SupportClient
 
 
 async def check_next_account(engine: Engine, rules: InvoicingRules, sources: Sources, clock: Clock) -> bool:
-    """Checks the sent statements of the next account in the queue, or puts that off for a quiet period.
-    Returns False where no account is due. Raises SupportAway and Unavailable."""
+    """Checks whether the next queued account's sent statements are outdated. If its data changed recently
+    (the quiet period), the check is postponed. Returns False if no account is due. Raises SupportAway or
+    Unavailable if a service cannot supply its data."""
     now = clock()
     check, is_ours = await asyncio.to_thread(_take_next, engine, rules.quiet_minutes, now)
     if check is None or not is_ours:
@@ -67,13 +68,14 @@ def _take_next(engine: Engine, quiet_minutes: int, now: Instant) -> tuple[Row[An
         ids = list_subscription_ids(connection, account=check.account)
         quiet = find_quiet_periods(connection, ids, quiet_minutes, now).values()
         until = max((period.ends_at for period in quiet), default=now + ATTEMPT_MS)
-        unchanged = update(statement_checks).filter_by(**check._asdict())  # or another instance has it
+        # Matches no row if another instance has taken this check.
+        unchanged = update(statement_checks).filter_by(**check._asdict())
         return check, connection.execute(unchanged.values(next_attempt_at=until)).rowcount > 0 and not quiet
 
 
 async def _adopt_from_outbox(engine: Engine, support: SupportClient, account: str) -> None:
-    """Adds the statements that were sent before an upgrade, or after the backup that was restored. What they
-    said is unknown, so their first check takes the present figures for it."""
+    """Records the statements in support's outbox that billing does not know: those sent before an upgrade or
+    after a restored backup. Their content is unknown, so the first check assumes the present figures."""
     emails = await support.call(LIST_SENT_EMAILS, account=account, limit=1_000)
     sent_at = {
         date.fromisoformat(f"{email.id.split('/')[1]}-01"): email.created_at
@@ -90,8 +92,8 @@ async def _adopt_from_outbox(engine: Engine, support: SupportClient, account: st
 
 
 def _read_bases(engine: Engine, account: str, zone: str) -> list[tuple[Row[Any], str]]:
-    """Each sent statement, with a hash of billing's data up to its month. An invoice or a later month leaves
-    the hash as it is, so that neither causes a request to the status service."""
+    """Returns each sent statement with a hash of billing's data up to its month. An invoice or a later month
+    does not change the hash, so neither causes a request to the status service."""
     with read_transaction(engine) as connection:
         statements = connection.execute(select(sent_statements).filter_by(account=account)).all()
         known = read_account_months(connection, account)
@@ -111,7 +113,8 @@ def _read_bases(engine: Engine, account: str, zone: str) -> list[tuple[Row[Any],
 async def _check_statement(
     engine: Engine, rules: InvoicingRules, sources: Sources, sent: Row[Any], clock: Clock
 ) -> dict[str, object]:
-    """Compares one statement, and sends it if staff have asked for that. Returns the row's new values."""
+    """Compares a sent statement with the present figures, and sends a correction if staff have asked for one.
+    Returns the new values for its row in `sent_statements`."""
     try:
         statement = await gather_final_statement(engine, rules, sources, sent.account, sent.month, clock)
     except NotFound:  # a cancellation was dated back to before the month
@@ -135,9 +138,9 @@ async def _check_statement(
 
 
 def _recheck_at(statement: Statement, sent_at: int, now: int) -> int | None:
-    """When to compare the statement again (ms), or None if no further comparison is needed.
+    """Returns when to compare the statement again (ms), or None if no further comparison is needed.
 
-    Unless a credit changes, billing is not told when a review ends or a ticket's verdict changes. So it
+    Unless a credit changes, billing does not learn when a review ends or a ticket's result changes. So it
     checks a review hourly (daily if a credit is held), and tickets each time the email's age doubles.
     """
     if any(result.under_review_after for result in find_changes("[]", summarize(statement))):
@@ -152,7 +155,8 @@ def _store(engine: Engine, sent: Row[Any], values: dict[str, object]) -> None:
 
 
 def _finish(engine: Engine, account: str, taken_until: int) -> None:
-    """An account that was queued again during its check stays due."""
+    """Ends an account's check, and schedules the next one if a statement needs it. An account that was queued
+    again during the check stays due."""
     with write_transaction(engine) as connection:
         at = connection.scalar(select(func.min(sent_statements.c.recheck_at)).filter_by(account=account))
         later = update(statement_checks).values(due_at=at, next_attempt_at=at, asks_support=None)
