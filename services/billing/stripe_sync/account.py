@@ -14,7 +14,7 @@ from services.billing.transfers.connectors.stripe.client import Json, explain_er
 from services.billing.transfers.connectors.stripe.settings import StripeSettings
 
 Get = Callable[[str, Json], Json]
-"""Gets a path with a query. The answer is empty where Stripe has no such object."""
+"""A function that sends a GET request to Stripe. It returns {} if Stripe has no such object."""
 
 PAGE = 100
 _EVENT_TYPES = [
@@ -30,11 +30,11 @@ _EXPANDED = (
     "latest_invoice.total_discount_amounts.discount",
 )
 _WAITS_S = (1, 2, 4)
-"""After each 429, so that a busy moment does not undo a long comparison."""
+"""The waits before retrying after an HTTP 429, so that a brief rate limit does not abort a long read."""
 
 
 def connect(settings: StripeSettings) -> Get:
-    """Its result raises what `explain_errors` does."""
+    """Returns a function that reads from Stripe. The function raises the errors of `explain_errors`."""
     client = open_client(settings)
 
     def get(path: str, query: Json) -> Json:
@@ -55,7 +55,8 @@ def connect(settings: StripeSettings) -> Get:
 
 
 class Account:
-    """One round's requests. Calls `beat` before each, and counts all `reads` and the `pages` of lists."""
+    """Reads a Stripe account during one round of the sync. It calls `beat` before each request, and counts
+    all requests in `reads` and the pages of lists in `pages`."""
 
     def __init__(self, get: Get, beat: Callable[[], None] = lambda: None) -> None:
         self._get, self._beat = get, beat
@@ -80,7 +81,7 @@ class Account:
             query["starting_after"] = page["data"][-1]["id"]
 
     def list_subscriptions(self) -> Iterator[Json]:
-        """Those that have ended, too."""
+        """Lists all subscriptions at Stripe, including those that have ended."""
         expand = [f"data.{one}" for one in _EXPANDED]
         return map(self._complete, self.list_all("subscriptions", status="all", expand=expand))
 
@@ -95,8 +96,8 @@ class Account:
         return found
 
     def find_first_charge(self, subscription: str, before: int) -> int | None:
-        """When a subscription was first charged, if that was `before`. Its opening invoice does not count,
-        because it may have a setup fee even in a trial."""
+        """Returns when the subscription was first charged, or None if it had no charge earlier than `before`.
+        Its opening invoice does not count, because it may have a setup fee even in a trial."""
         query = {"subscription": subscription, "created": {"lt": before}, "limit": PAGE}
         later = (
             one
@@ -106,8 +107,8 @@ class Account:
         return min((one["created"] for one in later if one["subtotal"] > 0), default=None)
 
     def list_events(self, since: int) -> dict[str, list[Json]]:
-        """The events from `since` (Unix seconds), the oldest first, by the subscription or else the customer
-        that they are about."""
+        """Returns Stripe's events since `since` (Unix seconds), oldest first. They are grouped by the id of
+        their subscription, or of their customer if they concern no subscription."""
         events = list(self.list_all("events", types=_EVENT_TYPES, created={"gte": since}))
         events.reverse()
         by_subject = defaultdict(list)

@@ -35,12 +35,12 @@ from shared.web.paging import PAGED, CutPage, PageById
 
 
 def stripe_sync_routes(engine: Engine, zone: str, clock: Clock, *, is_available: bool) -> APIRouter:
-    """The sync `is_available` where Stripe issues the invoices."""
+    """Returns the routes of the Stripe sync. `is_available` is True if Stripe issues the invoices."""
     routes, c = APIRouter(prefix="/stripe", tags=["imports"]), stripe_subscriptions.c
 
     @routes.get("")
     def show_stripe_sync() -> StripeSync:
-        """Shows whether subscriptions follow Stripe, and what keeps them from it."""
+        """Shows whether subscriptions are synchronized with Stripe, and any problems that prevent it."""
         if not is_available:
             return StripeSync(state="unavailable")
         with read_transaction(engine) as connection:
@@ -48,7 +48,8 @@ def stripe_sync_routes(engine: Engine, zone: str, clock: Clock, *, is_available:
 
     @routes.post("/compare", status_code=204)
     def compare_with_stripe() -> None:
-        """Has all subscriptions read within seconds. Until /stripe/follow, that is only for the preview."""
+        """Starts reading all of Stripe's subscriptions within seconds. Until you call /stripe/follow, the
+        result is only a preview."""
         if not is_available:
             raise Conflict("set GARANT_BILLING_INVOICED_BY=stripe and GARANT_BILLING_STRIPE_KEY first")
         with sync_transaction(engine) as connection:
@@ -58,8 +59,8 @@ def stripe_sync_routes(engine: Engine, zone: str, clock: Clock, *, is_available:
 
     @routes.post("/follow", status_code=204)
     def follow() -> None:
-        """Applies what is pending, and all later changes. Only if you are upgrading Garant: finish that
-        first, because earlier releases reject quarterly and half-yearly subscriptions."""
+        """Applies the pending changes from Stripe, and all later ones. If you are upgrading Garant, finish
+        the upgrade first, because earlier releases reject quarterly and half-yearly subscriptions."""
         with sync_transaction(engine) as connection:
             check_terms_come_first(read_region(connection))
             compared = update(stripe_sync).where(stripe_sync.c.compared_at.is_not(None))
@@ -75,7 +76,8 @@ def stripe_sync_routes(engine: Engine, zone: str, clock: Clock, *, is_available:
 
     @routes.get("/pending", responses=PAGED, response_model=list[PendingSubscription])
     def list_pending(page: Annotated[PageById, Query()], cut: CutPage) -> list[dict[str, Any]]:
-        """Lists what is not applied yet: at first everything, and later what cannot be mapped."""
+        """Lists the Stripe subscriptions that are not applied yet: all of them during the preview, and later
+        those that cannot be mapped."""
         query = select(stripe_subscriptions).where(IS_PENDING, c.subscription > page.after)
         with read_transaction(engine) as connection:
             rows = connection.execute(query.order_by(c.subscription).limit(page.limit + 1)).all()
@@ -109,7 +111,8 @@ def stripe_sync_routes(engine: Engine, zone: str, clock: Clock, *, is_available:
 
     @routes.put("/products/{product}", status_code=204)
     def put_product(product: AnyId, body: SetProductSla) -> None:
-        """Sets a product's SLA from today; for subscriptions that have waited for it, from when they did."""
+        """Sets a product's SLA from today. For a subscription that was waiting for this setting, the SLA
+        applies from the date on which the wait began."""
         today = local_date(clock(), zone)
         with sync_transaction(engine) as connection:
             if body.has_sla and body.plan not in ("", *list_plans(accepted_terms(connection), today)):

@@ -1,4 +1,4 @@
-"""Plans and stores what follows from the copies: subscriptions' events, billing details and contacts."""
+"""Turns our copies of Stripe's subscriptions into subscription events, billing details and contacts."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from shared.requests.billing.imports import ImportedContact, ImportRow
 
 
 def apply_next(connection: Connection, zone: str, clock: Clock, partitions: int = 1) -> bool:
-    """Applies some hundred of the copies that are due; False where there are none."""
+    """Applies the next batch of pending Stripe subscriptions. Returns False if none is due."""
     c = stripe_subscriptions.c
     rows = connection.execute(select(stripe_subscriptions).where(IS_DUE).limit(MAX_IN_QUERY)).all()
     if not rows:
@@ -61,7 +61,8 @@ def plan_pending(connection: Connection, rows: Sequence[Row[Any]], zone: str, to
 def plan_histories(
     connection: Connection, histories: Sequence[tuple[History, date]], zone: str, today: date
 ) -> ImportPlan:
-    """What it takes to agree with each history from its date on. The plan's `rows` are those with an SLA."""
+    """Plans the changes that make Garant agree with each Stripe history, from the date paired with it. The
+    plan's `rows` hold only the subscriptions that have an SLA."""
     brand = BRANDS.read(connection)
     rules = Rules(
         read_product_slas(connection), accepted_terms(connection), zone, today, brand.language or "en"
@@ -79,7 +80,7 @@ def plan_histories(
             plan.rows.append(
                 row := RowPlan(ImportRow.model_construct(subscription=after.id), result, after, events)
             )
-            is_customer = result.is_new or after.runs_on(today)  # one who has left may have been erased
+            is_customer = result.is_new or after.runs_on(today)  # a former customer may have been erased
             before = json.loads(stored.get(account, "{}"))
             if is_customer and (customer := _plan_customer(row, history.customer, before, brand.country)):
                 plan.customers[account] = customer
@@ -89,8 +90,8 @@ def plan_histories(
 def read_predecessors(
     connection: Connection, histories: Sequence[History], zone: str
 ) -> defaultdict[str, list[Subscription]]:
-    """The subscriptions that each history may replace, by its id: those of its customer that do not follow
-    Stripe, that Stripe no longer has, or that had ended there when the history was first read."""
+    """Maps each history's id to the subscriptions that it may replace: those of the same customer that are
+    not synced from Stripe, are missing there, or had ended there when the history was first read."""
     c, by_account, predecessors = subscriptions.c, defaultdict(list), defaultdict(list)
     ids = connection.scalars(
         select(c.subscription).where(c.account.in_({one.account for one in histories}))
@@ -109,7 +110,8 @@ def read_predecessors(
 
 
 def _plan_customer(row: RowPlan, given: dict[str, str], stored: dict[str, str], home: str) -> Customer | None:
-    """The billing details, if they change. An invalid field is left out, so that it holds up no credit."""
+    """Returns the new billing details, or None if there is nothing to store. An invalid field is left out
+    with a warning, so that it delays no credit."""
     details = (stored or {"country": home or "CH"}) | given
     try:
         customer = Customer.model_validate(details)

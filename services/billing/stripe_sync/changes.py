@@ -30,11 +30,11 @@ from shared.terms.plans import is_own_plan
 from shared.terms.versions import TermsVersions
 
 _KEPT_AFTER_END = timedelta(60)
-"""How long the problem of a subscription that has ended is still reported."""
+"""How long after a subscription's end its sync problem is still reported."""
 
 
 class Rules(Struct, frozen=True):
-    """What applies to all subscriptions. `language` is that of customers who have none."""
+    """The settings for planning all subscriptions. `language` is the default for customers without one."""
 
     products: Mapping[str, ProductSla]
     terms: TermsVersions
@@ -46,10 +46,11 @@ class Rules(Struct, frozen=True):
 def plan_changes(
     history: History, since: date, before: Subscription | None, rules: Rules, others: Sequence[Subscription]
 ) -> tuple[RowResult, Subscription | None, list[SubscriptionEvent]]:
-    """The result for people, the subscription afterwards (None: it has had no SLA), and its events.
+    """Plans the events that make the subscription `before` agree with its `history` at Stripe.
 
-    Dates before `since` stay as they are, and from the date of a problem only a cancellation is followed.
-    `others` are the account's subscriptions that this one may replace.
+    Returns a report for the user, the resulting subscription (None if it never had an SLA) and the events.
+    Dates before `since` are not changed. From the date of a problem on, only a cancellation is applied.
+    `others` are the account's subscriptions that this subscription may replace.
     """
     plan = _Plan(history, before, rules, others)
     if history.is_missing:
@@ -61,7 +62,7 @@ def plan_changes(
     else:
         try:
             plan.follow(since)
-        except (ValueError, OperatorError):  # no event can hold one of its values
+        except (ValueError, OperatorError):  # a value from Stripe is not valid in an event
             return (
                 RowResult(0, history.id, history.account, problems=[Unmapped("values").finding]),
                 before,
@@ -92,7 +93,8 @@ class _Plan:
                 if coverage is None:
                     lapsed.append(day)
                     continue
-                while lapsed:  # a subscription cannot stop and go on, so it is empty in between
+                # A subscription cannot pause, so a gap in its SLA is recorded as a time with a price of 0.
+                while lapsed:
                     self._change(lapsed.pop(0), price=Amount(0), targets=coverage.targets and ())
                 self._cover(day, coverage)
         except Unmapped as problem:
@@ -106,7 +108,7 @@ class _Plan:
         if (known := self.after) is None:
             since = max(since, min(self._phases))
         else:
-            # What Garant has recorded is worth more than a past that is only assumed.
+            # Before the first read, Stripe's history is only assumed, so keep what Garant has recorded.
             since = max(since, self._first_read_on, known.started.starts_on)
             days |= {one.effective_on for one in known.changes}
         days |= {one.effective_on for one in self._rules.terms.since(since)[1:]}
@@ -121,14 +123,15 @@ class _Plan:
             try:
                 coverage = self._find_coverage(phase, day)
             except Unmapped:
-                try:  # metadata that mends a problem does so from its beginning
+                try:  # corrected metadata applies retroactively, from the start of the problem
                     coverage = self._find_coverage(
                         replace(phase, metadata=self._history.latest.metadata), day
                     )
                 except Unmapped as problem:
                     if problem.reason == "undecided" or next_day > self._rules.today:
                         raise
-                    if self.after is None:  # it has no values to keep, so it gets the next that can be read
+                    # There are no earlier values to keep, so this day gets the next values that can be read.
+                    if self.after is None:
                         unmapped.append(day)
                     continue
             yield from ((one, coverage) for one in (*unmapped, day))
@@ -176,8 +179,8 @@ class _Plan:
             self._add(start(history.account, history.id, starts_on=day, targets=targets, **values))
 
     def _is_covered_already(self, day: date, twins: Sequence[Subscription]) -> bool:
-        """Whether `twins` cover `day` under another id, so that its credits would double. Raises Unmapped
-        where they do not give one date on which to take over."""
+        """Whether `twins`, the customer's similar subscriptions, cover `day`, so that credits would be
+        granted twice. Raises Unmapped if one of them has no end, or if the handover date is ambiguous."""
         ends = {one.ends_on or date.max: one.id for one in twins}
         if date.max in ends or sum(end > self._first_read_on for end in ends) > 1:
             raise Unmapped("duplicate", ends[max(ends)])
@@ -206,7 +209,7 @@ class _Plan:
 
     def _add(self, event: SubscriptionEvent) -> None:
         self.after = apply_event(self.after, event)
-        decode_event(encode(event))  # only decoding checks the fields
+        decode_event(encode(event))  # validates the fields, which only decoding does
         self.events.append(event)
 
 

@@ -1,4 +1,4 @@
-"""The SLA that a subscription's products and metadata give it. This module reads no clock and no database."""
+"""Derives a subscription's SLA from its Stripe products and metadata. It reads no clock and no database."""
 
 from __future__ import annotations
 
@@ -52,7 +52,8 @@ class Unmapped(Exception):
 
 
 class Coverage(Struct, frozen=True):
-    """`price` is for one `term`. Without `targets` the subscription keeps those that it has in Garant."""
+    """The values that a Stripe subscription gets in Garant. `price` is for one billing period (`term`). If
+    `targets` is None, the subscription keeps the targets that it has in Garant."""
 
     term: Term
     price: Amount
@@ -64,7 +65,8 @@ class Coverage(Struct, frozen=True):
 def find_coverage(
     phase: Phase, products: Mapping[str, ProductSla], currency: str, term: Term | None
 ) -> Coverage | None:
-    """None: it has no SLA. `term` is the billing period that Garant has for it, if any. Raises Unmapped."""
+    """Returns the subscription's price, targets and plan during `phase`, or None if it has no SLA. `term` is
+    its billing period in Garant, if it exists there. Raises Unmapped."""
     own = _read_overrides(phase.metadata, currency)
     if own.get("sla") == "no":
         return None

@@ -22,14 +22,14 @@ Unpriced = Literal["usage", "interval", "tax", "discount", "unreadable"]
 """Why an item has no fixed net price."""
 
 NEVER = int(datetime(LAST_YEAR, 1, 1, tzinfo=UTC).timestamp())
-"""Events cannot hold much later dates."""
+"""A time that stands for "never" (Unix seconds). Garant's events cannot hold much later dates."""
 _SAME_REQUEST_S = 60
-"""A discount that comes with a new billing period may be dated a moment after it."""
+"""How long after a billing period's start Stripe may date a discount that began together with it."""
 
 
 class Item(Struct, frozen=True, omit_defaults=True):
-    """`amount` is for all seats and one billing period of `months`, before discounts. It includes
-    `tax_percent`."""
+    """An item of a Stripe subscription. `amount` is the price of all seats for one billing period of
+    `months`, before discounts. It includes tax at the rate `tax_percent`."""
 
     id: str
     product: str
@@ -40,9 +40,10 @@ class Item(Struct, frozen=True, omit_defaults=True):
 
 
 class Version(Struct, frozen=True, omit_defaults=True):
-    """A subscription between two changes. Billing periods are counted from `anchor`. While it `is_free` it is
-    not invoiced, and while it `is_waived` its new invoices need not be paid, until `resumes_at`. One that
-    `is_trial` is free too, but keeps its price: a trial is also how Stripe moves the end of paid time."""
+    """The state of a Stripe subscription between two changes. Billing periods are counted from `anchor`.
+    `is_free` means that it is not invoiced, and `is_waived` that new invoices need not be paid until
+    `resumes_at`. A trial is free too, but keeps its price, as Stripe also uses trials to move a billing
+    date."""
 
     items: tuple[Item, ...]
     anchor: int
@@ -58,8 +59,8 @@ class Version(Struct, frozen=True, omit_defaults=True):
 
 
 class Discount(Struct, frozen=True, omit_defaults=True):
-    """A coupon on the invoices from `start` until before `end`. Its `owner` is "customer", "subscription" or
-    an item's id. With neither `percent` nor `amount` it could not be read."""
+    """A coupon that applies to invoices from `start` until `end` (exclusive). Its `owner` is "customer",
+    "subscription" or an item's id. If `percent` and `amount` are both None, the coupon could not be read."""
 
     owner: str
     start: int
@@ -80,9 +81,12 @@ class Invoiced(Struct, frozen=True):
 
 @decoded_in_threads
 class History(Struct, frozen=True, omit_defaults=True):
-    """`versions` are in order, by the time from which each applies; what precedes `first_read_at` is assumed.
-    `discounts` are by id, in the order in which they apply. `customer` has the billing details. One
-    that `is_missing` is no longer found at Stripe. `invoiced` is by the start of the period."""
+    """Our copy of a Stripe subscription over time. Anything before `first_read_at` is only assumed.
+
+    `versions` and `invoiced` are keyed by start time, and `versions` is sorted. `discounts` is keyed by id,
+    in the order in which they apply. `customer` holds the billing details. `is_missing` means that Stripe no
+    longer has the subscription.
+    """
 
     id: str
     account: str
@@ -105,7 +109,7 @@ class History(Struct, frozen=True, omit_defaults=True):
 
 
 class Charge(Struct, frozen=True):
-    """What the customer pays for an item in `months`, after discounts and without tax."""
+    """What the customer pays for an item every `months` months, after discounts and without tax."""
 
     product: str
     months: int
@@ -124,11 +128,12 @@ class Phase(Struct, frozen=True):
 
 
 Phases = dict[date, Phase]
-"""In order, by the local date from which each applies."""
+"""A subscription's phases in order, keyed by the local date on which each begins."""
 
 
 def list_phases(history: History, zone: str) -> Phases:
-    """Includes those that lie ahead, as after a discount. Of several changes on one date the last counts."""
+    """Returns the subscription's phases, including future ones such as the time after a discount ends. If
+    there are several changes on one date, the last one counts."""
     first = min(history.versions)
     bounds = (
         at for one in history.discounts.values() for at in (one.start, one.end) if at and first < at < NEVER
@@ -145,7 +150,7 @@ def phase_on(phases: Phases, day: date) -> Phase:
 
 
 def find_first_change(before: Phases, after: Phases) -> date | None:
-    """The first date on which the two differ."""
+    """Returns the first date on which `before` and `after` differ, or None if they never do."""
     return min((day for day in before | after if phase_on(before, day) != phase_on(after, day)), default=None)
 
 
@@ -164,7 +169,8 @@ def _period_at(history: History, at: int, item: Item) -> tuple[int, int]:
 
 
 def _phase_at(history: History, at: int) -> Phase:
-    """Stripe prorates items, but discounts and waivers act on the invoice that begins a billing period."""
+    """Returns the phase at the time `at`. Items change at once, because Stripe prorates them. Discounts and
+    waivers are taken from the invoice that began the billing period."""
     version = history.version_at(at)
     invoiced_at = max((_period_at(history, at, item)[0] for item in version.items), default=at)
     then = history.version_at(invoiced_at)
@@ -174,7 +180,8 @@ def _phase_at(history: History, at: int) -> Phase:
 
 
 def _list_discounts(history: History, at: int, invoiced_at: int) -> list[Discount]:
-    """The period's invoice decides if we have seen it, and otherwise the discounts' dates do."""
+    """Returns the discounts that apply at `at`: those on the billing period's invoice if we have seen it, and
+    otherwise those that were valid at `invoiced_at`."""
     seen = history.invoiced.get(max((one for one in history.invoiced if one <= at), default=0))
     if seen and at < seen.end and seen.months == history.version_at(at).items[0].months:
         return [one for id, one in history.discounts.items() if id in seen.discounts]
@@ -191,7 +198,7 @@ def _list_charges(items: tuple[Item, ...], discounts: list[Discount]) -> tuple[C
         eligible = [one for one in owned if not discount.products or one.product in discount.products]
         total = sum((left[one.id] for one in eligible), Fraction(0))
         off = discount.amount or round_half_up(total * Fraction(discount.percent or 0) / 100)
-        # Items with different billing periods meet a discount on different invoices.
+        # If the items' billing periods differ, a discount applies to each on different invoices.
         is_unknown = not (discount.percent or discount.amount) or len({one.months for one in items}) > 1
         for one in eligible if total else ():
             left[one.id] *= max(1 - off / total, Fraction(0))

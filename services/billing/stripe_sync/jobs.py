@@ -1,6 +1,7 @@
 """The rounds of the sync. Each updates our copies of Stripe's subscriptions, and then applies them.
 
-The position in Stripe's events moves only after all that they name is stored, so a round may die anywhere.
+Our position in Stripe's event list advances only after every affected subscription is stored, so a round can
+safely crash at any point.
 """
 
 from __future__ import annotations
@@ -44,9 +45,10 @@ from shared.database.locks import SYNCING_STRIPE
 log = structlog.get_logger()
 
 OVERLAP_MS = 2 * MINUTE
-"""Stripe may list an event some time after its date."""
+"""How far each read of events overlaps the previous read, because Stripe may list an event late."""
 _WAIT_PER_PAGE_MS = 30 * MINUTE
-"""So comparisons read at most 1,440 pages in 30 days, however large the account is."""
+"""The wait before the next full comparison with Stripe, for each page that the last one read. This limits
+comparisons to 1,440 pages in 30 days, however large the account is."""
 _LOOK_EVERY_S = 2.0
 
 
@@ -58,7 +60,8 @@ async def follow_stripe(
     partitions: int,
     beat: Callable[[], None],
 ) -> None:
-    """Runs until it is cancelled or the database fails. On PostgreSQL one instance at a time works."""
+    """Runs the Stripe sync until the task is cancelled or the database fails. On PostgreSQL, only one
+    instance at a time does the work."""
     settings = StripeSettings()
     work = partial(sync_round, engine, connect(settings), clock, settings.read_every_s, partitions=partitions)
     await gate.wait(beat)
@@ -106,9 +109,9 @@ def _read(engine: Engine, account: Account, sync: Row[Any], zone: str, clock: Cl
     compares = sync.compared_at is None or sync.next_compare_at <= now
     values: dict[str, object] = {"next_read_at": now + int(every_s * SECOND), "problem": None}
     if compares:
-        values["next_compare_at"] = now + HOUR  # if it fails
+        values["next_compare_at"] = now + HOUR  # the retry time, in case this comparison fails
     try:
-        # A comparison reads the events since the last one again, for those that were listed late.
+        # A comparison rereads all events since the last comparison, to catch any that were listed late.
         since = (sync.compared_at if compares else sync.read_at) or sync.began_at
         events = account.list_events((since - OVERLAP_MS) // SECOND)
         products = set[str]()
@@ -134,7 +137,8 @@ def _read(engine: Engine, account: Account, sync: Row[Any], zone: str, clock: Cl
                 "compared_at": now,
                 "next_compare_at": now + max(DAY, account.pages * _WAIT_PER_PAGE_MS),
             }
-    if values["problem"] and sync.problem:  # a lasting failure must cost no more reads than quiet rounds do
+    # Back off, so that a lasting failure costs no more requests than idle rounds do.
+    if values["problem"] and sync.problem:
         values["next_read_at"] = retry_at = now + min(int(account.reads * every_s * SECOND), DAY)
         values["next_compare_at"] = max(retry_at, now + HOUR if compares else sync.next_compare_at)
     with sync_transaction(engine) as connection:
@@ -152,7 +156,8 @@ def fetch_histories(
     *,
     every_one: bool,
 ) -> Iterator[list[History]]:
-    """Pages of the subscriptions that `events` are about, or of `every_one`. Stores nothing."""
+    """Yields pages of up-to-date histories for the subscriptions that `events` concern, or for all
+    subscriptions if `every_one` is set. Stores nothing."""
     c, own = stripe_subscriptions.c, subscriptions.c.subscription
     with read_transaction(engine) as connection:
         rows = connection.execute(select(c.subscription, c.account).where(~c.has_ended, ~IS_MISSING))
@@ -170,7 +175,8 @@ def fetch_histories(
         for id, customer in running.items():
             if customer in buyers and id not in page:
                 if account.find_subscription(id):
-                    buyers.remove(customer)  # the customer has not moved, so one read is enough
+                    # Stripe still has this customer's subscriptions, so the others need no check.
+                    buyers.remove(customer)
                 else:
                     page[id] = {}
                     ids.discard(id)

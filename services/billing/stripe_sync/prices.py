@@ -19,13 +19,14 @@ from services.billing.transfers.connectors.stripe.invoices import has_stripe_tax
 
 _COUPON_FIELDS = ("applies_to", "currency_options")
 _SAME_CHANGE_S = 300
-"""A change that begins a billing period is invoiced at once; a later invoice is a proration."""
+"""How close to a billing period's start its first invoice is created. A later invoice is a proration."""
 _INVOICING_S = 3_600
-"""How long after its billing period has begun Stripe finalizes an invoice."""
+"""The time from the start of a billing period until Stripe finalizes its invoice."""
 
 
 def read_item(account: Account, subscription: Json, item: Json, taxes: Mapping[str, Decimal]) -> Item:
-    """`taxes` has the percentage that each product's price was last known to include."""
+    """Reads a subscription's item and its price. `taxes` maps each product to the tax percentage that its
+    price was last known to include."""
     price, currency = item["price"], subscription["currency"]
     recurring = price["recurring"]
     months = {"month": 1, "year": 12}.get(recurring["interval"], 0) * recurring["interval_count"]
@@ -65,7 +66,7 @@ def _price_seats(price: Json, seats: int) -> Fraction:
 
 
 def _read_included_tax(account: Account, subscription: Json, item: Json, price: Json) -> Decimal | None:
-    """The percentage of tax that the price includes; None where nothing says so."""
+    """Returns the percentage of tax that the price includes, or None if Stripe's data does not show it."""
     if not has_stripe_tax(subscription):
         rates = item.get("tax_rates") or subscription.get("default_tax_rates") or ()
         return Decimal(sum(Decimal(str(one["percentage"])) for one in rates if one["inclusive"]))
@@ -95,7 +96,8 @@ def _read_included_tax(account: Account, subscription: Json, item: Json, price: 
 def read_discounts(
     account: Account, subscription: Json, known: Mapping[str, Discount], now: int
 ) -> dict[str, Discount]:
-    """The `known` discounts and the new ones. Stripe forgets one that has ended, except on its invoices."""
+    """Returns the `known` discounts and any new ones, by id. Known discounts are kept, because Stripe shows
+    an ended discount only on its invoices."""
     invoice, currency = subscription.get("latest_invoice") or {}, subscription["currency"]
     amounts = invoice.get("total_discount_amounts") or ()
     attached = {one["id"]: (one, path) for one, path in _list_attached(subscription)}
@@ -124,7 +126,7 @@ def read_period(subscription: Json) -> tuple[int, int]:
 
 
 def read_invoiced(subscription: Json, months: int, known: Mapping[int, Invoiced]) -> dict[int, Invoiced]:
-    """The `known` periods, and the current one if the latest invoice is its first."""
+    """Returns the `known` billing periods, plus the current one if the latest invoice opened it."""
     invoice, (began, ends) = subscription.get("latest_invoice") or {}, read_period(subscription)
     ids = frozenset(one["discount"]["id"] for one in invoice.get("total_discount_amounts") or ())
     seen, reason = Invoiced(ends, months, ids), invoice.get("billing_reason")
@@ -137,7 +139,7 @@ def read_invoiced(subscription: Json, months: int, known: Mapping[int, Invoiced]
 
 
 def _list_attached(subscription: Json) -> Iterator[tuple[Json, str]]:
-    """Each discount, with the path of the object that has it."""
+    """Yields the discounts of the items, subscription and customer, each with its owner's API path."""
     for item in subscription["items"]["data"]:
         yield from ((one, f"subscription_items/{item['id']}") for one in item["discounts"])
     yield from ((one, f"subscriptions/{subscription['id']}") for one in subscription["discounts"])
@@ -146,14 +148,14 @@ def _list_attached(subscription: Json) -> Iterator[tuple[Json, str]]:
 
 
 def _read_discount(account: Account, discount: Json, path: str, currency: str, deducted: int) -> Discount:
-    """A discount whose coupon cannot be found counts with the amount that it `deducted`, if that is not 0."""
+    """Reads a discount. If its coupon cannot be found, its amount is taken to be `deducted`, unless 0."""
     coupon = _read_coupon(account, discount, path) or {"currency": currency, "amount_off": deducted or None}
     options = coupon.get("currency_options") or {}
     in_currency = coupon if coupon.get("currency") == currency else options.get(currency, {})
     return Discount(
         discount.get("subscription_item") or ("subscription" if discount["subscription"] else "customer"),
         discount["start"],
-        discount.get("end"),  # one that was used up or removed is a `deleted_discount`, which has no end
+        discount.get("end"),  # a used-up or removed discount is a `deleted_discount`, which has no end
         percent=Decimal(str(coupon["percent_off"])) if coupon.get("percent_off") else None,
         amount=in_currency.get("amount_off"),
         products=tuple((coupon.get("applies_to") or {}).get("products", ())),
@@ -162,7 +164,8 @@ def _read_discount(account: Account, discount: Json, path: str, currency: str, d
 
 
 def _read_coupon(account: Account, discount: Json, path: str) -> Json:
-    """A deleted coupon goes on discounting, but is found only through its discount. Its id may be reused."""
+    """Returns the discount's coupon, or {} if none is found. A deleted coupon still applies, but can be read
+    only through its discount, and a newer coupon may have reused its id."""
     if not (id := discount["source"].get("coupon")):
         return {}
     coupon = account.retrieve(f"coupons/{quote(id, safe='')}", *_COUPON_FIELDS)

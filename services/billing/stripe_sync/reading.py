@@ -1,7 +1,7 @@
-"""Brings the history of a subscription up to date with what Stripe answers.
+"""Updates the history of a subscription from Stripe's responses.
 
-The present comes from the subscription itself. Events only say since when, and what came in between; so it
-does not matter how often or in which order they arrive, and a lost one costs no more than its date.
+The current state comes from the subscription itself. Events only add the times of changes and the states in
+between. So repeated or reordered events do no harm, and a lost event only loses the date of a change.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from shared.locales.locale import LANGUAGES
 log = structlog.get_logger()
 
 UNEXPECTED = (ArithmeticError, AttributeError, LookupError, TypeError, ValueError)
-"""What an answer of an unknown shape raises."""
+"""The exceptions that are raised when a response from Stripe has an unexpected shape."""
 _FREE = ("trialing", "paused", "incomplete", "incomplete_expired")
 _DAY_S = 86_400
 
@@ -33,7 +33,7 @@ _DAY_S = 86_400
 def read_history(
     account: Account, found: Json, events: Sequence[Json], known: History | None, now: int
 ) -> History:
-    """The `known` history, continued with the subscription's `events` up to how it was `found`."""
+    """Returns the `known` history, extended with `events` and with the current subscription, `found`."""
     discounts, invoiced = (known.discounts, known.invoiced) if known else ({}, {})
     taxes = {one.product: one.tax_percent for one in known.latest.items if not one.unpriced} if known else {}
     read = partial(_read_version, account, taxes)
@@ -50,7 +50,7 @@ def read_history(
     past = _revise_past(known, found, present) if known else {}
     versions = (past or _assume_past(account, found, next(iter(told.values()), present), now)) | told
     last_at = max(versions)
-    # A trial that ends, a resumption and a new interval begin a billing period, which dates them.
+    # The end of a trial, a resumption or a new interval starts a billing period, so its anchor is their date.
     is_restarted = versions[last_at].is_free or versions[last_at].anchor != present.anchor
     versions[present.anchor if is_restarted and last_at < present.anchor < now else max(now, last_at)] = (
         present
@@ -95,8 +95,8 @@ def _read_metadata(subscription: Json) -> dict[str, str]:
 def _read_events(
     read: Callable[[Json], Version], found: Json, events: Sequence[Json], present: Version
 ) -> Iterator[tuple[int, Version]]:
-    """The versions that events show. These are in the account's own version of the API, whose shape may be
-    unknown; the last event then dates the `present`."""
+    """Yields each version that the events show, with its time. Events use the Stripe account's own API
+    version, so they may be unreadable. If the last event is unreadable, its time is given to `present`."""
     own = [one for one in events if one["data"]["object"]["object"] == "subscription"]
     for at, together in groupby(own, lambda one: one["created"]):
         shown = []
@@ -104,17 +104,19 @@ def _read_events(
             with suppress(*UNEXPECTED):
                 if not snapshot["items"].get("has_more"):
                     shown.append(read(snapshot | {"latest_invoice": found["latest_invoice"]}))
-        if at == own[-1]["created"] and (not shown or present in shown):  # a second's events have no order
+        # Events within the same second have no defined order.
+        if at == own[-1]["created"] and (not shown or present in shown):
             yield at, present
         elif shown:
             yield at, shown[-1]
 
 
 def _revise_past(known: History, found: Json, present: Version) -> dict[int, Version]:
-    """The `known` versions without what was misread. Where none is left, the past is assumed anew."""
+    """Returns the `known` versions, with earlier misreadings corrected or dropped. If the result is empty,
+    the caller reconstructs the past."""
     versions = mark_trials(known, found).versions
     if present.is_trial and all(one.is_free and not one.is_trial for one in versions.values()):
-        return {}  # release 0.3.0 could take the paid time between two trials for a part of the first
+        return {}  # release 0.3.0 could mistake the paid time between two trials for the first trial
     if known.latest.is_unreadable and not present.is_unreadable:
         readable = {at: one for at, one in versions.items() if not one.is_unreadable}
         return readable and {min(versions): readable[min(readable)]} | readable
@@ -122,7 +124,7 @@ def _revise_past(known: History, found: Json, present: Version) -> dict[int, Ver
 
 
 def mark_trials(known: History, found: Json) -> History:
-    """Marks the trials after paid time, which release 0.3.0 stored like pauses with a later anchor."""
+    """Marks the trials that follow paid time. Release 0.3.0 stored them as pauses with a later anchor."""
     paid_at = min((at for at, one in known.versions.items() if not one.is_free), default=NEVER)
     trials = {
         at: replace(one, is_trial=True)
@@ -133,7 +135,8 @@ def mark_trials(known: History, found: Json) -> History:
 
 
 def _assume_past(account: Account, found: Json, earliest: Version, now: int) -> dict[int, Version]:
-    """Stripe keeps no earlier items, so they are taken to be the `earliest` known ones."""
+    """Reconstructs the subscription's past versions, by start time. Stripe keeps no record of earlier items,
+    so they are assumed to be those of `earliest`."""
     start, paid = found["start_date"], replace(earliest, is_free=False, is_waived=False, is_trial=False)
     if found["status"].startswith("incomplete"):
         return {start: earliest}
@@ -168,7 +171,8 @@ def _read_end(found: Json) -> int | None:
 
 
 def _read_customer(customer: Json) -> dict[str, str]:
-    """The billing details that Stripe has. An address comes whole, so that no part of an older one stays."""
+    """Returns the customer's billing details. An address includes its empty fields, so that it completely
+    replaces an older address."""
     name = next(filter(None, map(customer.get, ("business_name", "name", "description", "email"))), "")
     language = next((one[:2] for one in customer.get("preferred_locales") or () if one[:2] in LANGUAGES), "")
     details = {"name": name[:70], "email": customer.get("email") or "", "language": language}

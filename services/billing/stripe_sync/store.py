@@ -1,4 +1,4 @@
-"""The sync's state, the products' settings and the copies of subscriptions in the database."""
+"""Stores the sync's state, the SLA settings of products, and our copies of Stripe's subscriptions."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ from shared.database import lock_name, upsert_all, write_transaction
 
 _c = stripe_subscriptions.c
 IS_PENDING = _c.pending_since >= date.min
-"""A range, so that the index is used."""
+"""The SQL condition for a subscription with unapplied changes. It is a range so that the index is used."""
 IS_DUE = IS_PENDING & _c.problem.is_(None)
 IS_MISSING = _c.history.contains('"is_missing":true', autoescape=True)
 
 
 def read_sync(connection: Connection) -> Row[Any] | None:
-    """None while it is off."""
+    """Returns the row with the Stripe sync's state, or None if the sync is off."""
     return connection.execute(select(stripe_sync)).first()
 
 
@@ -51,7 +51,7 @@ def describe_sync(connection: Connection, now: int) -> StripeSync:
 
 @contextmanager
 def sync_transaction(engine: Engine) -> Iterator[Connection]:
-    """A transaction that is alone in writing to the sync's tables."""
+    """Opens a write transaction that holds the exclusive lock on the sync's tables."""
     with write_transaction(engine) as connection:
         lock_name(connection, "\0stripe")
         yield connection
@@ -78,12 +78,13 @@ def read_histories(connection: Connection, ids: Collection[str]) -> dict[str, Hi
 
 
 def store_histories(connection: Connection, histories: Sequence[History], zone: str, now: int) -> None:
-    """Each that has changed is pending from the first date on which it differs."""
+    """Stores the histories that have changed, and marks each as pending from the first date that differs."""
     query = select(stripe_subscriptions).where(_c.subscription.in_([one.id for one in histories]))
     stored, rows = {row.subscription: row for row in connection.execute(query)}, []
     erased = ERASURES.find(connection, {one.customer.get("email", "") for one in histories})
     for history in histories:
-        if (address := history.customer.get("email", "")) in erased:  # Stripe still has it
+        # the address was erased in Garant, but Stripe still has it
+        if (address := history.customer.get("email", "")) in erased:
             left = {
                 field: text for field, text in history.customer.items() if text not in (address, address[:70])
             }
@@ -109,6 +110,7 @@ def store_histories(connection: Connection, histories: Sequence[History], zone: 
 
 
 def review_all(connection: Connection, today: date) -> None:
-    """Has the running subscriptions planned anew from `today`, and those with a problem from its date."""
+    """Marks all running subscriptions to be planned again from `today`. A subscription that is already
+    pending keeps its date, and its problem is cleared so that it is retried."""
     open_ones = update(stripe_subscriptions).where(or_(~_c.has_ended, IS_PENDING))
     connection.execute(open_ones.values(pending_since=func.coalesce(_c.pending_since, today), problem=None))

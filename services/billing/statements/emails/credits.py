@@ -1,7 +1,7 @@
 """Emails an account when credits are approved, revised or declined, or wait to be claimed.
 
-The queue only names the credits. The email has them as they stand when it is written, and support leaves out
-what it has told before.
+The queue holds only the credits' ids, so an email shows their state at the time it is written. The support
+service leaves out anything that it has already sent to the customer.
 """
 
 from __future__ import annotations
@@ -54,8 +54,8 @@ _c = credit_queue.c
 async def send_next_credits(
     engine: Engine, zone: str, support: SupportClient, clock: Clock, quiet_minutes: int = 0, tax: Tax = "vat"
 ) -> bool:
-    """Hands the credits of the next account to support, or puts them off for a usage fee or a quiet period.
-    Returns False where none is due. Raises SupportAway."""
+    """Hands the next account's credit email to the support service, unless its credits must wait for a usage
+    fee or a quiet period. Returns False if no email is due. Raises SupportAway."""
     rows = await asyncio.to_thread(_take_next, engine, clock())
     if not rows:
         return False
@@ -70,7 +70,8 @@ async def send_next_credits(
 
 
 def _take_next(engine: Engine, now: int) -> Sequence[Row[Any]]:
-    """Two instances may take the same rows: support writes one email all the same."""
+    """Takes the queue rows of the next account that is due. If two instances take the same rows, the support
+    service still writes only one email."""
     with read_transaction(engine) as connection:
         due = select_due(credit_queue, now).with_only_columns(_c.account).limit(1)
         its = select(credit_queue).where(_c.account == due.correlate(None).scalar_subquery())
@@ -82,9 +83,9 @@ def _take_next(engine: Engine, now: int) -> Sequence[Row[Any]]:
 
 
 def _put_off_for_usage(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int) -> list[Row[Any]]:
-    """Puts off the credits that await a usage fee, and returns the other rows. A credit waits for ten days
-    from its grant, and only if its period ends by then, because the fee cannot be known earlier. Only the
-    news of an approved amount waits: a request for a claim, its receipt and a decline do not."""
+    """Postpones the credits that await a usage fee, and returns the other rows. A credit waits for up to ten
+    days from its grant, and only if its period ends by then, because the fee cannot be known earlier. Only
+    approved amounts wait: a request to claim, the receipt of a claim and a decline are sent at once."""
     credits, retries = {one.credit for one in rows}, dict[str, int]()
     ids = {credit_subscription(one) for one in credits}
     with read_transaction(engine) as connection:
@@ -99,7 +100,7 @@ def _put_off_for_usage(engine: Engine, rows: Sequence[Row[Any]], zone: str, now:
                 retries[one.credit] = min(awaited[key], waits_until)
     if retries:
         with write_transaction(engine) as connection:
-            for credit, at in retries.items():  # `due_at` moves along, because this wait is not overdue
+            for credit, at in retries.items():  # moving `due_at` keeps this wait from counting as overdue
                 its = update(credit_queue).filter_by(account=rows[0].account, credit=credit)
                 seen = its.where(_c.sequence <= rows[-1].sequence)
                 connection.execute(seen.values(due_at=now, next_attempt_at=at))
@@ -107,7 +108,7 @@ def _put_off_for_usage(engine: Engine, rows: Sequence[Row[Any]], zone: str, now:
 
 
 def _put_off_while_quiet(engine: Engine, rows: Sequence[Row[Any]], minutes: int, now: Instant) -> bool:
-    """Returns whether any of the credits is in a quiet period. Then they all wait for its end."""
+    """If any of the credits is in a quiet period, postpones them all until it ends, and returns True."""
     with read_transaction(engine) as connection:
         quiet = find_quiet_periods(
             connection, {credit_subscription(one.credit) for one in rows}, minutes, now
@@ -159,7 +160,7 @@ def _write_email(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int, 
 
 
 def _list_documents(entries: Sequence[LedgerEntry], credit: str) -> list[tuple[DocumentKind, str]]:
-    """The documents that settle the credit. What a voided invoice deducted cancels out with its reversal."""
+    """The documents that settle the credit. A voided invoice is left out, as its deduction was reversed."""
     used = Counter[tuple[DocumentKind, str]]()
     for entry in entries:
         for kind in get_args(DocumentKind):
@@ -175,9 +176,9 @@ def _is_on_statement(connection: Connection, balance: CreditBalance, zone: str) 
 
 
 def _without_history(connection: Connection, subscriptions: Sequence[str], zone: str) -> list[CreditBalance]:
-    """The credits but those for time before their subscription was entered, and for months that ended before
-    the emails were switched on. A credit with a renewed deadline is never history: it is lost unless the
-    customer hears of it."""
+    """Returns the credits that are recent enough to email. It omits credits for time before the subscription
+    was entered, and for months that ended before credit emails were switched on. A credit with a renewed
+    claim deadline is always included, because it expires unless the customer hears of it."""
     switch = find_switched_on(connection, "credits")
     if switch is None:
         return []
@@ -197,7 +198,9 @@ def _without_history(connection: Connection, subscriptions: Sequence[str], zone:
 
 
 def _is_worth_telling(balance: CreditBalance, today: date) -> bool:
-    """A held credit that must be claimed is: its last day does not wait for the release."""
+    """Whether to email the credit. An incomplete, held, expired or written-off credit is skipped, unless its
+    claim awaits approval. An unclaimed credit is emailed even before its release, as its deadline runs
+    anyway."""
     is_lost = balance.status_on(today) == "expired" or 0 < balance.granted == balance.written_off
     return balance.awaits_approval or not (balance.incomplete or balance.held or is_lost)
 

@@ -1,4 +1,4 @@
-"""What both emails have in common on their way to support."""
+"""The code that credit emails and statement emails share to reach the support service, which sends them."""
 
 from __future__ import annotations
 
@@ -17,16 +17,16 @@ from shared.web.support_client import Refusal, SupportAway, SupportClient
 log = structlog.get_logger()
 
 ATTEMPT_MS = 5 * MINUTE
-"""How long an email is left to the instance that has taken it. If that fails, it is tried again then, and
-others have their turn meanwhile."""
+"""How long an email is reserved for the instance that took it from the queue. A failed email is retried after
+this time, and other emails are sent meanwhile."""
 
 
 class OutboxBusy(SupportAway):
-    """Support takes no more until the mail relay has caught up."""
+    """The support service accepts no more emails until the mail relay has caught up."""
 
 
 async def hand_over(support: SupportClient, path: str, account: str, email: BaseModel) -> bool:
-    """Returns True once support has the email, and False if it will never take it. Raises SupportAway."""
+    """Posts an email to the support service. Returns False if it is refused for good. Raises SupportAway."""
     answer = await support.call(Endpoint("POST", path, QueuedEmails), body=email.model_dump(mode="json"))
     if isinstance(answer, Refusal):
         log.error("billing.customer-email.refused", path=path, account=account, status=answer.status)
@@ -36,8 +36,7 @@ async def hand_over(support: SupportClient, path: str, account: str, email: Base
 
 
 def read_entered_at(connection: Connection, subscriptions: Collection[str]) -> dict[str, int]:
-    """When each subscription was entered or imported (ms). What lies before is history, and causes no
-    email."""
+    """Returns when each subscription was entered or imported (ms). No email is sent about earlier times."""
     c = subscription_events.c
     first = select(c.subscription, func.min(c.recorded_at)).group_by(c.subscription)
     return dict(connection.execute(first.where(c.subscription.in_(subscriptions))).all())

@@ -1,4 +1,4 @@
-"""The task that hands both emails to support, one at a time, and leaves time for billing's other work."""
+"""The task that hands credit and statement emails to support, one by one, with pauses for other work."""
 
 from __future__ import annotations
 
@@ -51,7 +51,8 @@ async def send_customer_emails(
     clock: Clock,
     beat: Callable[[], None],
 ) -> None:
-    """Runs until it is cancelled or the database fails. Several instances may run at once."""
+    """Sends credit and statement emails until the task is cancelled or the database fails. Several instances
+    may run at once."""
 
     async def rest() -> None:
         await asyncio.sleep(min(current().issue_every_s, _ROUND_S))
@@ -69,7 +70,7 @@ async def send_customer_emails(
 async def send_due_emails(
     engine: Engine, rules: InvoicingRules, sources: Sources, clock: Clock, beat: Callable[[], None]
 ) -> bool:
-    """One round. Returns whether the next should follow at once. Raises what the database raises."""
+    """Sends due emails for up to a minute, and returns whether more may be due. Raises database errors."""
     if not await asyncio.to_thread(_look_for_work, engine, rules.zone, clock()):
         return False
     tax = await asyncio.to_thread(_read_tax, engine, rules)

@@ -49,7 +49,7 @@ from shared.web.support_client import Refusal, SupportClient
 log = structlog.get_logger()
 
 _AFTER_END_MS = HOUR
-"""A month without a promise of uptime is never closed; this is for its last tickets to arrive."""
+"""The wait for a month's last tickets. A month without an uptime promise has no closing to wait for."""
 _GIVE_UP_MS = 45 * DAY
 _LONGEST_PAUSE_MS = 6 * HOUR
 _c = statement_queue.c
@@ -79,7 +79,7 @@ def queue_ended_months(engine: Engine, zone: str, now: int) -> None:
 
 
 async def send_next_statement(engine: Engine, rules: InvoicingRules, sources: Sources, clock: Clock) -> bool:
-    """Hands the next statement that is due to support, or puts it off. Returns False where none is due.
+    """Hands the next due statement to the support service, or postpones it. Returns False if none is due.
     Raises SupportAway and Unavailable."""
     taken = await asyncio.to_thread(_take_next, engine, rules.quiet_minutes, clock())
     if taken is None:
@@ -109,7 +109,8 @@ async def gather_final_statement(
 
 
 async def send_correction(support: SupportClient, statement: Statement, sent: Row[Any]) -> str | None:
-    """Hands `statement` to support as the correction of the row `sent`. Returns the problem, if any."""
+    """Hands `statement` to the support service, to correct the statement recorded in the row `sent`. Returns
+    None on success, or else the problem: "refused" or "no-recipient"."""
     languages = await _fetch_languages(support, statement.account)
     earlier = local_date(sent.sent_at, statement.zone)
     for language in languages:
@@ -126,7 +127,7 @@ async def _write_email(statement: Statement, language: Language) -> StatementEma
 
 
 def _take_next(engine: Engine, quiet_minutes: int, now: Instant) -> tuple[str, date, bool] | None:
-    """The account and month, and whether that statement is to be sent now."""
+    """Takes the next due statement, if any. Returns its account, its month and whether to send it now."""
     with read_transaction(engine) as connection:
         row = connection.execute(select_due(statement_queue, now).limit(1)).first()
         if row is None:
@@ -154,7 +155,8 @@ def _take_next(engine: Engine, quiet_minutes: int, now: Instant) -> tuple[str, d
         # `due_at` moves along, so that this wait neither counts as overdue nor lengthens later pauses.
         is_ready, due_at, next_attempt_at = False, now, min(*retries, waits_until)
     with write_transaction(engine) as connection:
-        unchanged = update(statement_queue).filter_by(**row._asdict())  # or another instance has it
+        # matches no row if another instance has taken the statement
+        unchanged = update(statement_queue).filter_by(**row._asdict())
         is_ours = connection.execute(
             unchanged.values(due_at=due_at, next_attempt_at=next_attempt_at)
         ).rowcount
@@ -162,8 +164,8 @@ def _take_next(engine: Engine, quiet_minutes: int, now: Instant) -> tuple[str, d
 
 
 def _asks_for_claim(connection: Connection, ids: list[str], today: date) -> bool:
-    """Whether the statement is the customer's only request to claim a credit. It is if one of the
-    subscriptions `ids` has a claimable credit, and credit emails are off."""
+    """Whether only the statement will ask the customer to claim a credit. This is so if credit emails are off
+    and one of the subscriptions `ids` has a claimable credit."""
     if find_switched_on(connection, "credits") is not None:
         return False
     return any(
@@ -172,8 +174,8 @@ def _asks_for_claim(connection: Connection, ids: list[str], today: date) -> bool
 
 
 def _was_customer(connection: Connection, known: AccountMonths, month: date) -> bool:
-    """Whether any subscription in service was here before the month ended. One that came from another
-    system must have been here from the month's first day, or from its own."""
+    """Whether any subscription that ran in `month` was entered in Garant before the month ended. If it was
+    migrated from another system, it must have been entered by the month's first day or by its own start."""
     in_service, zone = known.in_service(month), known.versions.zone
     ids = [one.id for one in in_service]
     entered_at = read_entered_at(connection, ids)
@@ -192,7 +194,7 @@ def _was_customer(connection: Connection, known: AccountMonths, month: date) -> 
 
 
 async def _fetch_languages(support: SupportClient, account: str) -> list[Language]:
-    """Those of the contacts who get the statement."""
+    """Returns the languages of the account's contacts who receive the statement."""
     contacts = await support.call(LIST_CONTACTS, account=account)
     if isinstance(contacts, Refusal):  # no contact can have such an account
         return []

@@ -24,7 +24,7 @@ def remember_statement(engine: Engine, account: str, month: date, summary: str, 
     with write_transaction(engine) as connection:
         lock_switches(connection)
         if insert_missing(connection, sent_statements, [row]):
-            _queue_checks(connection, [account], now)  # it may have changed while it was typeset
+            _queue_checks(connection, [account], now)  # the data may have changed while the PDF was rendered
 
 
 def queue_changed_accounts(engine: Engine, now: int) -> None:
