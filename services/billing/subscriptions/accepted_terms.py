@@ -10,5 +10,5 @@ from shared.terms.versions import TermsVersions
 
 
 def accepted_terms(connection: Connection) -> TermsVersions:
-    """The accepted terms, which the caller must not change. It takes one small query."""
+    """Returns the accepted versions of the terms, with one small query. The caller must not modify them."""
     return read_accepted_terms(connection, terms_records)

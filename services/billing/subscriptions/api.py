@@ -110,7 +110,7 @@ def subscription_routes(
 
     @routes.get("/region")
     def region() -> RegionResponse:
-        """Shows the defaults of new customers and subscriptions, after asking support for the latest."""
+        """Shows the regional defaults for new customers and subscriptions, freshly read from support."""
         copy_profile()
         with read_transaction(engine) as connection:
             return read_region(connection)
@@ -121,8 +121,9 @@ def subscription_routes(
         response: Response,
         key: IdempotencyKey = None,
     ) -> SubscriptionResponse:
-        """Starts a subscription. The same request again changes nothing (200); other values for its id are a
-        409. Without `currency` it is in that of your settings, of the seller's only account, or in CHF."""
+        """Starts a subscription. Repeating the request changes nothing (200), and reusing the id with other
+        values is a 409. `currency` defaults to the currency in your settings, then to that of the seller's
+        only bank account, then to CHF."""
         with read_transaction(engine) as connection:
             check_terms_come_first(read_region(connection))
             if "currency" not in body.model_fields_set:
@@ -138,7 +139,7 @@ def subscription_routes(
 
     @routes.put("/subscriptions/{subscription}/invoice-from", status_code=204)
     def invoice_from(subscription: AnyId, body: SetInvoiceFrom) -> Response:
-        """Sets from when a subscription is invoiced here, because another system has invoiced it before."""
+        """Sets the date from which Garant invoices a subscription that another system invoiced before."""
         set_invoice_from(engine, subscription, body.invoice_from, clock)
         return Response(status_code=204)
 
@@ -149,8 +150,9 @@ def subscription_routes(
         response: Response,
         key: IdempotencyKey = None,
     ) -> SubscriptionResponse:
-        """Changes price, deployment, targets or plan from a date on. The next invoice settles what that
-        changes in a term that is invoiced already. The terms must have the plan for as long as it is kept."""
+        """Changes the price, deployment, targets or plan from a given date. If that billing period is already
+        invoiced, the next invoice settles the difference. The plan must exist in the terms for as long as the
+        subscription has it."""
         event = body.to_event(account_of(subscription), subscription)
         return record(event, key, response, last_event=body.last_event)
 
@@ -182,7 +184,7 @@ def subscription_routes(
         response: Response,
         key: IdempotencyKey = None,
     ) -> SubscriptionResponse:
-        """Ends a subscription. A later request replaces the end."""
+        """Sets a subscription's end date. A later request replaces that date."""
         event = body.to_event(account_of(subscription), subscription)
         return record(event, key, response, last_event=body.last_event)
 
@@ -225,7 +227,7 @@ def subscription_routes(
 
     @routes.post("/customers/search")
     def search_customers(body: CustomerSearch) -> CustomerPage:
-        """Shows a page of customers by name, plan or price; "-" reverses the order. Ties go by name."""
+        """Shows a page of customers, sorted by name, plan or price, and then by name. "-" reverses."""
         with read_transaction(engine) as connection:
             kept, c = read_summaries(connection, rules, clock()), customers.c
             others = {account: account for account in set(body.accounts).difference(kept.names)}
@@ -236,7 +238,7 @@ def subscription_routes(
     def names(
         search: Text = "", subscription: Annotated[list[AnyId] | None, Query(max_length=100)] = None
     ) -> list[SubscriptionName]:
-        """Names some subscriptions, or the best 100 with `search` in their customer, product or id."""
+        """Lists up to 100 subscriptions' names, by id or by a `search` in customer, product and id."""
         with read_transaction(engine) as connection:
             return find_names(connection, search, subscription or [], today())
 
@@ -249,7 +251,7 @@ def subscription_routes(
 
     @routes.get("/uptime-promise")
     def uptime_promise(on: Day, plan: PlanName | None = None) -> PromiseResponse:
-        """Shows the uptime that the terms of a local date promise: their base, or one of their plans."""
+        """Shows the uptime that the terms promise on a local date, for `plan` or else for the base terms."""
         with read_transaction(engine) as connection:
             versions = accepted_terms(connection)
         if plan and plan not in versions.on(on).terms.plans:
@@ -269,7 +271,7 @@ def subscription_routes(
 
     @routes.get("/subscription-events", responses=PAGED, response_model=list[SubscriptionEventResponse])
     def events(page: Annotated[SubscriptionEventQuery, Query()], cut: CutPage) -> Rows:
-        """Lists what was recorded about an account's subscriptions, with who did it, in order."""
+        """Lists the events of an account's subscriptions in order, each with its author."""
         with read_transaction(engine) as connection:
             recorded = list_events(connection, page.account, page.subscription, page.after, page.limit + 1)
         return cut(recorded, page, lambda one: one.sequence)
@@ -293,12 +295,12 @@ def subscription_routes(
 
 
 def taken_id_routes(engine: Engine) -> APIRouter:
-    """Tells whether an id is taken, also by one that differs only in case: people would confuse the two."""
+    """Returns the route that checks whether an id is taken. It ignores case, to prevent confusable ids."""
     routes = APIRouter(tags=["subscriptions"])
 
     @routes.get("/taken-ids")
     def taken_ids(account: AnyId | None = None, subscription: AnyId | None = None) -> TakenIdsResponse:
-        """Lists the accounts and subscriptions that have these ids, in whatever case."""
+        """Lists the accounts and subscriptions that have these ids, ignoring case."""
         account, subscription = (account or "").lower(), (subscription or "").lower()
         columns = (subscriptions.c.account, customers.c.account)
         accounts = union(*(select(one).where(func.lower(one) == account) for one in columns))

@@ -1,4 +1,4 @@
-"""Which month an invoice waits for, so that the credits of the time before its term are on it."""
+"""Finds the month that an invoice must wait for, so that it includes the credits for all earlier months."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ from shared.terms.versions import TermsVersions
 def find_awaited_months(
     connection: Connection, invoices: Sequence[tuple[Subscription, Term]]
 ) -> dict[str, date]:
-    """For a page of subscriptions, each with the term of its next invoice: the month that is still to be
-    closed, or whose credits are still to be booked. Those that wait for none are left out."""
+    """Returns the month that each subscription's next invoice waits for, if any: a month that is not closed
+    yet, or whose credits are not booked. `invoices` pairs subscriptions with their next billing periods."""
     versions = accepted_terms(connection)
     months: dict[bool, dict[str, date]] = {False: {}, True: {}}
     for subscription, (start, end) in invoices:
-        # The term of a final invoice is empty, and it waits for the last month of all.
+        # A final invoice has an empty billing period, and waits for the subscription's last month.
         before = month_of(start) if start < end else next_month(month_of(start))
         if month := _last_month_before(subscription, before, versions):
             months[_ends_longer_period(subscription, month, versions)][subscription.id] = month
@@ -36,7 +36,8 @@ def find_awaited_months(
 
 
 def waits_for_its_end(subscription: Subscription, today: date, versions: TermsVersions) -> bool:
-    """Whether its end is still to come, and its last month, without a promise of uptime, is never closed."""
+    """Whether the final invoice must wait for the subscription's end date. It must if that date is in the
+    future and the last month has no uptime promise, because such a month is never closed."""
     if subscription.ends_on is None or subscription.ends_on <= today:
         return False
     last = month_of(subscription.ends_on - timedelta(days=1))
@@ -44,13 +45,13 @@ def waits_for_its_end(subscription: Subscription, today: date, versions: TermsVe
 
 
 def is_ever_closed(subscription: Subscription, month: date, versions: TermsVersions) -> bool:
-    """Whether the SLA service closes `month`: it has targets and a promise of uptime."""
+    """Whether the SLA service closes `month`, which requires both targets and an uptime promise."""
     return _has_targets(subscription, month) and uptime_promise(subscription, month, versions) is not None
 
 
 def _last_month_before(subscription: Subscription, before: date, versions: TermsVersions) -> date | None:
-    """The last month in which the subscription had targets and a promise of uptime; None where there is none.
-    Months are closed in order, so when this one is closed, all before it are."""
+    """Returns the last month before `before` in which the subscription had targets and an uptime promise, or
+    None. Months are closed in order, so once this month is closed, all earlier ones are too."""
     month = add_months(before, -1)
     while next_month(month) > subscription.started.starts_on:
         if is_ever_closed(subscription, month, versions):
@@ -60,8 +61,8 @@ def _last_month_before(subscription: Subscription, before: date, versions: Terms
 
 
 def _ends_longer_period(subscription: Subscription, month: date, versions: TermsVersions) -> bool:
-    """Whether the credit of a quarter or year comes with `month`. After a cancellation in the past, the
-    month may have been closed once without it."""
+    """Whether `month` is the subscription's last in a quarter or year that earns one credit as a whole. After
+    a backdated cancellation, the month may already have been closed without that credit."""
     months = period_of_month(subscription, month, versions).months
     return len(months) > 1 and not any(_has_targets(subscription, one) for one in months if one > month)
 

@@ -24,7 +24,7 @@ from shared.terms.rules import LONGER_PERIODS, excluded_is_up, left_out_ms, meas
 
 
 def decode_closed_month(data: bytes) -> MonthClosed:
-    """Decodes a record of sla.months. Raises Undecodable, also where the month is no date."""
+    """Decodes a record of sla.months. Raises Undecodable for any other event, or for an invalid month."""
     event = decode_emitted_event(data)
     if not isinstance(event, MonthClosed):
         raise Undecodable(f"{type(event).__name__} is not a closed month")
@@ -38,14 +38,15 @@ def decode_closed_month(data: bytes) -> MonthClosed:
 def put_closed_months(
     connection: Connection, closed: Iterable[MonthClosed], credits_partition: str, credits_offset: int
 ) -> None:
-    """Stores the latest figures of each month. Its credits are booked once billing has read
-    `credits_partition` up to `credits_offset`. A restatement replaces any revision."""
+    """Stores the latest figures of each month. A month's credits count as booked once billing has read
+    `credits_partition` up to `credits_offset`. A restated month replaces even a higher stored revision."""
     for is_restated, group in groupby(closed, is_restatement):
         rows = [
             values_of(event, closed_months)
             | {
                 "month": date.fromisoformat(f"{event.month}-01"),
-                "measured_ms": measured_time(event, with_excluded=False),  # `describe_months` applies terms
+                # `describe_months` adds excluded time if the terms count it as up.
+                "measured_ms": measured_time(event, with_excluded=False),
                 "quarter": event.quarter and json.encode(event.quarter).decode(),
                 "year": event.year and json.encode(event.year).decode(),
                 "credits_partition": credits_partition,
@@ -79,8 +80,8 @@ def find_booked_months(
     *,
     with_quarter: bool = False,
 ) -> set[tuple[str, date]]:
-    """Those of `months` that are closed and whose credits are booked, each with its subscription: of all, or
-    of these `subscriptions`; `with_quarter` only those that have the figures of their quarter or year."""
+    """Returns a (subscription, month) pair for each of `months` that is closed and has its credits booked.
+    `subscriptions` limits the search. `with_quarter` keeps only months with figures for a quarter or year."""
     booked = _BOOKED if subscriptions is None else _BOOKED_AMONG
     if with_quarter:
         booked = booked.where(ENDS_LONGER_PERIOD)
@@ -102,11 +103,11 @@ def list_months(connection: Connection, account: str, since: date) -> Sequence[R
 
 
 def describe_months(connection: Connection, months: Sequence[Row[Any]]) -> list[dict[str, Any]]:
-    """The rows of `list_months` with the time that their uptime is a share of, and their longer periods.
+    """Adds to the rows of `list_months` their total measured time and the figures of their quarter or year.
 
-    An event does not say whether excluded time counts as up, and it may be stored before billing has read its
-    subscription or its terms. So that is looked up here. Months of terms that were never promised are left
-    out.
+    Whether excluded time counts as up is looked up here, because the event does not say, and may be stored
+    before billing has read its subscription or terms. Months under built-in terms that the vendor never
+    offered are left out.
     """
     versions = accepted_terms(connection)
     subscriptions = read_subscriptions(connection, list({one.subscription for one in months}))

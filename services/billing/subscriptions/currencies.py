@@ -1,4 +1,4 @@
-"""Which currency an installation works in, going by its subscriptions and the seller's bank accounts."""
+"""Derives an installation's currency from its subscriptions and the seller's bank accounts."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from services.billing.tables import BRANDS, subscription_events
 
 
 def list_account_currencies(connection: Connection, rules: InvoicingRules) -> list[str]:
-    """The currencies of the seller's bank accounts, in their order; none without a usable seller."""
+    """The currencies of the seller's bank accounts, in order. The list is empty without a valid seller."""
     try:
         seller = current_seller(connection, rules)
     except InvoiceBlocked:
@@ -33,8 +33,8 @@ def read_sold_currencies(connection: Connection) -> set[str]:
 
 
 def choose_currency(of_subscriptions: Collection[str], of_accounts: Sequence[str]) -> str | None:
-    """The installation's currency, or None where that is in doubt. Once there are subscriptions, a further
-    bank account that none of them uses raises no doubt."""
+    """Returns the installation's currency, or None unless subscriptions and bank accounts agree on one. Once
+    there are subscriptions, only the first bank account is considered."""
     candidates = {*of_subscriptions, *(of_accounts[:1] if of_subscriptions else of_accounts)}
     return candidates.pop() if len(candidates) == 1 else None
 
@@ -42,10 +42,11 @@ def choose_currency(of_subscriptions: Collection[str], of_accounts: Sequence[str
 def find_default_currencies(
     connection: Connection, rules: InvoicingRules, ids: Sequence[str]
 ) -> dict[str, str]:
-    """The currency of each subscription in a request that names none. One that exists keeps its own.
+    """Returns the currency for each subscription in `ids`, for a request that names no currency.
 
-    Programs rely on CHF whatever other subscriptions are in, so a new one gets another currency only if the
-    vendor has set one, or the seller can be paid in nothing else.
+    An existing subscription keeps its currency. A new one gets the vendor's configured currency, or else the
+    only currency of the seller's bank accounts, or else CHF. Other subscriptions' currencies are ignored,
+    because API clients rely on the default of CHF.
     """
     accounts, known = list_account_currencies(connection, rules), read_subscriptions(connection, ids)
     default = BRANDS.read(connection).currency or choose_currency((), accounts) or "CHF"

@@ -23,7 +23,7 @@ from shared.terms.versions import TermsVersions
 def describe_subscription(
     subscription: Subscription, today: date, versions: TermsVersions | None = None, product: str = ""
 ) -> SubscriptionResponse:
-    """The subscription on `today`, or on its first day if that is to come."""
+    """Describes the subscription as it is `today`, or on its first day if it has not started yet."""
     day = max(today, subscription.started.starts_on)
     later = sorted({one.effective_on for one in subscription.changes if one.effective_on > day})
     fields = structs.asdict(subscription.started)
@@ -60,7 +60,8 @@ def describe_promise(terms: Terms) -> PromiseResponse:
 
 
 def _describe_plan(subscription: Subscription, day: date, versions: TermsVersions) -> dict[str, Any]:
-    """One that has ended keeps the terms of its last day: later ones may drop its plan."""
+    """Returns the response's fields for the plan and the uptime promise. A subscription that has ended is
+    described by the terms of its last day, because later terms may drop its plan."""
     if subscription.ends_on is not None and subscription.ends_on <= day:
         day = max(subscription.ends_on - timedelta(days=1), subscription.started.starts_on)
     plan, version = subscription.plan_on(day), terms_on(subscription, day, versions)
@@ -71,7 +72,7 @@ def _describe_plan(subscription: Subscription, day: date, versions: TermsVersion
 
 
 def _state_on(subscription: Subscription, day: date) -> dict[str, Any]:
-    """What may change of a subscription, as it is on `day`."""
+    """Returns the subscription's deployment, targets, price and plan on `day`."""
     return {
         "deployment": subscription.deployment_on(day),
         "targets": list(subscription.targets_on(day)),

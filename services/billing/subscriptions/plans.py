@@ -1,5 +1,4 @@
-"""The plans of the terms as billing needs them: which ones a subscription can be given, and which uptime
-promise its months have.
+"""Decides which plans a subscription can be given, and which uptime promise applies to its months.
 
 This module reads no clock and no database.
 """
@@ -41,14 +40,14 @@ def list_plans(versions: TermsVersions, day: date) -> list[str]:
 
 
 def first_day_of(plan: str, day: date, versions: TermsVersions) -> date | None:
-    """The first date from `day` on on which the terms have `plan`; None where there is none."""
+    """Returns the first date, on or after `day`, on which the terms have `plan`, or None."""
     having = (version for version in versions.since(day) if plan in version.terms.plans)
     return next((max(day, version.effective_on) for version in having), None)
 
 
 def match_plan(typed: str, plans: Collection[str]) -> str | None:
-    """The one plan that `typed` names, in any case, with or without accents and spaces. Punctuation counts,
-    because "Gold+" is not "Gold"."""
+    """Returns the plan that `typed` names, ignoring case, accents and spaces, or None unless exactly one
+    matches. Punctuation counts, because "Gold+" is not "Gold"."""
 
     def keys(text: str) -> set[str]:
         return {one.replace(" ", "") for one in spellings(text)}
@@ -58,7 +57,7 @@ def match_plan(typed: str, plans: Collection[str]) -> str | None:
 
 
 def assigns_plan(before: Subscription | None, event: SubscriptionEvent) -> bool:
-    """Whether `check_plan` has anything to check, so that most events need no terms."""
+    """Whether `event` may give the subscription a plan. If not, `check_plan` and its terms are not needed."""
     if isinstance(event, SubscriptionStarted | SubscriptionChanged):
         return isinstance(event.plan, str)
     return before is not None and before.ends_on is not None and before.has_plans
@@ -67,15 +66,15 @@ def assigns_plan(before: Subscription | None, event: SubscriptionEvent) -> bool:
 def check_plan(
     before: Subscription | None, event: SubscriptionEvent, after: Subscription, versions: TermsVersions
 ) -> None:
-    """Raises PlanMissing where `event` gives the subscription a plan on a date whose terms lack it, be they
-    in force or only published."""
+    """Raises PlanMissing if `event` gives the subscription a plan on a date on which the terms lack that
+    plan. Published terms that take effect in the future count too."""
     if isinstance(event, SubscriptionStarted):
         _check_from(event.starts_on, after, versions)
     elif isinstance(event, SubscriptionChanged):
         if event.plan is not UNSET:
             _check_from(event.effective_on, after, versions)
     elif before is not None and before.ends_on is not None and after.runs_on(end := before.ends_on):
-        # A plan may have been dropped because nobody had it after this end.
+        # The end is postponed or withdrawn. Later terms may have dropped the plan, as nobody was using it.
         known = list_plans(versions, date.min)
         for day in (end, *(one for one in after.plan_days if one > end and after.runs_on(one))):
             if after.plan_on(day) in known:
@@ -83,7 +82,8 @@ def check_plan(
 
 
 def _check_from(first: date, subscription: Subscription, versions: TermsVersions) -> None:
-    """Checks the plan of the date `first` for as long as the subscription keeps it."""
+    """Raises PlanMissing if the terms lack the plan that the subscription has on `first`, on any day that it
+    keeps this plan."""
     plan = subscription.plan_on(first)
     end = min((day for day in subscription.plan_days if day > first), default=date.max)
     later = (one.effective_on for one in versions.since(first)[1:])
@@ -105,16 +105,17 @@ def period_of_month(subscription: Subscription, month: date, versions: TermsVers
 
 
 def uptime_promise(subscription: Subscription, month: date, versions: TermsVersions) -> UptimeTerms | None:
-    """The promise by which the SLA service judges `month`; without one it never closes the month."""
+    """Returns the uptime promise for `month`. If it is None, the SLA service never closes the month."""
     its_terms = partial(terms_on, subscription, versions=versions)
     return terms_of_month(its_terms, month, subscription.started.starts_on).terms.uptime
 
 
 def find_promise_delays(after: Subscription, day: date, versions: TermsVersions) -> dict[str, date]:
-    """Returns what begins later than a change of plan on `day`, given the subscription `after` that change.
+    """Returns the dates on which a change of plan on `day` takes full effect, if they are later than `day`.
 
-    `promise_from` is the end of a running period that keeps another uptime promise. `whole_periods_from` is
-    the start of the plan's first whole quarter or year, if months before that are judged one by one.
+    `promise_from` is the end of the current period, if that keeps another uptime promise.
+    `whole_periods_from` is the start of the plan's first whole quarter or year, if earlier months are judged
+    one by one. `after` is the subscription with the change applied.
     """
     promise, month = terms_on(after, day, versions).terms.uptime, month_of(day)
     delays = {}
@@ -126,6 +127,6 @@ def find_promise_delays(after: Subscription, day: date, versions: TermsVersions)
 
 
 def needs_monitoring(subscription: Subscription, day: date, versions: TermsVersions) -> bool:
-    """Whether downtime on `day` counts: by the plan of that day, or by that of its period."""
+    """Whether downtime on `day` counts, because the plan on that day or for its period promises uptime."""
     of_month = uptime_promise(subscription, month_of(day), versions)
     return of_month is not None or terms_on(subscription, day, versions).terms.uptime is not None

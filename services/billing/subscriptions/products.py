@@ -1,4 +1,4 @@
-"""The product names by which customers know their subscriptions. They are on no event."""
+"""The product names by which customers know their subscriptions. No event contains these names."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def read_products(connection: Connection, subscriptions: Iterable[str]) -> dict[
 
 
 def read_product(connection: Connection, subscription: str) -> str:
-    """The product name of a subscription; empty if it has none."""
+    """The product name of a subscription, or "" if it has none."""
     return read_products(connection, [subscription]).get(subscription, "")
 
 

@@ -1,7 +1,7 @@
-"""Stores what another billing system has published on subscription.events, and what billing has published
-there itself where a restored database has lost it.
+"""Stores the events that another billing system has published on subscription.events. It also recovers
+billing's own events from that topic if a restored database has lost them.
 
-Producers choose partitions in different ways, so the events of one subscription may be in several of them.
+Producers choose partitions in different ways, so one subscription's events may be in several partitions.
 """
 
 from __future__ import annotations
@@ -41,10 +41,10 @@ _Published = tuple[Record, SubscriptionEvent | UsageCharged]
 def store_published(
     engine: Engine, records: Iterable[Record], clock: Clock, kafka: KafkaSettings | None = None
 ) -> None:
-    """Stores each event once. The SLA service reports what it rejects, so here that is only logged.
+    """Stores the event of each record once. An invalid event is only logged, as the SLA service reports it.
 
-    Unless `records` are all that is unread, `kafka` is needed to look up a start that is not among them.
-    Raises like `read_topic`.
+    If `records` are not all the unread records, pass `kafka`, so that a subscription's start event can be
+    looked up in the topic. Raises the errors of `read_topic`.
     """
     # Where two producers' clocks differ, a change may seem older than the start that it follows.
     early: dict[str, list[_Published]] = defaultdict(list)
@@ -65,8 +65,8 @@ def store_published(
 
 
 def store_published_usage(engine: Engine, records: Iterable[Record], clock: Clock) -> None:
-    """Stores only the usage fees of other producers, for an installation whose subscriptions all start here.
-    Like the SLA service, it ignores a fee that was published before its subscription was entered."""
+    """Stores only the usage fees from other producers, for an installation that manages all subscriptions in
+    Garant. Like the SLA service, it ignores a fee that was published before its subscription was entered."""
     foreign = (one for one in merge_by_time(records) if _origin(one).stream != EVENT_OUTBOX.stream)
     fees = [(one.timestamp_ms, event) for one in foreign if isinstance(event := _decode(one), UsageCharged)]
     if not fees:
@@ -86,8 +86,8 @@ def _is_foreign_start(published: _Published) -> bool:
 
 
 def _store_new_starts(engine: Engine, starts: list[_Published], clock: Clock) -> bool:
-    """Stores the starts of an import in one transaction, as `record_event` would store each. Returns False,
-    and stores none, where one of them is no valid start of a new subscription."""
+    """Stores many start events in one transaction, as `record_event` would store each. Returns False and
+    stores nothing if any of them is invalid or is not for a new subscription."""
     accounts = {event.subscription: event.account for _, event in starts}
     if len(accounts) < len(starts):
         return False
@@ -114,7 +114,7 @@ def _store_new_starts(engine: Engine, starts: list[_Published], clock: Clock) ->
 def _store_each(
     engine: Engine, published: list[_Published], early: dict[str, list[_Published]], clock: Clock
 ) -> None:
-    """Stores events one by one. Those of a subscription that has not started wait for it in `early`."""
+    """Stores events one by one. An event waits in `early` until its subscription has started."""
     for record, event in published:
         if not _store(engine, record, event, clock):
             early[event.subscription].append((record, event))
@@ -125,8 +125,8 @@ def _store_each(
 
 
 def _read_from_start(kafka: KafkaSettings, early: Mapping[str, list[_Published]]) -> dict[str, list[Record]]:
-    """For each subscription whose start is in another partition than its `early` events: these, the start,
-    and what was published in between, which must not be stored after them and undo them."""
+    """Rereads the records of each subscription whose start is in another partition than its `early` events.
+    They span the start and the early events, so that no older event is stored after a newer one."""
     until = {id: max(record.timestamp_ms for record, _ in waiting) for id, waiting in early.items()}
     found, started_at = defaultdict[str, list[Record]](list), dict[str, int]()
     for record, event in read_earlier_events(kafka, until):
@@ -158,7 +158,7 @@ def _decode(record: Record) -> SubscriptionEvent | UsageCharged | None:
 
 
 def _store(engine: Engine, record: Record, event: SubscriptionEvent | UsageCharged, clock: Clock) -> bool:
-    """Returns False where the subscription has not started."""
+    """Stores one event. Returns False if it must wait, because its subscription has not started."""
     origin = _origin(record)
     if origin.stream == EVENT_OUTBOX.stream and _has_event(engine, origin.offset):
         return True
@@ -178,7 +178,7 @@ def _store(engine: Engine, record: Record, event: SubscriptionEvent | UsageCharg
 
 
 def _origin(record: Record) -> Origin:
-    """What the event is recognised by when it is published again; without that, where the record is."""
+    """Returns the event's deduplication key: its origin header, or else the record's Kafka position."""
     place = Origin(SUBSCRIPTION_EVENTS.name, record.partition, record.offset)
     try:
         origin = parse_origin(record.headers.get(ORIGIN, ""))

@@ -1,4 +1,4 @@
-"""Warnings that a customer has used most of a support quota, for whoever invoices support beyond it."""
+"""Stores warnings that a customer has used most of a support quota, so that staff can invoice the excess."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from shared.database import Clock, insert_missing, write_transaction
 
 
 def decode_warning(data: bytes) -> QuotaWarned | None:
-    """Decodes a warning or its end from a record of sla.quota. Returns None for the topic's other events, and
-    raises Undecodable for anything else."""
+    """Decodes a warning, or the withdrawal of a warning, from a record of sla.quota. Returns None for the
+    topic's other events, and raises Undecodable for anything else."""
     event = decode_emitted_event(data)
     if isinstance(event, QuotaOpened | QuotaChanged | QuotaUsed):
         return None

@@ -1,4 +1,4 @@
-"""The vendor's region. Billing reads its own copy of the profile, which holds while support is away."""
+"""Reads the vendor's region from billing's own copy of the profile, so it works while support is down."""
 
 from __future__ import annotations
 
@@ -26,7 +26,8 @@ def read_region(connection: Connection) -> RegionResponse:
 
 
 def check_terms_come_first(region: RegionResponse) -> None:
-    """Raises InvalidRequest where a subscription would fix a time zone that the vendor has not chosen."""
+    """Raises InvalidRequest if the vendor must publish terms before the first subscription. Otherwise that
+    subscription would permanently set a time zone that the vendor has not chosen."""
     if region.is_new and needs_own_terms(region.country, region.zone):
         raise InvalidRequest(
             "publish your terms first, in the console or with `garant terms publish`: a subscription under "

@@ -1,4 +1,4 @@
-"""The state of a subscription, which follows from its events: its price on a date, its terms and its end.
+"""A subscription's state as derived from its events: its price on a date, its billing periods and its end.
 
 This module reads no clock and no database.
 """
@@ -19,7 +19,7 @@ from shared.calendar import next_month, term_start
 from shared.terms.plans import change_plan, start_plans
 
 Term = tuple[date, date]
-"""The first date of a term, and the first date after it."""
+"""A billing period: its first date, and the first date after it."""
 
 
 class Subscription(Struct, frozen=True):
@@ -43,8 +43,8 @@ class Subscription(Struct, frozen=True):
         return TERM_MONTHS[self.started.term]
 
     def price_on(self, day: date) -> Amount:
-        """The price of a term (hundredths) on `day`. Of two changes for the same date the one recorded later
-        counts."""
+        """The price of a billing period on `day`, in hundredths. If two changes have the same date, the one
+        that was recorded later counts."""
         price = self.started.price
         for change in self._changes_by(day):
             price = change.price if isinstance(change.price, Amount) else price
@@ -65,7 +65,7 @@ class Subscription(Struct, frozen=True):
         return targets
 
     def plan_on(self, day: date) -> str | None:
-        """The plan on `day`, whether the terms have it or not; None: the base of the terms."""
+        """The plan on `day`, even if the terms lack it. None means the base terms."""
         plans = start_plans(self.started)
         for change in self.changes:
             plans = change_plan(plans, self.started.starts_on, change)
@@ -78,7 +78,7 @@ class Subscription(Struct, frozen=True):
 
     @property
     def has_plans(self) -> bool:
-        """Whether any of its events names a plan."""
+        """Whether any of the subscription's events names a plan."""
         return self.started.plan is not None or bool(self.plan_days)
 
     def _changes_by(self, day: date) -> list[SubscriptionChanged]:
@@ -97,17 +97,18 @@ class Subscription(Struct, frozen=True):
 
     @property
     def successor_days(self) -> tuple[date, ...]:
-        """The dates on which a successor may start: the last day of service, and the first day without. Both
-        are "the day on which it ends" to a customer."""
+        """The dates on which a successor subscription may start: the last day of service, and the day after
+        it. A customer may understand either as the end date."""
         if self.ends_on is None or self.ends_on == self.started.starts_on:
             return ()
         return self.ends_on - timedelta(days=1), self.ends_on
 
     def is_successor(self, other: Subscription) -> bool:
-        """Whether the customer moves on to `other` instead of leaving.
+        """Whether `other` replaces this subscription, so that the customer is not leaving.
 
-        `other` must be of the same account, start when this subscription ends, and really run. The two must
-        have a common target at some time, or both have none, as with support alone.
+        `other` must belong to the same account, start when this subscription ends, and run for at least a
+        day. The two must share a target at some time, or both have no targets, like support-only
+        subscriptions.
         """
         starts_on = other.started.starts_on
         is_sibling = other.id != self.id and other.started.account == self.started.account
@@ -122,10 +123,10 @@ class Subscription(Struct, frozen=True):
         return {target for day in days if self.runs_on(day) for target in self.targets_on(day)}
 
     def terms(self) -> Iterator[Term]:
-        """The terms of the subscription, oldest first; endless where it has no end.
+        """Yields the billing periods, oldest first. They never stop if the subscription has no end date.
 
-        Terms are counted from `starts_on`: one that began on 31 January begins on 28 February, then on 31
-        March.
+        Periods are counted from `starts_on`: after a start on 31 January, the next monthly periods begin on
+        28 February and 31 March.
         """
         index = 0
         start = self.started.starts_on
@@ -137,8 +138,8 @@ class Subscription(Struct, frozen=True):
 
 
 def apply_event(subscription: Subscription | None, event: SubscriptionEvent) -> Subscription:
-    """The subscription after `event`; `subscription` is None before it starts. Raises InvalidRequest where
-    the event makes no sense."""
+    """Returns the subscription after `event`. Pass None for a subscription that has not started. Raises
+    InvalidRequest if the event is invalid or contradicts the subscription."""
     match event:
         case SubscriptionStarted():
             if subscription is not None:

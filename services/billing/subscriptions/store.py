@@ -47,16 +47,16 @@ def record_event(
     is_published: bool = False,
     product: str = "",
 ) -> tuple[Subscription, bool]:
-    """Records `event` and adds it to the outbox. Returns the subscription after it, and whether the event
-    changed it.
+    """Records `event` and adds it to the outbox. Returns the resulting subscription, and whether it changed.
 
-    An event that is repeated changes nothing: one with the same idempotency key, an identical start or,
-    without a key, one that is identical to the subscription's last event. `product` and `invoice_from` (see
+    A repeated event changes nothing. It is a repeat if it has the same idempotency key, is an identical
+    start, or has no key and equals the subscription's last event. `product` and `invoice_from` (see
     `set_invoice_from`) are for a new subscription. `last_event` is the number of the last event that the
-    caller knows of, and `is_published` says that another system has published the event already. Raises
-    Conflict where the key or the id was used for something else, or there is a newer event, NotFound where
-    the subscription was never started, and InvalidRequest like `apply_event` and `check_plan`. What is
-    published already may have any plan.
+    caller has seen. `is_published` means that the event is already on Kafka, so its plan is not checked.
+
+    Raises Conflict if the key or id was used with other values, or an event is newer than `last_event`.
+    Raises NotFound if the subscription was never started, and InvalidRequest like `apply_event` and
+    `check_plan`.
     """
     with write_transaction(engine) as connection:
         lock_name(connection, event.subscription)
@@ -82,7 +82,7 @@ def record_event(
         before = fold_events(earlier) if earlier else None
         after = apply_event(before, event)
         if after == before and idempotency_key is None:
-            return after, False  # the same end again, or a withdrawal where nothing is cancelled
+            return after, False  # the end date is unchanged, or there is no cancellation to withdraw
         if not is_published and assigns_plan(before, event):
             check_plan(before, event, after, accepted_terms(connection))
         if before is None:
@@ -127,7 +127,7 @@ def _is_repeated(
                 f"{event.subscription} already exists with different values; change it, or use another ID"
             )
         return True
-    # An event with a key is stored even where it changes nothing, so that its repeat undoes no later one.
+    # An event with a key is stored even if it changes nothing, so that a retry cannot undo a later event.
     return key is None and bool(earlier) and earlier[-1] == event
 
 
@@ -158,8 +158,8 @@ _STARTS_OF_HELD = _STARTS.where(
 def list_events(
     connection: Connection, account: str, subscription: str | None, after: int, limit: int
 ) -> Sequence[Row[Any]]:
-    """The events after the number `after` of all subscriptions of an account, or of one, in order, each with
-    its author. Raises NotFound for an account that has none."""
+    """Lists an account's events with numbers above `after`, in order and with their authors. `subscription`
+    limits them to one subscription. Raises NotFound if the account has no subscription."""
     query = _EVENTS_OF_ACCOUNT
     if subscription is not None:
         query = query.where(_event.subscription == subscription)
@@ -187,13 +187,13 @@ def _decode(text: str) -> SubscriptionEvent:
 
 
 def find_subscription(connection: Connection, subscription: str) -> Subscription | None:
-    """The subscription; None where it was never started."""
+    """Returns the subscription, or None if it was never started."""
     events = read_events(connection, subscription)
     return fold_events(events) if events else None
 
 
 def read_subscription(connection: Connection, subscription: str) -> Subscription:
-    """The subscription. Raises NotFound where it was never started."""
+    """Returns the subscription. Raises NotFound if it was never started."""
     state = find_subscription(connection, subscription)
     if state is None:
         raise NotFound(f"no subscription {subscription}; see `garant subscription list`")
@@ -210,7 +210,7 @@ def read_subscriptions(connection: Connection, ids: Sequence[str] | None = None)
 
 
 def read_subscription_pages(connection: Connection, ids: Sequence[str]) -> Iterator[dict[str, Subscription]]:
-    """The subscriptions among `ids`, some hundred at a time."""
+    """Yields the subscriptions with these `ids`, a few hundred at a time."""
     for start in range(0, len(ids), MAX_IN_QUERY):
         yield read_subscriptions(connection, ids[start : start + MAX_IN_QUERY])
 
@@ -229,7 +229,7 @@ def find_successor(connection: Connection, subscription: Subscription) -> Subscr
 
 
 def select_with_event(kind: type[SubscriptionEvent]) -> Select[str]:
-    """The query for the subscriptions that have an event of this kind, and for any that merely mention it."""
+    """Selects the ids of subscriptions with an event of this kind. The text search may match others too."""
     c = subscription_events.c
     return select(c.subscription).where(c.event.contains(kind.__name__))
 
@@ -237,8 +237,8 @@ def select_with_event(kind: type[SubscriptionEvent]) -> Select[str]:
 def list_subscription_ids(
     connection: Connection, after: str = "", limit: int | None = None, account: str | None = None
 ) -> list[str]:
-    """The first `limit` ids of subscriptions after `after`, in order; only those of `account`, if given.
-    Raises NotFound for an account that has none."""
+    """Returns up to `limit` subscription ids that sort after `after`, in order. If `account` is given, only
+    its subscriptions are listed, and NotFound is raised if it has none."""
     query = _IDS if account is None else _IDS_OF_ACCOUNT
     ids = list(
         connection.scalars(
@@ -253,8 +253,8 @@ def list_subscription_ids(
 def list_on_plan(
     connection: Connection, plan: str | None, day: date, after: str, limit: int, account: str | None = None
 ) -> list[str]:
-    """Like `list_subscription_ids`, but only those that have `plan` on `day`, or on their first day if that
-    is later."""
+    """Like `list_subscription_ids`, but lists only the subscriptions that have `plan` on `day`, or on their
+    first day if that is later."""
     pages = read_subscription_pages(connection, list_subscription_ids(connection, after, None, account))
     every = (one for page in pages for one in page.values())
     return list(
@@ -263,14 +263,14 @@ def list_on_plan(
 
 
 def check_account(connection: Connection, account: str) -> None:
-    """Raises NotFound where `account` has no subscription."""
+    """Raises NotFound if `account` has no subscription."""
     c = subscriptions.c
     if connection.execute(select(c.account).where(c.account == account).limit(1)).first() is None:
         raise NotFound(f"account {account} has no subscription; see `garant subscription list`")
 
 
 def check_subscription(connection: Connection, subscription: str) -> None:
-    """Raises NotFound where `subscription` was never started, and no credit or warning names it either."""
+    """Raises NotFound if `subscription` was never started, and no credit or warning names it either."""
     for table in (subscriptions, ledger_entries, quota_warnings):
         c = table.c.subscription
         if connection.execute(select(c).where(c == subscription).limit(1)).first() is not None:
@@ -279,7 +279,7 @@ def check_subscription(connection: Connection, subscription: str) -> None:
 
 
 def read_invoice_from(connection: Connection, subscription: str) -> date | None:
-    """The date from which its terms are invoiced here; None where all of them are."""
+    """Returns the date from which Garant invoices the subscription, or None if no such date is set."""
     return connection.execute(
         select(invoice_starts.c.invoice_from)
         .where(invoice_starts.c.subscription == subscription)
@@ -289,8 +289,9 @@ def read_invoice_from(connection: Connection, subscription: str) -> date | None:
 
 
 def find_held_subscriptions(connection: Connection, subscription: str | None = None) -> set[str]:
-    """The subscriptions, or only this one, that are not invoiced before somebody sets from when: they may
-    have invoices that a restore has lost, or that another system has issued."""
+    """Returns the ids of the subscriptions that are not invoiced until someone sets their `invoice_from`
+    date. They may have invoices that a restore lost or another system issued. Pass `subscription` to check
+    only one."""
     rows = _STARTS_OF_HELD if subscription is None else _STARTS.where(_start.subscription == subscription)
     last = {row.subscription: row.invoice_from for row in connection.execute(rows)}
     return {id for id, invoice_from in last.items() if invoice_from is None}
@@ -299,8 +300,9 @@ def find_held_subscriptions(connection: Connection, subscription: str | None = N
 def hold_entered_again(
     connection: Connection, entered: Iterable[tuple[Subscription, date | None]], now: Instant
 ) -> None:
-    """Holds each new subscription whose first billing period to invoice began by the day of the last restore,
-    because its customer may have an invoice that was lost. `entered` has each with its `invoice_from`."""
+    """Holds the invoicing of each new subscription whose first billing period to invoice began by the day of
+    the last restore, as its invoice may have been lost. `entered` pairs subscriptions with their
+    `invoice_from`."""
     at = restores.c.restored_at
     if restored_at := connection.scalar(select(func.max(at)).where(at <= now)):
         day, holds = local_date(restored_at, accepted_terms(connection).zone), []
@@ -311,8 +313,8 @@ def hold_entered_again(
 
 
 def set_invoice_from(engine: Engine, subscription: str, invoice_from: date, clock: Clock) -> None:
-    """Sets from when `subscription` is invoiced here, because another system has invoiced the terms that
-    start before `invoice_from`. Does not change invoices that exist. Raises NotFound."""
+    """Sets the date from which Garant invoices `subscription`. Billing periods that start earlier are left to
+    another system. Existing invoices are not changed. Raises NotFound."""
     with write_transaction(engine) as connection:
         lock_name(connection, subscription)
         read_subscription(connection, subscription)

@@ -1,4 +1,4 @@
-"""Which subscriptions depend on a target: who is concerned when it is down."""
+"""Finds the targets that a subscription depends on, to show who is affected when a target is down."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from services.billing.subscriptions.state import Subscription
 
 
 def list_targets(subscription: Subscription, day: date, *, or_later: bool = False) -> tuple[str, ...]:
-    """The targets that it depends on, if it runs on `day`. With `or_later` also those of later days."""
+    """Returns the subscription's targets on `day`, if it runs then. `or_later` adds those of later days."""
     changes = (subscription.started.starts_on, *(one.effective_on for one in subscription.changes))
     days = [day, *(one for one in changes if or_later and one > day)]
     promised = (subscription.targets_on(one) for one in days if subscription.runs_on(one))

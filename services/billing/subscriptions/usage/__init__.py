@@ -1,1 +1,1 @@
-"""Usage fees: they raise the fee that credits are a share of, and are on no invoice of Garant."""
+"""Usage fees, which add to the fee from which credits are calculated. Garant does not invoice them."""

@@ -23,11 +23,13 @@ def usage_routes(engine: Engine, zone: str, clock: Clock, partitions: int) -> AP
 
     @routes.post("/usage", response_model=EnteredUsage)
     def enter(body: EnterUsage) -> dict[str, Any]:
-        """Sets the usage fees of months: all rows, or none. An amount replaces an earlier one, and
-        revises the credits. A repeated amount changes nothing. Garant's own invoices do not charge usage.
+        """Sets monthly usage fees. Either all rows are stored, or none. A new amount replaces the earlier one
+        and revises the credits, and a repeated amount changes nothing. Garant's own invoices do not charge
+        usage.
 
         Before the first usage fee, finish any upgrade of Garant, and make sure that your own consumers of
-        subscription.events know the event `UsageCharged`."""
+        subscription.events know the event `UsageCharged`.
+        """
         return {"rows": enter_usage(engine, body, local_date(clock(), zone), clock, partitions)}
 
     @routes.get("/usage", responses=PAGED, response_model=list[UsageFee])
@@ -49,8 +51,9 @@ def usage_routes(engine: Engine, zone: str, clock: Clock, partitions: int) -> AP
 
     @routes.get("/missing-usage")
     def list_missing() -> list[UsageMonth]:
-        """Lists the months that were missed or earned a credit and have no usage fee, although their
-        subscription had usage before. Once any usage fee is entered, a price of 0 counts as that."""
+        """Lists the months that lack an expected usage fee, and that missed the uptime promise or earned a
+        credit. A fee is expected if the subscription had usage before, or if its price is 0 and you enter
+        usage at all."""
         with read_transaction(engine) as connection:
             return list_missing_usage(connection, local_date(clock(), zone))
 

@@ -1,7 +1,7 @@
 """Finds the months whose credits may be too low, because nobody has entered their usage fee.
 
 A subscription is expected to have usage in a period if it had a usage fee above 0 before the period's end.
-Once the vendor has entered any usage fee, that also holds for every month in which its price is 0.
+Once the vendor has entered any usage fee, usage is also expected in every month with a price of 0.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from shared.terms.versions import TermsVersions
 MAX_USAGE_WAIT_MS = 10 * DAY
 """How long an email waits for a usage fee."""
 _MAX_REVISION_WAIT_MS = HOUR
-"""A usage fee does not always revise a credit, and the SLA service does not say so if it revises none."""
+"""How long to wait for a new usage fee to revise a credit. The SLA service is silent if it revises none."""
 
 CreditPeriod = tuple[str, CalendarPeriod]
 """A subscription, and a period whose usage fees count for some of its credits."""
@@ -65,7 +65,7 @@ class _NeededFee(NamedTuple):
 
 
 def list_missing_usage(connection: Connection, today: date) -> list[UsageMonth]:
-    """Past months of service without a usage fee, in periods that were missed or earned a credit."""
+    """Lists past months without a usage fee, in periods that missed their uptime or earned a credit."""
     missing = {
         (one.subscription.id, one.month): one.subscription.started.account
         for one in _find_needed_fees(connection, _MAY_HAVE_USAGE)
@@ -78,9 +78,9 @@ def list_missing_usage(connection: Connection, today: date) -> list[UsageMonth]:
 
 
 def find_awaited_usage(connection: Connection, ids: Collection[str], now: int) -> dict[CreditPeriod, int]:
-    """Returns the periods of the subscriptions `ids` whose credits have yet to be computed with a usage fee,
-    each with the time to look again (ms). The fee is missing, or it was just entered and its revision is not
-    booked yet. The running month counts too."""
+    """Finds the periods of the subscriptions `ids` whose credits still await a usage fee, and maps each to
+    the time to check again (ms). A credit waits if the fee is missing, or if it was just entered and the
+    revised credit is not booked yet. The current month counts too."""
     awaited: dict[CreditPeriod, int] = {}
     for subscription, period, _, revised_at, fee in _find_needed_fees(connection, list(ids)):
         if fee is None:  # `store_usage` wakes the emails sooner
@@ -91,7 +91,7 @@ def find_awaited_usage(connection: Connection, ids: Collection[str], now: int) -
 
 
 def usage_period(subscription: str, cause: str, period: str, zone: str) -> CreditPeriod | None:
-    """Returns the period whose usage fees count for a credit. No usage fee revises a goodwill credit."""
+    """Returns the subscription and period whose usage fees count for a credit. It is None for goodwill."""
     if cause == "goodwill" or (day := credit_day(period, zone)) is None:
         return None
     return subscription, CalendarPeriod(month_of(day), period_length(period))
@@ -131,8 +131,8 @@ def _is_free(subscription: Subscription, month: date) -> bool:
 def _find_earning_periods(
     closed: Any, subscription: Subscription, versions: TermsVersions
 ) -> Iterator[CalendarPeriod]:
-    """Yields the periods that may earn a credit according to a closed month. A credit of 0 is in no ledger,
-    so at a price of 0 a month also counts if its downtime would suffice for an outage's credit."""
+    """Yields the periods that may earn a credit, judging by a closed month. A credit of 0 is not in the
+    ledger, so at a price of 0 a month also counts if it has enough downtime for an outage credit."""
     month = CalendarPeriod(closed.month, "month")
     period, figures = read_longer_period(closed) or (month, closed)
     terms = terms_on(subscription, closed.month, versions).terms

@@ -47,8 +47,8 @@ def _lock_fees(
 
 
 def store_usage(connection: Connection, events: Sequence[UsageCharged], now: int) -> bool:
-    """Stores the amounts that apply after `events`, by the SLA service's rule: the latest `at`, and of equal
-    ones the later event. Returns False if it skipped an event whose account has no such subscription."""
+    """Stores each month's usage fee from `events`. As in the SLA service, the latest `at` wins, and the later
+    event breaks a tie. Returns False if it skipped an event whose account has no such subscription."""
     ids, c = {event.subscription for event in events}, subscriptions.c
     owners = dict(connection.execute(select(c.subscription, c.account).where(c.subscription.in_(ids))).all())
     valid = [event for event in events if owners.get(event.subscription) == event.account]
@@ -68,8 +68,8 @@ def store_usage(connection: Connection, events: Sequence[UsageCharged], now: int
 
 
 def _wake_emails(connection: Connection, accounts: Collection[str], now: int) -> None:
-    """Makes the emails due that may be waiting for these accounts' usage. An email that is due within five
-    minutes is left alone, because another instance may be sending it."""
+    """Reschedules these accounts' emails for now, as they may be waiting for a usage fee. An email that is
+    due within five minutes is left alone, because another instance may be sending it."""
     for queue in (statement_queue, credit_queue):
         is_asleep = queue.c.account.in_(accounts), queue.c.next_attempt_at > now + 5 * MINUTE
         connection.execute(update(queue).where(*is_asleep).values(next_attempt_at=now))
