@@ -17,12 +17,12 @@ from shared.web.paging import PAGED, CutPage
 
 
 def transfer_routes(engine: Engine, clock: Clock) -> APIRouter:
-    """Lists and retries transfers. `credit_routes` includes them, under its tag."""
+    """Returns the routes that list and retry transfers. `credit_routes` includes them under its own tag."""
     routes = APIRouter()
 
     @routes.get("/transfers", responses=PAGED, response_model=list[TransferResponse])
     def transfers(page: Annotated[TransferQuery, Query()], cut: CutPage) -> Sequence[Row[Any]]:
-        """Lists the credits that a connector transfers to another billing system, and what hinders it."""
+        """Lists the credits that a connector transfers to another billing system, with any problems."""
         with read_transaction(engine) as connection:
             rows = list_transfers(
                 connection, page.after, page.limit + 1, waiting=page.waiting, only_problems=page.only_problems
@@ -31,7 +31,7 @@ def transfer_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.post("/transfers/retry")
     def retry(body: RetryTransfers) -> RetriedResponse:
-        """Has the other billing system asked about credits now, rather than when it is their turn."""
+        """Retries the transfer of one credit, or all transfers with a problem, ahead of their schedule."""
         due_at = clock() if body.credit is None else ASKED_FOR
         return RetriedResponse(transfers=retry_transfers(engine, due_at, body.credit))
 

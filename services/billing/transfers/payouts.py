@@ -1,5 +1,5 @@
-"""Payouts by hand beside the documents of another billing system: the customer gets each part of a credit
-from one of the two, and the ledger books it once."""
+"""Reconciles manual payouts with the invoices and credit notes of another billing system, so that the
+customer gets each part of a credit only once, and the ledger books it once."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ from services.billing.transfers.connectors.connector import (
 from shared.database import read_transaction
 
 _CLOCK_SKEW_MS = MINUTE
-"""A payout may lead to a credit note for the rest within seconds, by another system's clock."""
+"""The allowance for another system's clock, as a credit note for the rest may follow a payout in seconds."""
 
 
 def sum_paid_by_hand(subscription: object, credit: object) -> Select[Any]:
-    """The query for what people have paid out of a credit."""
+    """Builds the query for the total amount of a credit that staff have paid out by hand."""
     c, undo = ledger_entries.c, ledger_entries.alias().c
     undos = select(undo.sequence).filter_by(subscription=c.subscription).correlate(ledger_entries)
     is_undone = undos.where(undo.settlement_key == UNDONE + c.settlement_key).exists()
@@ -39,7 +39,8 @@ def sum_paid_by_hand(subscription: object, credit: object) -> Select[Any]:
 
 
 def amount_to_book(engine: Engine, line: CreditLine, placed: PlacedCredit) -> Amount:
-    """What an issued document has settled. Raises CreditWaits where it gives more than was ever granted."""
+    """Returns the amount to book as settled by the issued document in `placed`, allowing for manual payouts.
+    Raises CreditWaits if the document deducts more than the credit was ever worth."""
     c, paid = ledger_entries.c, sum_paid_by_hand(line.subscription, line.credit)
     if placed.issued_at is not None:
         paid = paid.where(c.booked_at > placed.issued_at + _CLOCK_SKEW_MS)
@@ -48,7 +49,7 @@ def amount_to_book(engine: Engine, line: CreditLine, placed: PlacedCredit) -> Am
         of_credit = c.subscription == line.subscription, c.credit == line.credit
         highest = connection.scalar(select(func.max(c.total)).where(*of_credit)) or 0
     if placed.amount > highest:
-        if by_hand and not line.amount:  # a person has dealt with this document, and recorded that
+        if by_hand and not line.amount:  # staff have already handled this document, and recorded a payout
             return Amount(0)
         dated = f" --document-date {placed.document_date}" if placed.document_date else ""
         raise CreditWaits(
@@ -58,14 +59,14 @@ def amount_to_book(engine: Engine, line: CreditLine, placed: PlacedCredit) -> Am
             f"{format_amount(line.amount or highest)} --key '{line.reference}' --document {placed.document}"
             f"{dated}`"
         )
-    if by_hand and placed.needs_payout:  # that was this document's money, not more on top
+    if by_hand and placed.needs_payout:  # the manual payout was this document's money, not an extra payment
         return Amount(min(max(placed.amount - by_hand, 0), line.amount))
     return placed.amount
 
 
 def check_payout(engine: Engine, connector: Connector, line: CreditLine, *, is_ended: bool) -> None:
-    """Raises InvalidRequest where the other system gives the customer the money itself, or cannot say.
-    Changes nothing there."""
+    """Checks that a manual payout would not pay the customer twice. Raises InvalidRequest if the other system
+    already gives the customer the money, or cannot be asked. Changes nothing in that system."""
     try:
         for placed in (one for one in connector.find(line) if one.document is not None):
             if not amount_to_book(engine, line, placed):
@@ -85,7 +86,7 @@ def check_payout(engine: Engine, connector: Connector, line: CreditLine, *, is_e
             raise InvalidRequest(
                 f"{placed.document} {state}; do not pay that out again. Nothing was recorded"
             )
-    except CreditWaits:  # it takes a person, and this is what they have done
+    except CreditWaits:  # the credit needs manual action, and this payout is that action
         return
     except (SystemFailed, SystemUnreachable) as error:
         raise InvalidRequest(

@@ -1,7 +1,7 @@
-"""When another billing system is asked about a credit again.
+"""Schedules when billing next checks a credit in another billing system.
 
-Every 15 minutes, unless the system rations its reads. Whatever billing itself learns, such as a correction or
-the end of the subscription, makes a transfer due at once; it may then wait for a quiet period.
+Checks run every 15 minutes, unless the system limits its reads. A change in billing, such as a correction or
+the end of the subscription, makes a transfer due at once, though it may then wait for a quiet period.
 """
 
 from __future__ import annotations
@@ -29,25 +29,25 @@ CHECK_EVERY_MS = 15 * MINUTE
 ASKED_FOR = Instant(1)
 """The `next_attempt_at` of a transfer that a person has asked for: it comes first, even in a quiet period."""
 _LONGEST_WAIT_MS = 7 * DAY
-"""An invoice may come out of turn, after an upgrade for example."""
+"""The longest wait between checks, because an invoice may come early, for example after an upgrade."""
 
 
 def wait_for_invoice(due_at: Instant | None, now: Instant) -> int:
-    """How long to wait (ms) for an invoice that is due at `due_at`: until then, and afterwards as long as it
-    is late, so that each wait doubles."""
+    """Returns how long to wait (ms) for an invoice that is due at `due_at`. The first wait lasts until then.
+    A late invoice is awaited for as long as it is already late, so each wait doubles."""
     return DAY if due_at is None else min(max(abs(due_at - now), HOUR), _LONGEST_WAIT_MS)
 
 
 def wait_after_problem(transfer: Row[Any], now: Instant) -> int:
-    """How long to wait (ms) after a problem: while it lasts, twice as long as before, up to a day."""
+    """Returns the wait (ms) after a problem. It doubles while the problem lasts, up to a day."""
     if transfer.problem is None or transfer.checked_at is None:
         return CHECK_EVERY_MS
     return int(back_off(now - transfer.checked_at, CHECK_EVERY_MS, DAY))
 
 
 def wake_transfers(engine: Engine, connector: Connector, now: Instant) -> None:
-    """Makes those transfers due whose subscription has changed since they were checked, or whose customer has
-    a new invoice, or which another system than this one has made wait."""
+    """Makes waiting transfers due now if their subscription has changed since the last check, their customer
+    has a new invoice, or their long wait was scheduled for a different billing system."""
     c, event = credit_transfers.c, subscription_events.c
     changed = select(event.sequence).where(
         event.subscription == c.subscription, event.recorded_at >= c.checked_at, IS_NOT_USAGE
@@ -71,7 +71,7 @@ def wake_transfers(engine: Engine, connector: Connector, now: Instant) -> None:
 
 
 def retry_transfers(engine: Engine, now: Instant, credit: str | None = None) -> int:
-    """Makes the open transfer of `credit` due, or else all that have a problem. Returns how many."""
+    """Makes the open transfer of `credit` due, or all with a problem if it is None. Returns their count."""
     c = credit_transfers.c
     chosen = c.problem.is_not(None) if credit is None else c.credit == credit
     return update_transfers(engine, chosen, next_attempt_at=now)

@@ -12,9 +12,9 @@ from services.billing.tables import batch_lines, credit_transfers, invoices, led
 from services.billing.transfers.payouts import sum_paid_by_hand
 
 NO_CONNECTOR = "api"
-"""The `system` of a transfer that no connector has: only a call of the API settles it."""
+"""The `system` of a transfer that no connector handles, so that only an API call settles it."""
 IS_BATCHED = select(batch_lines).where(IS_OPEN, batch_lines.c.credit == credit_transfers.c.credit).exists()
-"""Whether an open batch has a transfer's credit. Nobody else is then asked to deduct it."""
+"""The SQL condition that a transfer's credit is in an open batch, and so must not be deducted elsewhere."""
 IS_TO_DEDUCT = and_(
     credit_transfers.c.next_attempt_at.is_not(None), credit_transfers.c.amount > 0, ~IS_BATCHED
 )
@@ -32,7 +32,7 @@ def list_transfers(
     waiting: bool | None = None,
     only_problems: bool = False,
 ) -> Sequence[Row[Any]]:
-    """Transfers by their number; only those that are still to be deducted (`waiting`), or only the others."""
+    """Lists transfers by number. `waiting` filters them by whether they are still to be deducted."""
     c = credit_transfers.c
     query = select(credit_transfers).where(c.number > after).order_by(c.number).limit(limit)
     if waiting is not None:
@@ -46,8 +46,8 @@ def list_transfers(
 
 
 def list_deducted(connection: Connection) -> list[Row[Any]]:
-    """The transfers that an issued document has deducted, each with what the ledger has as `deducted`, and
-    what was paid out of its credit `by_hand`."""
+    """Lists the transfers that an issued document has deducted. Each row also has `deducted`, the amount in
+    the ledger, and `by_hand`, the amount of its credit that was paid out manually."""
     c, entry = credit_transfers.c, ledger_entries.c
     same = and_(entry.subscription == c.subscription, entry.credit == c.credit, entry.document == c.document)
     deducted = select(-func.sum(entry.amount)).where(same).correlate(credit_transfers).scalar_subquery()
@@ -67,8 +67,9 @@ def list_handed_over(connection: Connection) -> Sequence[Row[Any]]:
 
 
 def count_untraced(connection: Connection) -> int:
-    """How many deductions by documents of other systems belong to no transfer: they were settled under
-    another id than the reference, or booked again after a restore for an invoice that nobody recorded."""
+    """Counts the deductions by other systems' documents that match no transfer. These were settled under an
+    id other than the transfer's reference, or rebooked after a restore for an invoice that nobody
+    recorded."""
     c, entry = credit_transfers.c, ledger_entries.c
     same = entry.subscription == c.subscription, entry.credit == c.credit, entry.document == c.document
     recorded = invoices.c.number == entry.document, invoices.c.subscription == entry.subscription
@@ -83,7 +84,7 @@ def count_untraced(connection: Connection) -> int:
 
 
 def count_problems(connection: Connection) -> int:
-    """How many credits the other system does not have as it should, because of a problem."""
+    """Counts the open transfers that have a problem."""
     c = credit_transfers.c
     query = select(func.count()).where(c.problem.is_not(None), c.next_attempt_at.is_not(None))
     return connection.execute(query).scalar_one()
@@ -97,12 +98,11 @@ def count_to_deduct(connection: Connection) -> tuple[int, int]:
 
 
 def read_problem(connection: Connection, credit: str) -> str | None:
-    """Why the other system does not have a credit as it should, if there is a reason."""
+    """Returns the problem of the credit's open transfer, or None if there is none."""
     c = credit_transfers.c
     return connection.scalar(select(c.problem).where(c.credit == credit, c.next_attempt_at.is_not(None)))
 
 
 def read_references(connection: Connection, subscriptions: Collection[str]) -> dict[str, str]:
-    """The reference of each credit of these subscriptions that is still to be deducted, by the credit's
-    id."""
+    """Maps the id of each credit of these subscriptions that is still to be deducted to its reference."""
     return dict(connection.execute(_REFERENCES, {"ids": list(subscriptions)}).all())

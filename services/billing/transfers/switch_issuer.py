@@ -22,13 +22,13 @@ from shared.database import Clock, insert_all, read_transaction, write_transacti
 
 
 def switch_issuer(engine: Engine, rules: InvoicingRules, clock: Clock, *, invoiced_here: bool) -> None:
-    """Stores the choice. Raises Conflict where a credit could be lost or deducted twice."""
+    """Stores who issues the invoices. Raises Conflict if a credit could be lost or deducted twice."""
     if rules.is_issuer_fixed:
         raise Conflict("GARANT_BILLING_INVOICED_BY says who issues the invoices; change or unset it")
     with read_transaction(engine) as connection:
         rules = with_chosen_issuer(connection, rules)
     if rules.credits_only:
-        plan_transfers(engine, clock)  # credits since the last round count too
+        plan_transfers(engine, clock)  # include the credits that were booked since the last round
     with write_transaction(engine) as connection:
         lock_invoices(connection)
         rules, today = with_chosen_issuer(connection, rules), local_date(clock(), rules.zone)
@@ -44,7 +44,7 @@ def switch_issuer(engine: Engine, rules: InvoicingRules, clock: Clock, *, invoic
 
 
 def _take_over(connection: Connection, today: date, now: int) -> None:
-    """Leaves the billing periods that have begun to the other system, so that nobody pays twice."""
+    """Makes Garant invoice only the billing periods that have not begun, so that no customer pays twice."""
     refuse_open_batches(connection, "first settle or cancel it")
     if handed_over := list_transfers(connection, 0, 1, waiting=True) or list_handed_over(connection):
         raise Conflict(

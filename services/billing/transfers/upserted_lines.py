@@ -15,16 +15,16 @@ from services.billing.transfers.schedule import CHECK_EVERY_MS
 from shared.database import read_transaction
 
 _REMOVE_WITHIN_MS = 31 * DAY
-"""A webhook that begins to upsert does not get a call for each line of past years."""
+"""How long after closing a transfer's line is still removed, so a webhook gets no calls about past years."""
 _transfer = credit_transfers.c
 
 
 def open_line(connection: Connection, balance: CreditBalance, now: Instant, **values: object) -> None:
-    """Makes a credit's one unsettled transfer due, with the columns in `values`.
+    """Makes the credit's single unsettled transfer due, and sets the columns in `values`.
 
-    That is its last transfer under whose reference nothing was settled, or else the first unused one of
-    `CREDIT#1`, `CREDIT#1.2` and so on. So neither a hold, nor a fall to zero, nor a restore gives the credit
-    a second line.
+    It reuses the latest transfer under whose reference nothing was settled. Otherwise it creates one with the
+    first unused reference of `CREDIT#1`, `CREDIT#1.2` and so on. This way a credit never gets a second line
+    after a hold, a drop to zero or a restore.
     """
     of_credit = {name: getattr(balance, name) for name in ("account", "subscription", "credit", "currency")}
     stored = connection.execute(select(credit_transfers).filter_by(**of_credit).order_by("number")).all()

@@ -61,7 +61,7 @@ def credit_batch_routes(
     *,
     has_connector: bool,
 ) -> APIRouter:
-    """Builds the routes. With a connector no batch is made, but an earlier one can still be finished."""
+    """Builds the routes for batches. With a connector, open batches can be finished but no new ones made."""
     routes = APIRouter(prefix="/credit-batches", tags=["credits"])
     unplanned = ChangeCache[list[str]]()
 
@@ -96,8 +96,8 @@ def credit_batch_routes(
 
     @routes.get("/next", response_model=CreditsToBatch)
     def list_credits(query: Annotated[BatchQuery, Query()]) -> dict[str, Any]:
-        """Brings the credits to deduct up to date, and lists as many as fit into a batch, with the totals of
-        all that are in none."""
+        """Lists the credits for the next batch, after bringing them up to date. The totals cover all credits
+        that are not in a batch yet, even if they do not fit into one."""
         with read_transaction(engine) as connection:
             available = is_available(connection)
             has_jumped = read_clock_jump(connection, clock(), rules.clock_jump_hours)
@@ -139,7 +139,7 @@ def credit_batch_routes(
 
     @routes.post("", status_code=201, response_model=BatchDetails)
     def make(body: MakeBatch, response: Response) -> dict[str, Any]:
-        """Freezes credits in a batch. If an amount has changed, no batch is made (409)."""
+        """Makes a batch that freezes the credits' amounts. If an amount has changed, it fails (409)."""
         with read_transaction(engine) as connection:
             if not is_available(connection):
                 raise Conflict("batches need another system that issues the invoices, and no connector")
@@ -181,13 +181,13 @@ def credit_batch_routes(
 
     @routes.post("/{batch}/settlement", status_code=201, response_model=BatchDetails)
     def settle(batch: AnyId, body: SettleBatch, response: Response) -> dict[str, Any]:
-        """Books each line as deducted by its credit note. A repeat finishes what was interrupted."""
+        """Books each line as deducted by its credit note. If interrupted, it can safely be repeated."""
         return answer(batch, settle_batch(engine, batch, clock, body.rejected), response)
 
     @routes.post("/{batch}/cancellation", status_code=201, response_model=BatchDetails)
     def cancel(batch: AnyId, body: CancelBatch, response: Response) -> dict[str, Any]:
-        """Returns the credits of a batch to the list. A batch that stays imported must be settled instead.
-        With the reason "deleted", settled lines are reversed."""
+        """Cancels a batch, so that its credits are to be deducted again. If its credit notes remain in the
+        other system, settle the batch instead. With the reason "deleted", settled lines are reversed."""
         step = reverse_batch if body.reason == "deleted" else cancel_batch
         return answer(batch, step(engine, batch, clock, body.lines or None), response)
 
@@ -202,8 +202,8 @@ def _add_up(rows: Sequence[Row[Any]]) -> dict[str, int]:
 
 
 def _read_options(connection: Connection, lines: Sequence[Row[Any]]) -> ImportOptions:
-    """Returns the options of the batch's last download, or else those of the latest batch. A tax rate is
-    taken over only between batches that have one and the same currency."""
+    """Returns the options of the batch's last download, or else those of the latest batch. The tax rate is
+    copied only from a batch with the same single currency."""
     last = select(_line.options).where(_line.options.is_not(None)).order_by(_line.made_at.desc()).limit(1)
     foreign = select(_line.batch).where(or_(*(_line.currency != one for one in _add_up(lines))))
     latest, alike = (

@@ -30,7 +30,7 @@ _COLUMNS = {
     "csv": "number=number date=date account=account customer=customer subscription=subscription "
     "credit=credit text=text amount=amount currency=currency",
 }
-"""The headings of each format, each with the value that its column gets. The other columns stay empty."""
+"""The columns of each format, as `Heading=value`. A column without `=value` stays empty."""
 _REQUIRED = {"xero": ("notation", "account_code", "tax"), "quickbooks": ("notation",), "csv": ()}
 _MAX_QUICKBOOKS_NOTES = 100
 FORMULA = re.compile(r"(?=\s*[=+\-@＝＋－＠])")
@@ -39,8 +39,8 @@ FORMULA = re.compile(r"(?=\s*[=+\-@＝＋－＠])")
 def choose_taxes(
     countries: Mapping[str, str], named: Mapping[str, str], options: ImportOptions
 ) -> dict[str, str]:
-    """Returns the tax rate of each account in `countries`: the rate `named` for its country, or that of the
-    `options` if its country is unknown. Raises InvalidRequest if the import needs a rate that is missing."""
+    """Returns the tax rate of each account in `countries`: its country's rate in `named`, or `options.tax` if
+    its country is unknown. Raises InvalidRequest if the import needs a rate that is missing."""
     taxes = {account: named.get(code, "") if code else options.tax for account, code in countries.items()}
     # QuickBooks needs no tax codes from a vendor who charges no tax, and otherwise one on every line.
     is_needed = options.format == "xero" or (options.format == "quickbooks" and any(taxes.values()))
@@ -60,9 +60,9 @@ def write_file(
     options: ImportOptions,
     taxes: Mapping[str, str] | None = None,
 ) -> tuple[str, bytes]:
-    """Returns the name and content of the file. What is too long for one import comes as a ZIP of several
-    files. `names` has the customers' names by account, and `taxes` their tax rates if not all get that of
-    the `options`. Raises InvalidRequest for what an import lacks."""
+    """Returns the file's name and content. A batch that is too long for one import becomes a ZIP of several
+    files. `names` and `taxes` map accounts to customer names and tax rates, which default to `options.tax`.
+    Raises InvalidRequest if the format needs an option or a name that is missing."""
     taxes = taxes or {one.account: options.tax for one in lines}
     given = options.model_dump() | {"tax": all(taxes.values())}
     if missing := [name for name in _REQUIRED[options.format] if not given[name]]:
@@ -104,5 +104,6 @@ def _write_csv(
 
 
 def _guard(text: str, is_plain: bool) -> str:
-    """An import keeps the apostrophe, so there only a formula gets one, and not an account code like 090."""
+    """Prefixes an apostrophe to text that a spreadsheet would misread. Xero and QuickBooks would import the
+    apostrophe, so in their formats only a formula gets one, and not an account code like 090."""
     return as_text_cell(text) if is_plain else f"'{text}" if FORMULA.match(text) else text

@@ -1,5 +1,6 @@
-"""Makes, settles and cancels batches. A line freezes an amount, and the ledger changes only when the line is
-settled. What the credit has gained or lost by then is planned like any later revision."""
+"""Makes, settles and cancels batches. Each line freezes a credit's amount, and the ledger changes only when
+the line is settled. If the credit has changed by then, the difference is transferred like any later
+revision."""
 
 from __future__ import annotations
 
@@ -27,7 +28,7 @@ from shared.calendar import local_date
 from shared.database import Clock, lock_names, read_transaction, write_transaction
 
 _MAX_TEXT = 900
-"""The text and the number must fit into the `reason` of an event."""
+"""The maximum length of a line's text, which must fit into an event's `reason` with the line's number."""
 _line, _transfer, _entry = batch_lines.c, credit_transfers.c, ledger_entries.c
 
 
@@ -60,9 +61,8 @@ def refuse_open_batches(connection: Connection, advice: str) -> None:
 def make_batch(
     engine: Engine, credits: Mapping[str, Amount], key: str, zone: str, clock: Clock
 ) -> tuple[str, bool]:
-    """Freezes the `credits` in a batch. Returns its id, and False if the same `key` has made it before.
-
-    Raises Conflict unless exactly the amount in `credits` (hundredths) is to be deducted of each."""
+    """Makes a batch of the `credits`. Returns its id and whether it is new, which it is not for a repeated
+    `key`. Raises Conflict if an amount in `credits` (hundredths) differs from the credit's open amount."""
     plan_transfers(engine, clock)
     chosen = select(credit_transfers).where(IS_TO_DEDUCT, _transfer.credit.in_(credits))
     with read_transaction(engine) as connection:
@@ -107,8 +107,8 @@ def _choose_lines(connection: Connection, batch: str, numbers: Collection[str] |
 
 
 def cancel_batch(engine: Engine, batch: str, clock: Clock, numbers: Collection[str] | None = None) -> bool:
-    """Returns the credits of a batch's open lines, or of its credit notes `numbers`, to the list. Returns
-    whether that changed anything. Raises NotFound, and Conflict for what is settled."""
+    """Cancels the batch's open lines, or only the credit notes `numbers`, so that their credits are to be
+    deducted again. Returns whether anything changed. Raises NotFound, and Conflict for settled lines."""
     with write_transaction(engine) as connection:
         lock_names(connection, {one.subscription for one in read_lines(connection, batch)})
         lines = _choose_lines(connection, batch, numbers)
@@ -125,8 +125,8 @@ def cancel_batch(engine: Engine, batch: str, clock: Clock, numbers: Collection[s
 
 
 def reverse_batch(engine: Engine, batch: str, clock: Clock, numbers: Collection[str] | None = None) -> bool:
-    """Like `cancel_batch`, but first books the reversal of each settled line, whose credit note was deleted
-    or voided. A repeat finishes what was interrupted."""
+    """Like `cancel_batch`, but first reverses each settled line, because its credit note was deleted or
+    voided. If interrupted, it can safely be repeated."""
     # The count makes the key new if a person has booked the same credit note again after a reversal.
     of_note = _entry.subscription == _line.subscription, _entry.document == _line.number
     query = select(batch_lines, select(func.count()).where(*of_note).scalar_subquery().label("entries"))
@@ -148,9 +148,9 @@ def reverse_batch(engine: Engine, batch: str, clock: Clock, numbers: Collection[
 
 
 def settle_batch(engine: Engine, batch: str, clock: Clock, rejected: Collection[str] = ()) -> bool:
-    """Books each open line as deducted by its credit note, and cancels the credit notes with the numbers in
-    `rejected`. A repeat finishes what was interrupted. Returns whether anything changed. Raises NotFound, and
-    Conflict for a cancelled batch."""
+    """Books each open line as deducted by its credit note, and cancels the credit notes whose numbers are in
+    `rejected`. If interrupted, it can safely be repeated. Returns whether anything changed. Raises NotFound,
+    and Conflict for a cancelled batch."""
     has_changed = cancel_batch(engine, batch, clock, rejected)
     # A person may have given the reference to a payout, which leaves the transfer open.
     keys = _entry.settlement_key.in_([_transfer.reference, UNDONE + _transfer.reference])

@@ -1,7 +1,7 @@
-"""What billing asks of another billing system: to deduct a credit from its next invoice, or to issue a credit
-note, and to say what became of it.
+"""The interface to another billing system, which deducts a credit from its next invoice or issues a credit
+note, and reports the credit's state.
 
-A connector keeps nothing. Whatever happened before, it finds a credit by its reference.
+A connector keeps no state. It always finds a credit by its reference, whatever happened before.
 """
 
 from __future__ import annotations
@@ -17,18 +17,17 @@ from garant.money import Amount
 from garant.time import Instant
 
 Call = Literal["deduct", "credit-note"]
-"""What another system was asked for: `put_on_next_invoice` or `issue_credit_note`."""
+"""The kind of call made to another system: `put_on_next_invoice` or `issue_credit_note`."""
 
 
 class CreditLine(Struct, frozen=True):
-    """A credit as the other system should have it, net of VAT. `amount` (hundredths) is never below zero; 0
+    """A credit as the other system should have it, net of VAT. `amount` (hundredths) is never negative, and 0
     removes the line.
 
-    Accounts and subscriptions have the ids that the other system gave them. `service_date` is the date whose
-    rate of VAT applies, and `revision` the credit's last one. `written` is the amount that the other system
-    last accepted, if any, and `unanswered` a call since then of which nobody knows whether it arrived.
-    `waiting_since` is when the credit got this amount, and `price` what a term of the subscription cost on
-    the service date.
+    `account` and `subscription` are the other system's ids. `service_date` decides the VAT rate, and `price`
+    is what a billing period cost on that date. `revision` is the credit's latest revision, and
+    `waiting_since` is when the credit got this amount. `written` is the amount that the other system last
+    accepted, if any. `unanswered` is a later call that may or may not have arrived.
     """
 
     reference: str
@@ -45,15 +44,15 @@ class CreditLine(Struct, frozen=True):
     waiting_since: Instant | None = None
     price: Amount | None = None
     granted_text: str = ""
-    """`text` with the figures of the last revision, and without the product's name. No later correction or
-    renaming changes it."""
+    """A version of `text` with the last revision's figures and without the product's name, so that no later
+    correction or renaming changes it."""
     decisions: int = 0
     """How often a decline or an undone settlement has changed the credit. Unlike other changes, these can
     bring back an earlier amount within one revision."""
     needs_credit_note: bool = False
     """Whether there is an amount that no invoice will deduct, because the subscription has ended."""
     call_id: str = ""
-    """Set if the system must not take this call for a repeat of an earlier one with the same content."""
+    """A unique id for this call, set if the system must not mistake it for an earlier, identical call."""
     zone: str = "UTC"
     """The vendor's time zone, for a system that dates its documents with an instant."""
     document_dates: tuple[date, date] = (date.min, date.max)
@@ -61,20 +60,23 @@ class CreditLine(Struct, frozen=True):
 
 
 class _Dated(Struct, frozen=True, kw_only=True):
-    """A keyword-only field comes last, so the fields of `PlacedCredit`'s subclasses keep their positions."""
+    """Makes `document_date` keyword-only, so that `PlacedCredit`'s subclasses keep their field order."""
 
     document_date: date | None = None
 
 
 class PlacedCredit(_Dated, frozen=True):
-    """What the other system has under a reference: the `id` of its line or credit note, and how much it
-    deducts. `document` is the number of the invoice or credit note once that is issued; before, the line can
-    still be changed. `has_invoice` is False where the line waits for an invoice that does not exist yet: once
-    the subscription has ended, a credit note takes its place. `is_certain` is False where the system may have
-    another amount, so that it is told again. `problem` says what a person must do before the document is
-    issued. `needs_payout` is True where the document owes the customer money, rather than lowering what they
-    owe: see `PaysOut`. `issued_at` is when that was issued, and `document_date` the date that is printed on
-    the document, where the system says so."""
+    """A credit as the other system has it: the `id` of its line or credit note, and the `amount` deducted.
+
+    - `document` is the number of the invoice or credit note once issued. Until then the line can be changed.
+    - `has_invoice` is False if the line's invoice does not exist yet. If the subscription ends first, a
+      credit note replaces the line.
+    - `is_certain` is False if the system may have another amount, so that billing sends it again.
+    - `problem` says what a person must do before the document is issued.
+    - `needs_payout` is True if the document owes the customer money instead of lowering a debt (see
+      `PaysOut`).
+    - `issued_at` and `document_date` are the document's time of issue and printed date, if known.
+    """
 
     id: str
     amount: Amount
@@ -87,7 +89,7 @@ class PlacedCredit(_Dated, frozen=True):
 
 
 class CreditWaits(OperatorError):
-    """The other system cannot have this credit yet, or refuses it. The message says why, and what to do."""
+    """The other system cannot accept this credit yet, or refuses it. The message says why, and what to do."""
 
 
 class PayoutNeeded(CreditWaits):
@@ -95,7 +97,7 @@ class PayoutNeeded(CreditWaits):
 
 
 class SystemFailed(OperatorError):
-    """The other system had an error, maybe with this credit only. It may have done what it was asked for."""
+    """The other system had an error, perhaps only for this credit. The call may still have taken effect."""
 
 
 class SystemUnreachable(OperatorError):
@@ -103,19 +105,20 @@ class SystemUnreachable(OperatorError):
 
 
 class Connector(Protocol):
-    """Another billing system. Every method raises CreditWaits, SystemFailed and SystemUnreachable.
+    """The interface to another billing system. Every method may raise CreditWaits, SystemFailed or
+    SystemUnreachable.
 
-    With an attribute `name`, its value of GARANT_BILLING_INVOICED_BY, billing records which credits it has.
-    It may also have the methods of the protocols below.
+    A connector may have a `name`, its value of GARANT_BILLING_INVOICED_BY, under which billing records the
+    credits sent to it. It may also implement `WatchesInvoices`, `RationsReads` and `PaysOut`.
     """
 
     def find(self, credit: CreditLine) -> Sequence[PlacedCredit]:
-        """What the other system has under the credit's reference: one at most, unless somebody copied it.
-        What was voided or deleted there does not count."""
+        """Returns the lines and credit notes that have the credit's reference, except voided or deleted ones.
+        There is at most one, unless somebody copied it."""
 
     def put_on_next_invoice(self, credit: CreditLine, placed: PlacedCredit | None) -> None:
-        """Deducts the credit from the customer's next invoice. `placed` is the line that is there already: it
-        gets the new amount. Does nothing while there is no next invoice: billing asks again."""
+        """Deducts the credit from the customer's next invoice. If `placed` is given, that existing line gets
+        the new amount. If there is no next invoice yet, it does nothing, and billing calls it again later."""
 
     def issue_credit_note(self, credit: CreditLine) -> None:
         """Issues a credit note, because no invoice follows."""
@@ -123,22 +126,22 @@ class Connector(Protocol):
 
 @runtime_checkable
 class WatchesInvoices(Protocol):
-    """A system whose invoices may be drafts for a few minutes only. Billing asks it in each round."""
+    """A connector that billing polls in each round, as its invoices may be drafts for only minutes."""
 
     def list_changed(self, accounts: Collection[str]) -> Collection[str]:
-        """Those of the accounts that have a new or changed invoice since the last call."""
+        """Returns the `accounts` that have a new or changed invoice since the last call."""
 
 
 @runtime_checkable
 class RationsReads(Protocol):
-    """A system that allows few reads. Billing asks it seldom until the next invoice is due."""
+    """A connector to a system that limits reads. Billing checks it rarely until the next invoice is due."""
 
     def next_invoice_at(self, credit: CreditLine, now: Instant) -> Instant | None:
-        """When the invoice for this credit is or was due; None where nobody knows. Raises CreditWaits where
-        it should have come long ago."""
+        """Returns when the invoice for this credit is or was due, or None if that is unknown. Raises
+        CreditWaits if the invoice is long overdue."""
 
     def cached(self, accounts: int) -> Connector:
-        """A connector for looking up the credits of so many accounts, which reads nothing twice."""
+        """Returns a connector that caches its reads, for looking up the credits of this many accounts."""
 
 
 @runtime_checkable
@@ -146,5 +149,5 @@ class PaysOut(Protocol):
     """A system in which an issued document may leave the customer with a balance instead of the money."""
 
     def is_paid_out(self, credit: CreditLine, placed: PlacedCredit, *, is_ended: bool) -> bool:
-        """Whether the customer has got what `placed` owes them; False while it is on its way. `is_ended` is
-        whether the subscription has ended. Raises PayoutNeeded."""
+        """Whether the customer has received the money that `placed` owes them. `is_ended` says whether the
+        subscription has ended. Raises PayoutNeeded if a person must pay the money out."""

@@ -1,6 +1,6 @@
-"""The connectors. Billing's settings, `garant platform check` and `garant verify` know them only from here.
+"""The only list of connectors, used by billing's settings, `garant platform check` and `garant verify`.
 
-Each entry is a function, so that only the users of a connector load its libraries.
+Each entry is loaded by a function, so that a connector's libraries are imported only if it is used.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ S = TypeVar("S", bound=Settings)
 
 
 class ConnectorParts:
-    """What a connector's folder provides. `diagnose` tries the other system and changes nothing there."""
+    """A connector's settings class, its factory, and `diagnose`, a read-only test of the other system."""
 
     def __init__(
         self, settings: type[S], connect: Callable[[S], Connector], diagnose: Callable[[S], list[Diagnosis]]
@@ -32,11 +32,11 @@ class ConnectorEntry(NamedTuple):
     is_readable: bool
     """Whether a credit can be looked up in the system."""
     if_missing: str
-    """For a system that people may tidy up: why a deduction that it lacks is no sign of a mistake."""
+    """A harmless reason why the system may lack a deduction, such as a deleted row, or else ""."""
 
 
 CONNECTORS: dict[str, ConnectorEntry] = {}
-"""By their value of GARANT_BILLING_INVOICED_BY."""
+"""All connectors, keyed by their value of GARANT_BILLING_INVOICED_BY."""
 
 
 def _register(
@@ -94,11 +94,11 @@ if not TYPE_CHECKING:  # mypy cannot read a computed Literal
 
 READABLE = tuple(name for name, entry in CONNECTORS.items() if entry.is_readable)
 ANSWERING = tuple(name for name in READABLE if not CONNECTORS[name].if_missing)
-"""Systems that can be asked for years what they deducted."""
+"""The names of the systems that keep their deductions for years, so that an audit can look them up."""
 
 
 def open_connector(invoiced_by: InvoicedBy) -> Connector | None:
-    """The connector with its settings; None where none is needed. Raises SettingsInvalid."""
+    """Returns the configured connector, or None if `invoiced_by` needs none. Raises SettingsInvalid."""
     if invoiced_by not in CONNECTORS:
         return None
     parts = CONNECTORS[invoiced_by].load()

@@ -1,8 +1,8 @@
-"""The rule for a system that cannot be asked, and upserts its lines: it overwrites the line of a reference
-until that is invoiced, then freezes it and settles its amount.
+"""Supports billing systems that cannot be queried and that upsert lines. Such a system overwrites the line
+with a given reference until it is invoiced. Then it freezes the line and settles its amount.
 
-Such a system may settle long after it has invoiced. A credit therefore keeps its reference until that is
-settled, so the system never has two lines for the same money.
+The settlement may come long after the invoice. A credit therefore keeps its reference until it is settled, so
+that the system never has two lines for the same money.
 """
 
 from __future__ import annotations
@@ -16,16 +16,16 @@ from services.billing.transfers.connectors.connector import Connector, CreditLin
 
 
 class Upserting:
-    """Sends each change of a line through `connector`. It remembers what it has sent only while the process
-    runs, so each start sends the open lines again. That mends whatever a restore has lost of them."""
+    """Wraps `connector` to send it each change of a line. Sent lines are remembered only in memory, so each
+    restart sends the open lines again, which repairs anything that a restore has lost."""
 
     def __init__(self, connector: Connector) -> None:
         self.name: str | None = getattr(connector, "name", None)
         self._connector, self._is_note = connector, dict[str, bool]()
 
     def find(self, credit: CreditLine) -> list[PlacedCredit]:
-        self._connector.find(credit)  # it raises while the system has asked for a pause
-        # A restored database may not know that it has sent a line, so no transfer ends without its 0.
+        self._connector.find(credit)  # raises while the system has asked for a pause
+        # A restored database may not know that a line was sent, so always send a 0 before closing a transfer.
         if not (credit.written or credit.unanswered or (credit.written is None and not credit.amount)):
             return []
         is_sent = not credit.unanswered and self._is_note.get(credit.reference) == credit.needs_credit_note

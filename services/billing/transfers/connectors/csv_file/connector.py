@@ -37,9 +37,9 @@ _DATE = "document_date"
 
 _CREDIT_NOTE = "credit note"
 _WITHDRAWN = "withdrawn: do not deduct"
-"""The kind of a row that stays only because of what people have added to it."""
+"""The `kind` of a withdrawn credit's row, which is kept only because staff have added to it."""
 _NO_NUMBER = re.compile(r"\W+|#[A-Z/]+0?[!?]?|n/?a|null|none|nan|false|0|\d([.,]\d+)?E\+\d+", re.IGNORECASE)
-"""What people and spreadsheets write for "nothing", and what is left of a long number that was rounded."""
+"""Matches cells that are not an invoice number: placeholders like "n/a", and rounded numbers like 1.2E+15."""
 _LONGEST_DOCUMENT = 200
 
 
@@ -50,7 +50,7 @@ class CsvSettings(Settings):
 
 
 class CsvConnector:
-    """See `Connector`."""
+    """The `Connector` that writes credits to a CSV file, and reads the invoice numbers that staff fill in."""
 
     name = "csv"
 
@@ -77,12 +77,12 @@ class CsvConnector:
         self._write(credit, _CREDIT_NOTE)
 
     def count_rows(self) -> int:
-        """Raises SystemUnreachable."""
+        """Returns the number of rows below the header. Raises SystemUnreachable if the file is unreadable."""
         return len(self._parse(self._read()).rows)
 
     def _find_rows(self, sheet: Sheet, credit: CreditLine) -> list[SheetRow]:
-        """The credit's rows. Raises CreditWaits where its row is garbled: a second one would be deducted,
-        too."""
+        """Returns the credit's rows. Raises CreditWaits if its reference appears only in a garbled row,
+        because adding a second row would deduct the credit twice."""
         if rows := sheet.by_first_column.get(credit.reference.strip()):
             return rows
         mention = re.compile(rf"(?<![\w.:-]){re.escape(credit.reference)}(?!\.?\d)", re.IGNORECASE)
@@ -121,7 +121,7 @@ class CsvConnector:
         self._replace(data)
 
     def _replace(self, data: bytes) -> None:
-        """Writes the file so that the same people can open it as before."""
+        """Replaces the file atomically, and keeps its group and permissions."""
         file = self._file.resolve()
         try:
             old = file.stat() if file.exists() else None
@@ -142,7 +142,7 @@ class CsvConnector:
             raise SystemUnreachable(f"{self._file} cannot be read: {error.strerror}") from error
 
     def _parse(self, data: bytes) -> Sheet:
-        """The file is read for each credit, but parsed only when it has changed."""
+        """Parses the file's content. The result is cached, because the file is read again for each credit."""
         parsed = self._parsed
         if parsed is None or parsed[0] != data:
             try:
@@ -153,9 +153,9 @@ class CsvConnector:
 
 
 def _read_row(sheet: Sheet, row: SheetRow, credit: CreditLine) -> PlacedCredit:
-    """Raises ValueError where it is not certain what the row says."""
+    """Reads a credit's amount and document from its row. Raises ValueError if the row is unclear."""
     currency, document = sheet.cell(row, "currency"), sheet.cell(row, "document")
-    if currency.upper() != credit.currency:  # also where cells have moved, as after 20,00 without quotes
+    if currency.upper() != credit.currency:  # also catches shifted cells, as after an unquoted 20,00
         raise ValueError(f"the column currency has {currency[:40]!r} instead of {credit.currency}")
     if _NO_NUMBER.fullmatch(document) or len(document) > _LONGEST_DOCUMENT or not _is_one_line(document):
         raise ValueError(
@@ -163,7 +163,7 @@ def _read_row(sheet: Sheet, row: SheetRow, credit: CreditLine) -> PlacedCredit:
             "document, or leave it empty"
         )
     amount = parse_cell_amount(sheet.cell(row, "amount"), credit.currency)
-    # A deduction has a minus on the invoice, so people give it one. Another amount might be a charge.
+    # Staff may copy the minus sign from the invoice. Any other negative amount might mean a charge.
     if amount < 0 and document and -amount not in (credit.amount, credit.written):
         raise ValueError(f"write what {document} has deducted without a minus, not {format_amount(amount)}")
     is_note = sheet.cell(row, "kind").casefold() == _CREDIT_NOTE
@@ -180,7 +180,7 @@ def _read_date(sheet: Sheet, row: SheetRow, credit: CreditLine) -> date:
         day = read_date(sheet.cell(row, _DATE))
     except AmbiguousValue:
         # A spreadsheet saves 2026-12-03 as 03/12/2026 or 12/03/2026, whatever was typed. It does the same to
-        # the service date, which we know, so that cell counts as one more example of the order.
+        # the service date, which we know, so that cell also shows whether the day or the month comes first.
         examples, known = {sheet.cell(one, _DATE) for one in sheet.rows}, credit.service_date
         saved = [int(number) for number in re.findall(r"\b\d\d?(?=[/-])", sheet.cell(row, "service_date"))]
         if known.day != known.month and sorted(saved) == sorted([known.day, known.month]):
@@ -193,5 +193,5 @@ def _read_date(sheet: Sheet, row: SheetRow, credit: CreditLine) -> date:
 
 
 def _is_one_line(text: str) -> bool:
-    """Whether it is one line that every database can store."""
+    """Whether `text` is a single line, without characters that a database might refuse."""
     return re.search("[\0-\x1f\ud800-\udfff]", text) is None

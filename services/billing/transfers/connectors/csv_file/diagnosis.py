@@ -1,4 +1,4 @@
-"""Tries billing's CSV file without writing to it."""
+"""Checks that billing can read and write its CSV file, without changing the file."""
 
 from __future__ import annotations
 

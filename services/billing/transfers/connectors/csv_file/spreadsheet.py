@@ -28,8 +28,8 @@ _NOT_TEXT = ("amount", "service_date")
 
 
 class Sheet(Struct, frozen=True):
-    """The `rows` below the header; `head` is the text before them. `columns` has the place of each of our
-    columns among the `width` that the header has."""
+    """A parsed CSV file. `head` is the text up to and including the header, and `rows` are the rows below it.
+    `columns` maps each of Garant's columns to its index, and `width` is the header's number of columns."""
 
     head: str
     rows: Sequence[SheetRow]
@@ -38,10 +38,10 @@ class Sheet(Struct, frozen=True):
     delimiter: str
     encoding: str
     by_first_column: dict[str, list[SheetRow]] = {}
-    """The rows by what they have in the first of our columns."""
+    """The rows, grouped by their value in the first of Garant's columns."""
 
     def cell(self, row: SheetRow, column: str) -> str:
-        """What the row has in one of our columns, without what marks it as text for a spreadsheet."""
+        """Returns the row's value in `column`, without the apostrophe that marks text for a spreadsheet."""
         place = self.columns.get(column, len(row.cells))  # an optional column may be missing
         text = row.cells[place].strip() if place < len(row.cells) else ""
         return text[1:] if text.startswith("'") else from_text_cell(text)
@@ -51,7 +51,7 @@ class Sheet(Struct, frozen=True):
         return any(cell.strip() for place, cell in enumerate(row.cells) if place not in self.columns.values())
 
     def printable(self, text: str) -> str:
-        """`text` as far as the file's encoding has its characters."""
+        """Returns `text`, with substitutes for the characters that the file's encoding lacks."""
         return (
             "".join(
                 one if one.encode(self.encoding, "ignore") else unicodedata.normalize("NFKC", one)
@@ -62,8 +62,8 @@ class Sheet(Struct, frozen=True):
         )
 
     def encode_with(self, row: SheetRow | None, values: Mapping[str, str] | None) -> bytes:
-        """The file with `values` in `row`; in a new last row where there is none; without `row` where there
-        are no values."""
+        """Returns the file's bytes with `values` written into `row`. If `row` is None, a new row is appended.
+        If `values` is None, `row` is deleted."""
         line_end = "".join(re.findall(r"\r\n|\r|\n", self.head)[-1:]) or "\r\n"
         new = "" if values is None else self._format_row(row, values) + line_end
         text = self.head + "".join(new if one is row else one.text for one in self.rows)
@@ -85,8 +85,8 @@ class Sheet(Struct, frozen=True):
 
 
 def parse_sheet(data: bytes, columns: Sequence[str], optional: Sequence[str] = ()) -> Sheet:
-    """The table with these `columns` in a file; a new one in an empty file. Only a new table is sure to have
-    the `optional` columns. Raises SheetUnreadable."""
+    """Parses the table with these `columns` from a file, or starts a new table if the file is empty. An
+    existing table may lack the `optional` columns. Raises SheetUnreadable."""
     encoding = find_encoding(data)
     try:
         text = data.decode(
@@ -115,8 +115,8 @@ def parse_sheet(data: bytes, columns: Sequence[str], optional: Sequence[str] = (
 
 
 def parse_cell_amount(cell: str, currency: str) -> Amount:
-    """An amount as spreadsheets show it: -20, 1'200.00, 1.200,00 €, CHF 20.–, (20.00). Raises ValueError for
-    anything else, such as another currency, or 1.200, which means different amounts in different places."""
+    """Parses an amount as spreadsheets show it: -20, 1'200.00, 1.200,00 €, CHF 20.–, (20.00). Raises
+    ValueError for anything else, such as another currency, or 1.200, whose value depends on the locale."""
     try:
         return read_amount(cell, currency)
     except UnreadableValue as problem:

@@ -1,1 +1,1 @@
-"""Any other billing system that reads Kafka: what to deduct is published on the topic billing.deductions."""
+"""The connector for any billing system that reads Kafka. It publishes credits on billing.deductions."""

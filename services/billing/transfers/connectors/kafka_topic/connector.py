@@ -21,7 +21,7 @@ _ADVICE = "an administrator runs `garant platform topics apply` and `garant plat
 
 
 class KafkaConnector:
-    """See `Connector`. It only sends, so it is used inside `Upserting`."""
+    """The `Connector` that publishes credits on Kafka. It only sends, so it is wrapped in `Upserting`."""
 
     name = "kafka"
 
@@ -63,7 +63,7 @@ class KafkaConnector:
 
 
 def diagnose(settings: KafkaSettings) -> list[Diagnosis]:
-    """Looks for the topic, and publishes nothing."""
+    """Checks that the topic billing.deductions is visible, without publishing anything."""
     topic = settings.topic(DEDUCTIONS)
     try:
         is_there = topic in describe_layout(settings, [DEDUCTIONS]).topics

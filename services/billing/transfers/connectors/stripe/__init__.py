@@ -1,5 +1,5 @@
 """Stripe: a credit becomes a negative invoice item, which Stripe puts on the customer's next invoice.
 
-Accounts have the ids of Stripe's customers (`cus_...`), and subscriptions those of its subscriptions
-(`sub_...`). What an invoice has no room for, Stripe carries over to the next one as the customer's balance.
+Account ids are Stripe's customer ids (`cus_...`), and subscription ids are Stripe's too (`sub_...`). If a
+credit exceeds the invoice, Stripe carries the rest over to the next invoice as the customer's balance.
 """

@@ -1,8 +1,8 @@
-"""Between our hundredths and the amounts of Stripe's API, whose unit depends on the currency.
+"""Converts between Garant's hundredths and the amounts of Stripe's API, whose unit depends on the currency.
 
 The lists follow https://docs.stripe.com/currencies, which differs from ISO 4217: MGA has no decimals there,
 and ISK and UGX are written with two that must be zero. HUF and TWD are special only in payouts to the vendor.
-Both directions round in the customer's favour.
+Both conversions round in the customer's favour.
 """
 
 from __future__ import annotations
@@ -15,27 +15,27 @@ from garant.money import Amount
 _NO_DECIMALS = frozenset("BIF CLP DJF GNF JPY KMF KRW MGA PYG RWF VND VUV XAF XOF XPF".split())  # noqa: SIM905
 _THREE_DECIMALS = frozenset(("BHD", "JOD", "KWD", "OMR", "TND"))
 _STEPS = {"ISK": 100, "UGX": 100} | dict.fromkeys(_THREE_DECIMALS, 10)
-"""What an amount must be divisible by."""
+"""The currencies whose amounts at Stripe must be a multiple of some number, with that number."""
 
 
 def to_stripe(hundredths: Fraction | int, currency: str) -> int:
-    """The smallest amount that Stripe accepts and that is worth a credit of `hundredths`."""
+    """Converts a credit in hundredths to Stripe's unit, rounded up to an amount that Stripe accepts."""
     return round_up(hundredths * _units_per_hundredth(currency), currency)
 
 
 def from_stripe(units: Fraction | int, currency: str) -> Amount:
-    """What an amount that the customer got is worth, in whole hundredths."""
+    """Converts an amount in Stripe's unit to hundredths, rounded down."""
     return Amount(floor(units / _units_per_hundredth(currency)))
 
 
 def round_up(units: Fraction | int, currency: str) -> int:
-    """The next amount that Stripe accepts."""
+    """Rounds `units` up to an amount that Stripe accepts."""
     step = _STEPS.get(currency.upper(), 1)
     return ceil(Fraction(units, step)) * step
 
 
 def round_down(units: Fraction | int, currency: str) -> int:
-    """The largest amount within `units` that Stripe accepts."""
+    """Rounds `units` down to an amount that Stripe accepts."""
     return -round_up(-units, currency)
 
 

@@ -1,6 +1,6 @@
-"""Calls to Stripe: what they read, how they write once, and what their errors mean.
+"""The basics of calling Stripe: reading lists, writing idempotently and translating errors.
 
-The library sends the version of the API that it was made for, so the account's own version does not matter.
+Stripe's library sends the API version that it was built for, so the account's own version does not matter.
 """
 
 from __future__ import annotations
@@ -24,18 +24,17 @@ Json = dict[str, Any]
 T = TypeVar("T")
 
 REFERENCE = "garant_credit"
-"""The key of the metadata under which Stripe keeps our reference."""
+"""The metadata key under which a Stripe object holds the credit's reference."""
 NET = "garant_amount"
-"""The key of what an item or credit note is worth in our ledger: before rounding, and without tax."""
+"""The metadata key for an item's or credit note's value in our ledger, before rounding and without tax."""
 REFUSES_KEY = "Stripe refuses GARANT_BILLING_STRIPE_KEY"
 _MOST_KEYS = 200
-"""How many idempotency keys one change may use up. It is tried every 15 minutes at most, and a key lasts a
-day."""
+"""How many idempotency keys one change may use up. A change is tried at most every 15 minutes, and a key
+expires after a day."""
 _KEY = re.compile(r"\b[prs]k_(?:live|test|org)_[\w*]+")
 
 
 def open_client(settings: StripeSettings, *, timeout_s: float = 20, retries: int = 2) -> stripe.StripeClient:
-    """A client for the account."""
     return stripe.StripeClient(
         settings.key.get_secret_value().strip(),  # a Secret made from a file ends with a line break
         base_addresses={"api": settings.url.rstrip("/")},
@@ -45,7 +44,7 @@ def open_client(settings: StripeSettings, *, timeout_s: float = 20, retries: int
 
 
 def read_pages(first: stripe.ListObject[Any]) -> Iterator[Json]:
-    """The objects of a list. Each further page is read when it is needed."""
+    """Iterates over all objects of a Stripe list, and fetches further pages as needed."""
     return (one.to_dict() for one in first.auto_paging_iter())
 
 
@@ -60,13 +59,13 @@ def post_once(
     post: Callable[[stripe.RequestOptions], stripe.StripeObject],
     is_done: Callable[[], bool],
 ) -> None:
-    """Posts a `change` under an idempotency key that follows from the credit, so that Stripe makes it once
-    even if two instances ask at the same time. The key of a new item or credit note leaves out the amount,
-    about which they may disagree.
+    """Posts a `change` with an idempotency key derived from the credit, so that Stripe makes it only once,
+    even if two instances post it at the same time. The key for a new item or credit note leaves out the
+    amount, because the instances may disagree on it.
 
-    For a day Stripe answers a key as it did the first time, even if the item was deleted or the reason for a
-    refusal removed since. Such a key is used up, and every instance takes the same next one. After an error
-    of Stripe's own the key stays, because the call may still take effect.
+    For a day, Stripe replays its first response to a key, even if the item has since been deleted or the
+    cause of a refusal fixed. Such a key is used up, and every instance moves on to the same next key. After
+    an internal error at Stripe the key is kept, because the call may still take effect.
     """
     digest = sha256(f"{credit.account}\n{credit.reference}\n{change}".encode()).hexdigest()
 
@@ -78,7 +77,8 @@ def post_once(
         except (stripe.InvalidRequestError, stripe.PermissionError) as error:
             if _is_replayed(error.headers):
                 return True
-            if isinstance(error, stripe.PermissionError):  # credits that need other calls may still go
+            # Only this credit waits: other credits may not need the missing permission.
+            if isinstance(error, stripe.PermissionError):
                 raise CreditWaits(f"{REFUSES_KEY}: {_message(error)}") from error
             raise
         return response is not None and _is_replayed(response.headers) and not is_done()
@@ -97,7 +97,7 @@ def _is_replayed(headers: Mapping[str, str] | None) -> bool:
 
 
 def explain_errors(call: Callable[[], T]) -> T:
-    """What `call` returns. Raises our errors instead of Stripe's."""
+    """Returns `call()`, and turns Stripe's errors into CreditWaits, SystemFailed or SystemUnreachable."""
     try:
         return call()
     except stripe.RateLimitError as error:
@@ -113,5 +113,5 @@ def explain_errors(call: Callable[[], T]) -> T:
 
 
 def _message(error: stripe.StripeError) -> str:
-    """Stripe's words in one line. Staff read them, so they must not quote the key."""
+    """Returns Stripe's error message on one line. API keys are masked, because staff read the message."""
     return _KEY.sub("...", " ".join(str(error.user_message or error).split()))

@@ -52,7 +52,7 @@ _PAGE = 100
 
 
 class StripeConnector:
-    """See `Connector`, `RationsReads` and `PaysOut`."""
+    """The `Connector` to Stripe. It also implements `RationsReads` and `PaysOut`."""
 
     name = "stripe"
 
@@ -91,11 +91,11 @@ class StripeConnector:
         return [one for one in (*items, *notes) if one is not None]
 
     def _search(self, kind: _Kind, credit: CreditLine) -> list[Json]:
-        """The objects with the credit's reference."""
+        """Returns the customer's invoice items or credit notes that have the credit's reference."""
         if self._cache is None:
             return _by_reference(self._list(kind, credit.account)).get(credit.reference, [])
         if (kind, None) not in self._cache:
-            # The whole account's list is cheaper than one for each customer, unless it has more pages.
+            # One account-wide list is cheaper, unless it has more pages than there are customers.
             most = (self._most_pages - 1) * _PAGE
             whole = list(islice(self._list(kind, None), most + 1)) if most > 0 else None
             self._cache[kind, None] = (
@@ -132,7 +132,7 @@ class StripeConnector:
             )
 
     def _draft_item(self, credit: CreditLine, placed: PlacedCredit | None) -> Json:
-        """The parameters that create the item, or change `placed`."""
+        """Returns the parameters that create the credit's invoice item, or that update the item `placed`."""
         every = read_invoices(self._client, credit)
         invoices = in_currency(every, credit)
         if every and not invoices and placed is None:  # the item would wait for ever
@@ -173,7 +173,7 @@ class StripeConnector:
 
     def issue_credit_note(self, credit: CreditLine) -> None:
         invoices = in_currency(explain_errors(lambda: read_invoices(self._client, credit)), credit)
-        # Refunds cost reads, so they are read only for the chosen invoice, which may change the choice.
+        # Reading refunds costs requests, so read only the chosen invoice's. They may change the choice.
         while PLAIN_REFUNDS not in (invoice := choose_invoice(invoices, credit)):
             explain_errors(partial(add_plain_refunds, self._client, invoice))
         self._issue(credit, invoice, invoices)

@@ -26,8 +26,8 @@ _MOST_PREVIEWS = 3
 
 
 def choose_invoice(invoices: Sequence[Json], credit: CreditLine) -> Json:
-    """The latest invoice that has room for the whole credit, or else the one with the most room; the rest
-    then gets another credit note. Raises CreditWaits."""
+    """Chooses the invoice for a credit note: the latest that can cover the whole credit, or else the one that
+    covers most of it. Any rest gets another credit note. Raises CreditWaits if no invoice is suitable."""
     valid = [one for one in invoices if one["status"] in ("open", "paid") and _room(one, credit) > 0]
     if not valid:
         raise CreditWaits(
@@ -40,8 +40,8 @@ def choose_invoice(invoices: Sequence[Json], credit: CreditLine) -> Json:
 
 
 def _room(invoice: Json, credit: CreditLine) -> int:
-    """How much of the credit a credit note for this invoice can have, in Stripe's unit and without tax: all
-    its credit notes and plain refunds together may not exceed its total."""
+    """Returns how much of the credit fits on a credit note for this invoice, in Stripe's unit and without
+    tax. An invoice's credit notes and other refunds together may not exceed its total."""
     wanted = to_stripe(credit.amount, credit.currency)
     if "total" not in invoice:
         return wanted
@@ -59,8 +59,8 @@ def _share_left(invoice: Json) -> Fraction:
 def draft_credit_note(
     client: stripe.StripeClient, settings: StripeSettings, credit: CreditLine, invoices: Sequence[Json]
 ) -> Json:
-    """The parameters of a credit note for the first of `invoices`; the others say how the service was taxed.
-    Raises CreditWaits and Stripe's errors."""
+    """Returns the parameters of a credit note for the first of `invoices`. The other invoices show how the
+    service was taxed. Raises CreditWaits and Stripe's errors."""
     invoice, currency = invoices[0], credit.currency
     add_plain_refunds(client, invoice)
     net = _room(invoice, credit)
@@ -90,8 +90,8 @@ def draft_credit_note(
 def _credit_fee_line(
     client: stripe.StripeClient, credit: CreditLine, invoice: Json, wanted: int
 ) -> tuple[Json, int, Json]:
-    """With Stripe Tax a credit note can only credit a line of the invoice. Returns its parameters, what it
-    gives without tax, and its preview."""
+    """Drafts a credit note against the invoice's subscription line, as Stripe Tax allows no custom lines.
+    Returns the note's parameters, its amount without tax, and Stripe's preview of it."""
     line = read_fee_line(client, invoice) or {"amount": 0}
     included = sum(one["amount"] for one in line.get("taxes") or () if one["tax_behavior"] == "inclusive")
     most = round_down((line["amount"] - included) * _share_left(invoice), credit.currency)
@@ -105,7 +105,7 @@ def _credit_fee_line(
         net = preview["total_excluding_tax"]
         if not 0 < net < wanted or amount == most:
             break
-        # The line's discount is taken off what is credited of it, but a credit is owed in full.
+        # Stripe takes the line's discount off the credited amount, so raise it to give the full credit.
         amount = min(round_up(Fraction(amount * wanted, net), credit.currency), most)
     return params, net, preview
 
@@ -117,8 +117,8 @@ def _preview(client: stripe.StripeClient, params: Any) -> Json:
 def _divide_payout(
     client: stripe.StripeClient, settings: StripeSettings, invoice: Json, paid_already: int
 ) -> dict[str, int]:
-    """What was paid already is refunded, if that is allowed and as far as the payment went through Stripe.
-    The rest becomes the customer's balance."""
+    """Splits the already paid part of a credit note into a refund and customer balance. It is refunded only
+    if the settings allow that, and only as far as the payment went through Stripe."""
     refund = 0
     if settings.refunds and paid_already:
         paid = client.v1.invoices.retrieve(invoice["id"], {"expand": ["amount_paid_off_stripe"]}).to_dict()

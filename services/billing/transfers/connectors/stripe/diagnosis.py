@@ -1,4 +1,4 @@
-"""Tries the key and the tax rates at Stripe, for `garant platform check`. It only reads."""
+"""Checks the Stripe key and tax rates for `garant platform check`, with read-only calls."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ _WITHOUT = {
     "Tax Rates": "a tax rate that is included in prices holds the credit up, or makes it too small",
     "Refunds": "a refunded credit is not settled, and a credit note for a refunded invoice may be refused",
 }
-"""What goes wrong without each permission that most credits do not need."""
+"""The key's optional permissions, each with what goes wrong without it. Most credits need none of them."""
 _FOR_SYNC = ("Subscriptions", "Events", "Prices", "Coupons")
 
 _Answer = Json | Exception
 
 
 def diagnose(settings: StripeSettings) -> list[Diagnosis]:
-    """Whether the key is valid and may read what billing needs, and whether the tax rates fit."""
+    """Checks that the key is valid and may read what billing needs, and that the tax rates are suitable."""
     key = settings.key.get_secret_value().strip()
     if key.startswith(("pk_", "whsec_")) or len(key.split()) != 1 or not key.isascii():
         return [Diagnosis("error", f"{_KEY} is no secret key; create a restricted key (rk_...) at Stripe")]
@@ -63,7 +63,8 @@ def diagnose(settings: StripeSettings) -> list[Diagnosis]:
 def _ask(call: Callable[[], stripe.StripeObject]) -> _Answer:
     try:
         return call().to_dict()
-    except (stripe.StripeError, AttributeError, TypeError, ValueError) as error:  # the URL may be anybody's
+    # The URL may point to a server that is not Stripe.
+    except (stripe.StripeError, AttributeError, TypeError, ValueError) as error:
         return error
 
 
@@ -106,7 +107,7 @@ def _check_permissions(answers: dict[str, _Answer]) -> Iterator[Diagnosis]:
 
 
 def _list_rates(settings: StripeSettings) -> Iterator[tuple[str | None, bool, str]]:
-    """Each configured rate: its country, whether it is the latest there, and its id."""
+    """Yields each configured tax rate's country, whether it is that country's latest rate, and its id."""
     for country, dated in ((None, settings.tax_rates), *settings.tax_rates_by_country.items()):
         for day, id in dated.items():
             yield country, day == max(dated), id

@@ -20,11 +20,12 @@ MAYBE_MOVED = (
     "delete its item there, pay it out, and settle it"
 )
 _LATE_MS = 7 * DAY
-"""Stripe keeps a draft for up to three days where a webhook fails; people may take a few more."""
+"""How late an invoice may be before that is reported. Stripe keeps a draft for up to three days if a webhook
+fails, and people may take a few more."""
 
 
 def is_stripes(subscription: str) -> bool:
-    """Whether Stripe knows a subscription under this id."""
+    """Whether the subscription's id has the form of a Stripe id."""
     return subscription.startswith("sub_")
 
 
@@ -34,8 +35,9 @@ def noon_of(day: date) -> int:
 
 
 def read_invoices(client: stripe.StripeClient, credit: CreditLine) -> list[Json]:
-    """The customer's invoices, the newest first; where the subscription is Stripe's, those of it. Raises
-    CreditWaits where the credit may be in an account that the key no longer opens."""
+    """Returns the customer's invoices, newest first. For a Stripe subscription it returns only that
+    subscription's. Raises CreditWaits if the credit may have been sent to a Stripe account other than the
+    key's."""
     query: Any = {"customer": credit.account, "limit": 100}
     if is_stripes(credit.subscription):
         query["subscription"] = credit.subscription
@@ -63,12 +65,12 @@ def has_stripe_tax(invoice: Json) -> bool:
 
 
 def invoice_of_service(invoices: Sequence[Json], day: date) -> Json:
-    """The invoice that charged `day`: the last one made by then, or else the first."""
+    """Returns the invoice that charged for `day`: the last one created by then, or else the earliest."""
     return next((one for one in invoices if one.get("created", 0) <= noon_of(day) + 43_200), invoices[-1])
 
 
 def read_fee_line(client: stripe.StripeClient, invoice: Json) -> Json | None:
-    """The line that charges the subscription, or the largest of them; without any, the largest line."""
+    """Returns the invoice's largest subscription line, or its largest line if it has no subscription line."""
     lines = _read_lines(client, invoice)
     charges = [one for one in lines if one["amount"] >= 0]
     return max(charges, key=lambda one: (one["amount"] > 0, _is_fee(one), one["amount"]), default=None)
@@ -76,9 +78,7 @@ def read_fee_line(client: stripe.StripeClient, invoice: Json) -> Json | None:
 
 def _read_lines(client: stripe.StripeClient, invoice: Json) -> list[Json]:
     lines = invoice.get("lines") or {"data": []}
-    if lines.get(
-        "has_more"
-    ):  # an invoice comes with its first lines only, and those of subscriptions are last
+    if lines.get("has_more"):  # an invoice includes only its first lines, and subscription lines come last
         return list(read_pages(client.v1.invoices.line_items.list(invoice["id"], {"limit": 100})))
     return list(lines["data"])
 
@@ -88,13 +88,14 @@ def _is_fee(line: Json) -> bool:
 
 
 def find_draft(invoices: Sequence[Json], credit: CreditLine) -> Json | None:
-    """The subscription's draft that Stripe is about to issue. It does not collect items that came later."""
+    """Returns the subscription's draft that Stripe is about to issue, if any. A draft does not pick up items
+    that are created after it, so the credit must be attached to it explicitly."""
     drafts = [one for one in invoices if one["status"] == "draft" and one.get("automatically_finalizes_at")]
     return drafts[-1] if drafts and is_stripes(credit.subscription) else None
 
 
 def next_invoice_at(client: stripe.StripeClient, credit: CreditLine, now: Instant) -> Instant | None:
-    """See `RationsReads`."""
+    """Returns when the credit's invoice is due, if known. Raises CreditWaits if it is long overdue."""
     invoices = in_currency(read_invoices(client, credit), credit)
     of_subscriptions = [one for one in invoices if (one.get("parent") or {}).get("subscription_details")]
     if not of_subscriptions:
@@ -120,7 +121,8 @@ def next_invoice_at(client: stripe.StripeClient, credit: CreditLine, now: Instan
 
 
 def _check_not_missed(invoices: Sequence[Json], credit: CreditLine) -> None:
-    """An invoice that belongs to no subscription collects pending items only if its maker asks for that."""
+    """Raises CreditWaits if an invoice was issued without the waiting credit. An invoice that belongs to no
+    subscription includes pending items only if its creator asks for them."""
     since = credit.waiting_since
     lines = (line for one in invoices for line in (one.get("lines") or {"data": []})["data"])
     if any(metadata_of(line).get(REFERENCE) == credit.reference for line in lines):

@@ -23,7 +23,7 @@ from services.billing.transfers.connectors.stripe.taxes import gross_up
 from shared.calendar import local_date
 
 WRITTEN = "garant_written"
-"""The key of the metadata with the amount that we gave an item, which shows whether somebody changed it."""
+"""The metadata key for the amount that Garant gave an item. It shows whether somebody changed the item."""
 
 
 class Payout(PlacedCredit, frozen=True):
@@ -35,7 +35,7 @@ class Payout(PlacedCredit, frozen=True):
 
 
 def read_item(item: Json, currency: str, zone: str = "UTC") -> PlacedCredit | None:
-    """An invoice item with its invoice expanded; None where that was voided."""
+    """Reads a credit from an invoice item whose invoice is expanded. Returns None if the invoice is void."""
     metadata, invoice = metadata_of(item), item["invoice"]
     if metadata.get(WRITTEN) == str(item["amount"]):
         amount = parse_amount(metadata[NET])
@@ -44,7 +44,7 @@ def read_item(item: Json, currency: str, zone: str = "UTC") -> PlacedCredit | No
     else:
         amount = from_stripe(-item["amount"], currency)
     if invoice is None or invoice["status"] == "draft":
-        # Without NET it is from a release that sent hundredths in every currency, and nothing about tax.
+        # An item without NET is from a release that sent hundredths in every currency, and no tax details.
         return PlacedCredit(item["id"], amount, has_invoice=invoice is not None, is_certain=NET in metadata)
     if invoice["status"] not in ISSUED:
         return None
@@ -59,7 +59,7 @@ def read_item(item: Json, currency: str, zone: str = "UTC") -> PlacedCredit | No
 
 
 def read_credit_note(note: Json, currency: str, zone: str = "UTC") -> PlacedCredit | None:
-    """A credit note; None where it was voided."""
+    """Reads a credit from a Stripe credit note. Returns None if the note was voided."""
     if note["status"] != "issued":
         return None
     metadata = metadata_of(note)
@@ -95,7 +95,7 @@ def _instant(unix_time: int | None) -> Instant | None:
 
 
 def has_refund_arrived(client: stripe.StripeClient, payout: Payout, refund: str) -> bool:
-    """False while a refund is on its way. Raises PayoutNeeded where it failed."""
+    """Returns True if the refund has succeeded, and False while pending. Raises PayoutNeeded on failure."""
     try:
         status = client.v1.refunds.retrieve(refund).status
     except stripe.PermissionError as error:
@@ -110,7 +110,7 @@ def has_refund_arrived(client: stripe.StripeClient, payout: Payout, refund: str)
 
 
 def read_customer(client: stripe.StripeClient, account: str) -> Json:
-    """The customer with the balance in each currency. Raises CreditWaits and Stripe's errors."""
+    """Returns the customer with its balance in each currency. Raises CreditWaits and Stripe's errors."""
     try:
         return client.v1.customers.retrieve(account, {"expand": ["invoice_credit_balance"]}).to_dict()
     except stripe.PermissionError as error:
@@ -121,8 +121,8 @@ def read_customer(client: stripe.StripeClient, account: str) -> Json:
 
 
 def is_balance_used(customer: Json, credit: CreditLine, payout: Payout, *, is_ended: bool) -> bool:
-    """Whether later invoices have used the balance up, or a person has cleared it. Raises PayoutNeeded where
-    no invoice will. A balance does not say whose money it is, so any that is left counts as the credit's."""
+    """Whether the customer's balance is gone, used by later invoices or cleared by a person. Any balance left
+    counts as this credit's, as its source is unknown. Raises PayoutNeeded if no invoice will use it."""
     if customer.get("deleted"):
         raise PayoutNeeded(
             f"{credit.account} was deleted at Stripe with the balance of {payout.document}; {PAY_OUT}"

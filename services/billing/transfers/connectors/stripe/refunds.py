@@ -1,5 +1,5 @@
-"""Plain refunds at Stripe: those without a credit note. They lower what an invoice can be credited, but the
-invoice does not show them."""
+"""Reads plain refunds, which are Stripe refunds without a credit note. They lower the amount that can still
+be credited on an invoice, but the invoice does not show them."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ PLAIN_REFUNDS = "garant_plain_refunds"
 
 
 def add_plain_refunds(client: stripe.StripeClient, invoice: Json) -> None:
-    """Adds PLAIN_REFUNDS to an invoice that lacks it. Raises Stripe's errors."""
+    """Stores the sum of the invoice's plain refunds in it, unless already there. Raises Stripe's errors."""
     if PLAIN_REFUNDS in invoice:
         return
     try:
         invoice[PLAIN_REFUNDS] = _sum_plain_refunds(client, invoice) if invoice.get("amount_paid") else 0
     except stripe.PermissionError:
-        # Earlier releases did not ask for this permission, and Stripe refuses a credit note that is too high.
+        # Earlier releases did not need this permission. 0 is safe: Stripe refuses a note that is too high.
         log.warning("billing.stripe.refunds-unknown", advice="let GARANT_BILLING_STRIPE_KEY read Refunds")
         invoice[PLAIN_REFUNDS] = 0
 

@@ -22,11 +22,11 @@ class StripeSettings(Settings):
     """The ids of Stripe's tax rates for all customers, by the date from which each applies. Without them a
     credit is taxed as the customer's subscription was."""
     tax_rates_by_country: Mapping[str, Mapping[date, str]] = Field(default={})
-    """What replaces `tax_rates` for the customers of a country."""
+    """Tax rates that replace `tax_rates` for the customers of a country, by country code."""
     refunds: bool = False
     """Whether a credit note for a paid invoice refunds the payment. Otherwise a person pays it out."""
     read_every_s: float = Field(default=600.0, gt=0, le=86_400)
-    """How often Stripe's events are read, once subscriptions come from there."""
+    """How often Stripe's events are read (seconds), if subscriptions are synchronized from Stripe."""
 
     @field_validator("tax_rates_by_country")
     @classmethod

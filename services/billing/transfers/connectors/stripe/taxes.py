@@ -1,7 +1,7 @@
-"""How a credit is taxed at Stripe: as the service was that it is for.
+"""Finds the tax for a credit at Stripe, which is the tax that was charged on the credited service.
 
-Credits are net. Stripe itself leaves the tax out for customers who are exempt or under reverse charge, also
-where a rate is included in the amount, so those need no rule here.
+Credits are net amounts. Customers who are exempt or under reverse charge need no rule here, because Stripe
+itself leaves their tax out, even if the rate is inclusive.
 """
 
 from __future__ import annotations
@@ -26,8 +26,8 @@ log = structlog.get_logger()
 
 
 class Tax(Struct, frozen=True):
-    """The ids of tax `rates`, or the tax `code` for Stripe Tax. `gross_up` is what a net amount is multiplied
-    by, because rates are included in it."""
+    """A credit's tax: the ids of tax `rates`, or the tax `code` for Stripe Tax. A net amount is multiplied by
+    `gross_up` to include the inclusive rates."""
 
     rates: tuple[str, ...] = ()
     code: str | None = None
@@ -37,8 +37,8 @@ class Tax(Struct, frozen=True):
 def read_tax(
     client: stripe.StripeClient, settings: StripeSettings, credit: CreditLine, invoices: Sequence[Json]
 ) -> Tax:
-    """The tax for a credit on a document like the first of `invoices`, which are the customer's, the newest
-    first. Raises CreditWaits and Stripe's errors."""
+    """Returns the tax for a credit on a document like the first of `invoices`. Pass the customer's invoices,
+    newest first. Raises CreditWaits and Stripe's errors."""
     if invoices and has_stripe_tax(invoices[0]):
         return Tax(code=_read_tax_code(client, invoices[0]))  # Stripe Tax allows no tax rates beside it
     manual = [one for one in invoices if not has_stripe_tax(one)]
@@ -55,12 +55,12 @@ def read_tax(
         return Tax()
     rates = _read_rates(client, charged)
     if not rates or not all(one.get("active", True) for one in rates):
-        rates = _read_rates(client, manual[0])  # Stripe puts an archived rate on nothing new
+        rates = _read_rates(client, manual[0])  # Stripe refuses an archived rate on anything new
     # An item without rates gets the invoice's default ones, which may be included in its amount.
     rates = rates or manual[0].get("default_tax_rates") or []
     if all(one.get("active", True) for one in rates):
         return _tax_of(rates)
-    if rates == manual[0].get("default_tax_rates"):  # archived, but the subscription still hands them down
+    if rates == manual[0].get("default_tax_rates"):  # archived, but inherited from the subscription
         return Tax(gross_up=gross_up(rates))
     raise CreditWaits(
         f"the tax rate of {credit.account} is archived at Stripe; unarchive it, or name its successor in "
@@ -69,7 +69,7 @@ def read_tax(
 
 
 def gross_up(rates: Iterable[Json]) -> Fraction:
-    """What a net amount is multiplied by so that it includes those of the rates that are inclusive."""
+    """Returns the factor that adds the inclusive ones among `rates` to a net amount."""
     return 1 + sum((Fraction(str(one["percentage"])) / 100 for one in rates if one["inclusive"]), Fraction(0))
 
 
@@ -104,14 +104,13 @@ def _read_rate(client: stripe.StripeClient, id: str, invoice: Json, is_inclusive
 
 
 def _read_tax_code(client: stripe.StripeClient, invoice: Json) -> str | None:
-    """The tax code of the product that the customer subscribes to; None where the account's preset
-    applies."""
+    """Returns the subscribed product's tax code, or None if the Stripe account's preset code applies."""
     pricing = (read_fee_line(client, invoice) or {}).get("pricing") or {}
     if not (product := (pricing.get("price_details") or {}).get("product")):
         return None
     try:
         code: str | None = client.v1.products.retrieve(product).to_dict().get("tax_code")
-    except stripe.PermissionError:  # earlier releases did not ask for it
+    except stripe.PermissionError:  # earlier releases did not ask for this permission
         log.warning("billing.stripe.tax-code-unknown", advice="let GARANT_BILLING_STRIPE_KEY read Products")
         return None
     return code

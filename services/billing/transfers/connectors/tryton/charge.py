@@ -28,7 +28,7 @@ _NEARBY = timedelta(days=400)
 
 
 class Charge(Struct, frozen=True):
-    """What a credit takes over from the line that charged its subscription, by Tryton's ids."""
+    """The Tryton ids and tax date that a credit copies from the line that charged its subscription."""
 
     invoice: int
     company: int
@@ -41,8 +41,8 @@ class Charge(Struct, frozen=True):
 def find_charge(
     client: TrytonClient, credit: CreditLine, invoices: Sequence[Record], products: Collection[str]
 ) -> Charge:
-    """The charge among the customer's `invoices` that is nearest to the date of the service. Raises
-    CreditWaits where lines with different taxes could be it."""
+    """Finds the subscription's charge in `invoices` that is nearest to the credit's service date. Raises
+    CreditWaits if there is none, or if the candidate lines have different taxes."""
     nearest = {one["id"]: one for one in _sort_nearest(invoices, credit.service_date)}
     rank = {invoice: index for index, invoice in enumerate(nearest)}
     fields = ["invoice", "company", "currency", "account", "taxes", "taxes_date", "product", "product.code"]
@@ -62,7 +62,7 @@ def find_charge(
     taxes = _read_taxes(client, lines)
     items: dict[object, list[Record]] = defaultdict(list)
     for line in lines:
-        # Two lines without a product are for the same thing if both were recognised, or say the same.
+        # Lines without a product are the same item if they were recognised, or have the same description.
         text = line["description"] or line["id"]
         item = line["product"] or (("account", line["account"]) if is_recognised else ("text", text))
         items[line["company"], item].append(line)
@@ -81,12 +81,13 @@ def find_charge(
 
 
 def line_amount(line: Record) -> Decimal:
-    """Hundredths, before Tryton rounds them to what the currency has."""
+    """Returns the line's amount in hundredths, before Tryton rounds it to the currency's precision."""
     return Decimal(str(line["quantity"])) * decode_amount(line["unit_price"])
 
 
 def _sort_nearest(invoices: Sequence[Record], day: date) -> list[Record]:
-    """Those of the year up to the last one before `day`, the latest first; then the following ones."""
+    """Sorts invoices by preference: those up to `day`, latest first, then later ones, earliest first. Each of
+    the two groups is limited to about a year."""
     dated = sorted((decode_date(one["invoice_date"], date.max), one["id"], one) for one in invoices)
     before = [one for one in dated if one[0] <= day][::-1]
     after = [one for one in dated if one[0] > day]
@@ -101,7 +102,7 @@ def _sort_nearest(invoices: Sequence[Record], day: date) -> list[Record]:
 def _recognise(
     lines: list[Record], credit: CreditLine, invoices: dict[int, Record], products: Collection[str]
 ) -> tuple[list[Record], bool]:
-    """The lines that may charge the subscription, and whether more speaks for them than their party."""
+    """Returns the lines that may charge the subscription, and whether its id or price identified them."""
     if noted := _list_named(lines, "note", credit.subscription):
         return _add_alike(noted, lines), True
     if products:
@@ -112,17 +113,18 @@ def _recognise(
     if not described:
         return priced or lines, bool(priced)
     if priced and not any(_has_price(one, credit) for one in described):
-        return [*priced, *described], False  # "Training for S-7" names it, too
+        return [*priced, *described], False  # a line like "Training for S-7" also names the subscription
     return described, True
 
 
 def _has_price(line: Record, credit: CreditLine) -> bool:
-    """A price of 0 identifies nothing: the free line may be for anything, with another tax."""
+    """Whether the line has the subscription's price. 0 never matches, as a free line may be anything."""
     return bool(credit.price) and credit.price in (line_amount(line), decode_amount(line["unit_price"]))
 
 
 def _add_alike(named: list[Record], lines: list[Record]) -> list[Record]:
-    """The `named` among the lines, and those with the same product, or without one the same description."""
+    """Returns the `named` lines and all other `lines` with the same product. Lines without a product are
+    compared by description."""
     kinds = {one["product"] or one["description"] for one in named} - {None, ""}
     return [one for one in lines if one in named or (one["product"] or one["description"]) in kinds]
 
@@ -140,7 +142,8 @@ def _list_named(lines: list[Record], field: str, subscription: str) -> list[Reco
 
 
 def _of_nearest_invoice(lines: list[Record], credit: CreditLine, taxes: dict[int, Record]) -> list[Record]:
-    """A tax that has ended would add nothing to the credit, so a later invoice comes before it."""
+    """Returns the candidate lines of the nearest invoice. It prefers an invoice whose taxes are valid on the
+    service date, because an expired tax would add nothing to the credit."""
     lines = [one for one in lines if _is_taxed_on(one, credit.service_date, taxes)] or lines
     lines = [one for one in lines if one["invoice"] == lines[0]["invoice"]]
     return (
@@ -172,6 +175,6 @@ def _to_charge(line: Record, invoice: Record, taxes: dict[int, Record], day: dat
     if not _is_taxed_on(line, day, taxes):  # the customer gets back the rate that was charged
         for charged_on in (invoice["invoice_date"], invoice["accounting_date"], line["taxes_date"]):
             day = decode_date(charged_on, day)
-    # A fixed tax on each unit does not fall with the price.
+    # Leave out fixed taxes per unit, because they do not depend on the price.
     on_price = tuple(sorted(one for one in line["taxes"] if taxes[one]["type"] != "fixed"))
     return Charge(line["invoice"], line["company"], line["currency"], line["account"], on_price, day)

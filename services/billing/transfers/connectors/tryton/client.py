@@ -1,4 +1,4 @@
-"""Calls to Tryton's JSON-RPC API, and the values that it has in JSON."""
+"""Calls Tryton's JSON-RPC API, and converts values to and from its JSON format."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from garant.time import Instant
 from services.billing.transfers.connectors.connector import CreditWaits, SystemFailed, SystemUnreachable
 
 OLDEST_SERIES, NEWEST_SERIES = (6, 0), (8, 2)
-"""The series of Tryton that the connector was tested with. A newer one is tried."""
+"""The range of Tryton versions that the connector was tested with. A newer version is still tried."""
 
 Record = dict[str, Any]
 
 _PATHS = ("/rpc/", "/")
-"""Where Tryton takes calls: from 8.0 on, and before."""
+"""The URL paths of Tryton's API: "/rpc/" from version 8.0 on, and "/" before."""
 _NO_SUCH_PATH = (404, 405)
 
 
 class TrytonMisconfigured(SystemUnreachable):
-    """Tryton answers, but not to these settings."""
+    """Tryton cannot be used with these settings, for example because of a wrong URL or password."""
 
 
 class TrytonClient:
@@ -39,21 +39,22 @@ class TrytonClient:
     def search(
         self, model: str, domain: list[Any], fields: list[str], order: list[Any] | None = None
     ) -> list[Record]:
-        """The records that meet the conditions, also inactive ones."""
+        """Returns the records that match `domain`, including inactive ones."""
         method = f"model.{model}.search_read"
         found: list[Record] = self.call(method, domain, 0, None, order, fields, active_test=False)
         return found
 
     def call(self, method: str, *arguments: Any, **context: Any) -> Any:
-        """Calls a method of a model, and logs in first where that is needed."""
+        """Calls a method of a Tryton model, and logs in first if needed."""
         response = self._post(self._endpoint, method, *arguments, context) if self._endpoint else None
-        if response is None or response.status_code in (401, *_NO_SUCH_PATH):  # expired, or upgraded
+        # The session has expired, or an upgrade of Tryton has changed the path.
+        if response is None or response.status_code in (401, *_NO_SUCH_PATH):
             self.log_in()
             response = self._post(self._endpoint, method, *arguments, context)
         return self._read_result(response)
 
     def log_in(self) -> None:
-        """Opens a session: a password with each call would have to be hashed each time."""
+        """Opens a session, so that Tryton does not have to hash the password for each call."""
         self._endpoint = ""
         self._http.headers.pop("Authorization", None)
         for path in _PATHS:
@@ -83,7 +84,7 @@ class TrytonClient:
         self._endpoint = ""
 
     def read_series(self) -> tuple[int, int] | None:
-        """The server's series, like (7, 0). None where a proxy lets only calls to the database through."""
+        """Returns the server's version, like (7, 0), or None if a proxy allows only calls to the database."""
         server = self._url.rpartition("/")[0]
         for path in _PATHS if "//" in server else ():
             answer = _decode(self._post(server + path, "common.server.version"))
@@ -141,7 +142,7 @@ _WRONG_URL = (
 
 
 def _decode(response: requests.Response) -> Record | None:
-    """The answer to a call; None where something else has answered."""
+    """Returns the JSON-RPC response, or None if the response is not from Tryton."""
     try:
         answer = response.json()
     except ValueError:
@@ -150,27 +151,26 @@ def _decode(response: requests.Response) -> Record | None:
 
 
 def format_series(series: tuple[int, int]) -> str:
-    """Like 7.0."""
+    """Formats a Tryton version, for example (7, 0) as "7.0"."""
     return f"{series[0]}.{series[1]}"
 
 
 def encode_amount(hundredths: int) -> Record:
-    """An amount as Tryton's Decimal."""
+    """Encodes an amount in hundredths as Tryton's JSON Decimal."""
     return {"__class__": "Decimal", "decimal": str(Decimal(hundredths) / 100)}
 
 
 def decode_amount(value: Record) -> Decimal:
-    """Tryton's Decimal in hundredths, of which a price may have fractions."""
+    """Decodes Tryton's JSON Decimal to hundredths. A unit price may have fractions of a hundredth."""
     return Decimal(value["decimal"]) * 100
 
 
 def encode_date(day: date) -> Record:
-    """A date as Tryton's."""
     return {"__class__": "date", "year": day.year, "month": day.month, "day": day.day}
 
 
 def decode_date(value: Record | None, default: date) -> date:
-    """Tryton's date, or `default` for an empty one."""
+    """Decodes a date from Tryton's JSON. Returns `default` if it is empty."""
     return default if value is None else date(value["year"], value["month"], value["day"])
 
 

@@ -46,21 +46,21 @@ class TrytonSettings(Settings):
 
 
 class TrytonConnector:
-    """See `Connector`."""
+    """The `Connector` to Tryton. It also implements `WatchesInvoices`."""
 
     name = "tryton"
 
     def __init__(self, settings: TrytonSettings) -> None:
         self._client = TrytonClient(settings.url, settings.user, settings.password.get_secret_value())
         self._products = settings.product_codes()
-        # These only say when to ask again: a restart that forgets them loses nothing.
+        # These fields only decide when to check again, so losing them in a restart is harmless.
         self._unissued: set[tuple[str, int, str, str]] = set()
         self._newest_invoice = 0
         self._party_codes: dict[str, str] = {}
 
     def list_changed(self, accounts: Collection[str]) -> set[str]:
-        """The accounts that have a new invoice since the last call, or whose draft was changed, posted or
-        deleted. One request."""
+        """Returns the accounts that have a new invoice since the last call, or whose draft was changed,
+        posted or deleted. It makes one request."""
         codes = {account: self._party_codes.get(account, account) for account in accounts}
         is_news = ["OR", ["state", "in", _UNISSUED], ["id", ">", self._newest_invoice]]
         domain = [["type", "=", "out"], ["party.code", "in", list(codes.values())], is_news]
@@ -78,8 +78,8 @@ class TrytonConnector:
         return [self._to_placed(line) for line in self._client.search(LINE, of_credit, fields)]
 
     def _to_placed(self, line: Record) -> PlacedCredit:
-        # Tryton rounds to what the currency has. The price keeps the hundredths, or a fraction of a yen would
-        # stay open for ever.
+        # Tryton rounds `amount` to the currency's precision. Use the unit price, which keeps the hundredths,
+        # or a fraction of a yen would stay open for ever.
         exact = line_amount(line)
         amount = Amount(-int(exact if exact % 1 == 0 else decode_amount(line["amount"])))
         if (invoice := line["invoice."])["state"] in _ISSUED:
@@ -118,14 +118,14 @@ class TrytonConnector:
             )
 
     def issue_credit_note(self, credit: CreditLine) -> None:
-        """Creates the credit note as a draft: posting it is the business of whoever does the bookkeeping."""
+        """Creates the credit note as a draft, and leaves it to the bookkeeper to post it."""
         invoices = self._list_invoices(self._find_party(credit.account), credit)
         charge = find_charge(self._client, credit, invoices, self._products)
         self._create_credit_note(charge.invoice, _new_line(credit, charge, credit.amount))
 
     def _change_line(self, credit: CreditLine, placed: PlacedCredit) -> None:
-        """Deducts the new amount, or as much as the invoice has room for, and removes the line for 0. A
-        credit note at a subscription's end charges nothing, and needs no room."""
+        """Sets the line to the new amount, but no more than its invoice charges. An amount of 0 removes the
+        line. A credit note at a subscription's end has no such limit."""
         line_id = int(placed.id)
         lines = self._client.search(LINE, [["id", "=", line_id]], ["invoice", "origin", "description"])
         if not lines:
@@ -141,7 +141,8 @@ class TrytonConnector:
         if invoice["state"] in _ISSUED:
             return
         if (amount, credit.text) == (placed.amount, line["description"]):
-            if placed.problem:  # billing reports it only where the line has the whole credit
+            # Raise the problem here, as billing reports it only if the line has the whole credit.
+            if placed.problem:
                 raise CreditWaits(placed.problem)
             return
         if invoice["state"] != "draft":  # Tryton would change the line, and leave the taxes as they are
@@ -156,7 +157,7 @@ class TrytonConnector:
             self._write_lines(invoice, ["delete", [line_id]])
 
     def _find_party(self, account: str) -> Record:
-        """The party with that code, or the one that has replaced it, and has its invoices now."""
+        """Returns the Tryton party whose code is `account`, or its replacement if it has one."""
         fields = ["code", "active", "replaced_by"]
         found = self._client.search("party.party", [["code", "=", account]], fields)
         if not found:
@@ -182,7 +183,7 @@ class TrytonConnector:
         return self._client.search(INVOICE, domain, _INVOICE_FIELDS, [["invoice_date", "ASC"], ["id", "ASC"]])
 
     def _list_posted_since(self, credit: CreditLine, invoices: list[Record]) -> list[Record]:
-        """Those of the invoices that were posted while the credit waited. Posting creates the move."""
+        """Returns the `invoices` posted while the credit waited. Posting creates their account move."""
         if credit.waiting_since is None:
             return []
         issued = [one["id"] for one in invoices if one["state"] in _ISSUED]
@@ -190,7 +191,7 @@ class TrytonConnector:
         return self._client.search(INVOICE, domain, ["id"], [["id", "ASC"]])
 
     def _read_missed(self, line: Record) -> Record | None:
-        """The invoice that should have had this line of a credit note."""
+        """For a credit note's line, returns the invoice that was posted without the credit, or else None."""
         model, _, origin = (line["origin"] or "").partition(",")
         if model != LINE:
             return None
@@ -201,14 +202,15 @@ class TrytonConnector:
         return self._client.search(LINE, domain, ["quantity", "unit_price", "amount"])
 
     def _left_to_credit(self, lines: list[Record]) -> int:
-        """What an invoice with these lines charges (hundredths), less its credit notes."""
+        """Returns the total of an invoice's `lines` in hundredths, minus the credit notes against them."""
         origins = [f"{LINE},{one['id']}" for one in lines]
         domain = [["origin", "in", origins], ["type", "=", "line"], ["invoice.state", "!=", "cancelled"]]
         return _sum_amounts([*lines, *self._client.search(LINE, domain, ["amount"])])
 
     def _write_lines(self, invoice: Record, change: list[Any]) -> None:
-        """Changes the lines of a draft through it, so that Tryton computes its taxes anew. By the timestamp
-        Tryton refuses if somebody has changed, validated or posted the draft since it was read."""
+        """Changes a draft's lines through the invoice, so that Tryton recomputes its taxes. The timestamp
+        makes Tryton refuse the change if somebody has changed, validated or posted the draft since it was
+        read."""
         self._client.call(
             f"model.{INVOICE}.write",
             [invoice["id"]],

@@ -1,4 +1,4 @@
-"""Tries Tryton for `garant platform check`, and changes nothing there."""
+"""Checks the connection to Tryton for `garant platform check`, and changes nothing there."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""Any other billing system: credits are posted to its webhook, signed as Standard Webhooks are.
+"""The connector for any other billing system. It posts credits to a webhook, signed as Standard Webhooks.
 
-A call says what the system should deduct under a reference now. It may arrive twice, and then has the same
-`webhook-id`; another call with the same amount, after a correction, has its own. Once the invoice is issued,
-the system settles the credit with its number at `POST /subscriptions/SUBSCRIPTION/settlements`.
+Each call states the current amount to deduct under a reference. A call may arrive twice, with the same
+`webhook-id`. A new call after a correction has a new id, even if the amount is the same. Once it has issued
+the invoice, the system reports the invoice's number to `POST /subscriptions/SUBSCRIPTION/settlements`.
 """

@@ -30,11 +30,11 @@ class WebhookSettings(Settings):
 
     url: str = Field(default="", min_length=1, validate_default=True)
     secret: SecretStr = Field(default=SecretStr(""), min_length=1, validate_default=True)
-    """whsec_ and base64, as the receiving library wants it."""
+    """The signing secret: "whsec_" followed by a key in base64, as Standard Webhooks libraries expect."""
 
 
 class WebhookConnector:
-    """See `Connector`."""
+    """The `Connector` that posts credits to another billing system's webhook."""
 
     name = "webhook"
 
@@ -43,11 +43,13 @@ class WebhookConnector:
         self._paused_until_s = 0.0
 
     def find(self, credit: CreditLine) -> list[PlacedCredit]:
-        """What the system last accepted, since it cannot be asked. It settles the credit itself.
+        """Returns the amount that the system last accepted, as it cannot be queried and settles credits
+        itself.
 
-        A call without an answer may have arrived. So it is repeated as it was, also where the subscription
-        has ended since: another call could give the customer the credit twice."""
-        # Checked here: by the time it posts, billing has noted that the call may have arrived.
+        A call that got no response may have arrived. It is therefore repeated unchanged, even if the
+        subscription has since ended, because a different call could give the customer the credit twice.
+        """
+        # Check for a pause here: by `_post`, billing has recorded that the call may have arrived.
         if time.time() < self._paused_until_s:
             raise SystemUnreachable(
                 "the webhook has asked for a pause (Retry-After); billing calls it afterwards"

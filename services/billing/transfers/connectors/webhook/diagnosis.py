@@ -1,4 +1,4 @@
-"""Tries billing's webhook without posting a credit."""
+"""Checks billing's webhook without posting a credit."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def diagnose(settings: WebhookSettings) -> list[Diagnosis]:
 
 
 def _try_address(url: str) -> Diagnosis:
-    """The address may hold a secret, so no text repeats it."""
+    """Checks that a server answers at `url`. The result never quotes the URL, which may contain a secret."""
     try:
         answer = requests.head(url, timeout=_TIMEOUT_S, allow_redirects=False)
     except requests.exceptions.SSLError:
