@@ -29,13 +29,14 @@ worth much less than a euro are listed. The values are powers of ten, and are no
 
 
 class Amount(int):
-    """An amount in hundredths of the currency's unit; in JSON a string with two decimals, "33.27"."""
+    """An amount in hundredths of the currency's unit. In JSON it is a string with two decimals, like
+    "33.27"."""
 
     __slots__ = ()
 
 
 def parse_amount(text: str) -> Amount:
-    """Parses "33.27". Raises ValueError where `text` is not a number, or has more than two decimals."""
+    """Parses text like "33.27". Raises ValueError if it is not a number, or has more than two decimals."""
     found = _AMOUNT.match(text)
     if found is None:
         raise ValueError(f'{quote(text)} is not an amount of money; write it with two decimals, like "33.27"')

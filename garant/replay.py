@@ -36,7 +36,7 @@ class Replay(NamedTuple):
 
 def replay_file(file: str | os.PathLike[str]) -> Replay:
     """Replays a replay file, without any service. Raises ReplayFailed, which names an invalid line."""
-    return _run(str(Path(file).absolute()))  # so that no name is taken for an option
+    return _run(str(Path(file).absolute()))  # an absolute path cannot be mistaken for an option
 
 
 def replay_journal(archive: str | os.PathLike[str] | None = None) -> Replay:

@@ -81,7 +81,7 @@ class _Section(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tr
             if (value := getattr(self, name)) is not None:
                 for number in value.values() if isinstance(value, dict) else (value,):
                     check_range(name, number, *bounds)
-        # msgspec leaves a field out only if it is the default itself, and a decoded "1" is only equal to it.
+        # msgspec omits a default by identity, so replace a decoded value that equals it with the default.
         names, defaults = reversed(self.__struct_fields__), reversed(self.__struct_defaults__)
         for name, default in zip(names, defaults, strict=False):
             if getattr(self, name) == default:
@@ -134,7 +134,7 @@ class Tier(_Section, frozen=True):
 
     def __post_init__(self) -> None:
         if (self.percent_of_fee is None) == (self.hours_of_fee is None):
-            # Histories record the reason for a rejection, and a wrong threshold comes first.
+            # Check the threshold first, so that a replay gives the rejection reason that was recorded.
             check_range("below_percent", self.below_percent, *_decimal_bounds(Tier)["below_percent"])
             raise ValueError("a tier needs either percent_of_fee or hours_of_fee")
         super().__post_init__()
@@ -218,7 +218,7 @@ class UptimeTerms(_Section, frozen=True):
     whole_period: Annotated[bool, Since(3)] = False
     """If true, the days of a period before the subscription starts or after it ends count as uptime."""
     share_of: Annotated[Literal["period", "month"], Since(4)] = "period"
-    """Whether the percentages of `credit` are of the period's fee, or of its mean monthly fee."""
+    """Whether the percentages in `credit` refer to the whole period's fee, or to its mean monthly fee."""
     targets: Annotated[Literal["together", "worst"], Since(5)] = "together"
     """With `together`, the outages of a subscription's targets add up. With `worst`, each target is judged
     alone, and the target that earns the highest credit decides the period."""
@@ -243,7 +243,7 @@ class UptimeTerms(_Section, frozen=True):
 
     def __post_init__(self) -> None:
         if self.measure == "requests":
-            # Histories record the reason for a rejection, so it cannot name the rules that came later.
+            # Replays must reproduce this message, so it cannot name the rules that were added later.
             if not isinstance(self.credit, Tiers | Exact | Blocks):
                 raise ValueError("measure: requests needs the rule tiers or exact")
             if self.min_outage_minutes or self.step_minutes:

@@ -24,7 +24,7 @@ _EPOCH_ORDINAL = _EPOCH.toordinal()
 
 
 class Instant(int):
-    """Milliseconds since 1970-01-01T00:00:00Z. Written "2026-11-01T00:00:00.000Z"."""
+    """Milliseconds since 1970-01-01T00:00:00Z. Its text form is like "2026-11-01T00:00:00.000Z"."""
 
     __slots__ = ()
 
@@ -44,7 +44,7 @@ def parse_instant(text: str) -> Instant:
     Raises ValueError for a year outside 1970 to 2099, and for any other form. Other forms are rejected
     because formatting the instant again would not give the same bytes.
     """
-    try:  # every event has instants, so the usual form is looked up in parts
+    try:  # a fast path for the usual form, as every event has instants to parse
         return Instant(_hour_start(text[:14]) + _SECOND_OF[text[14:20]] + _MILLISECOND_OF[text[20:]])
     except (KeyError, ValueError):
         pass
@@ -125,5 +125,5 @@ def _hour_text(number: int) -> str:
 
 
 def seconds_since(then: int | None, now: int) -> float:
-    """The seconds from `then` to `now` (both in ms); 0 where `then` is None or lies ahead."""
+    """Returns the seconds from `then` to `now` (both in ms), or 0 if `then` is None or in the future."""
     return 0.0 if then is None else max(0, now - then) / 1_000

@@ -150,7 +150,7 @@ else:
                         setattr(cls, name, one.resolve()(one.decorated))
 
         def __reduce__(self):
-            """Pickle finds a class by its name, and that leads to the plain class."""
+            """Pickles the instance as its plain `Answer` class, as pickle finds a class by its name."""
             plain = type(self).__bases__[0]
             named = plain if _models.get(plain) is type(self) else type(self)
             return Answer.__new__, (named,), self.__getstate__()

@@ -1,4 +1,4 @@
-"""What the billing and status services answer when they have erased a person's email addresses."""
+"""The responses of the billing and status services to a request to erase a person's email addresses."""
 
 from __future__ import annotations
 

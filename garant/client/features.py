@@ -1,4 +1,4 @@
-"""The optional features that an installation uses. Billing and support each name those that they know of."""
+"""The endpoint with which billing and support each list the optional features that an installation uses."""
 
 from __future__ import annotations
 

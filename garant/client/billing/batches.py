@@ -17,7 +17,7 @@ _RESTORED = "The time of a recent restore. The other system may have batches tha
 
 
 class ImportOptions(Answer):
-    """The format of a batch's file, and what its import needs."""
+    """The format of a batch's file, and the values that the accounting system needs to import it."""
 
     model_config = ConfigDict(extra="forbid")
 
@@ -31,7 +31,7 @@ class ImportOptions(Answer):
 
 
 class DownloadOptions(ImportOptions):
-    """A request for a batch's file. Release 0.5.0 refuses `taxes`, so they are no part of `ImportOptions`."""
+    """The options for downloading a batch. `ImportOptions` lacks `taxes` because release 0.5.0 rejects it."""
 
     taxes: dict[Annotated[str, StringConstraints(pattern="^[A-Z]{2}$")], _Name] | None = Field(
         default=None,
@@ -56,14 +56,14 @@ class CreditToBatch(_Amount):
         "it to a system. lapses: it is about to be written off. incomplete: revisions are missing. "
         "declined: it was declined, but a credit note or a correction has lifted the decline"
     )
-    # This is no value of `caution`, because the console of release 0.5.0 fails on a value that it lacks.
+    # This is not a value of `caution`, because the console of release 0.5.0 fails on an unknown value.
     awaits_usage: bool = Field(
         default=False, description="The credit should also wait, because a usage fee may still raise it"
     )
 
     @property
     def reason_to_wait(self) -> str | None:
-        """The `caution`, or else "usage" if the credit awaits a usage fee."""
+        """Why the credit should wait: its `caution`, or "usage" if it awaits a usage fee, or None."""
         return self.caution or ("usage" if self.awaits_usage else None)
 
 

@@ -139,7 +139,7 @@ class QuarantinedCreditResponse(Answer):
 
 
 RESTORED_REASON = "approved before the database was restored"
-"""The reason of a release or claim that a restore has recreated. The date of such a claim is an estimate."""
+"""The `reason` of a release or claim that was recreated after a restore. Such a claim's date is estimated."""
 
 
 class ClaimResponse(Answer):
@@ -245,7 +245,7 @@ class GoodwillResponse(Answer):
 
 
 class GoodwillSums(Answer):
-    """The goodwill in each currency: in all, by the month in which it was given, and by account."""
+    """The sums of goodwill credits in each currency: in total, by the month given, and by account."""
 
     total: dict[str, MoneyText]
     months: dict[str, dict[str, MoneyText]]
@@ -253,7 +253,7 @@ class GoodwillSums(Answer):
 
 
 class ProposedDeadline(Answer):
-    """The last day for a claim that a proposed credit would get."""
+    """The claim deadline that a proposed credit would get."""
 
     credit: str
     claim_until: date

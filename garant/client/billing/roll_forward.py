@@ -1,4 +1,4 @@
-"""Billing's endpoint and response models for the roll-forward of credits."""
+"""Billing's endpoint and models for the roll-forward: the credits' opening balance, movements and closing."""
 
 from __future__ import annotations
 
@@ -30,12 +30,13 @@ ROLL_FORWARD_FIGURES: tuple[RollForwardFigure, ...] = get_args(RollForwardFigure
 ExtendedFigure = Literal[
     "owed", "overpaid", "dated_outside", "booked_outside", "open_batches", "documents", "closing_by_documents"
 ]
-"""The two sides of the closing balance, and the reconciliation of `deducted` with the documents' dates."""
+"""Extra figures that split the closing balance into owed and overpaid, and reconcile `deducted` with the
+dates of invoices and credit notes."""
 EXTENDED_FIGURES: tuple[ExtendedFigure, ...] = get_args(ExtendedFigure)
 AnyFigure = Literal[RollForwardFigure, ExtendedFigure]
 ALL_FIGURES: tuple[AnyFigure, ...] = get_args(AnyFigure)
 SETTLED_WITHIN = timedelta(days=31)
-"""A deduction without a date may belong to a range that ended up to this long before its booking."""
+"""How long after a report's last day an undated deduction may be booked and still belong to that report."""
 RollForwardKind = Literal["paid_before", "offset"]
 
 
