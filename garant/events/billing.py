@@ -1,5 +1,5 @@
-"""The events that billing publishes for other billing systems: what to deduct, and that a credit was approved
-or settled."""
+"""The events that billing publishes for other billing systems. They say which amounts to deduct from
+invoices, and when a credit was approved or settled."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from garant.money import Amount
 from garant.time import Instant
 
 GOODWILL: Final = "goodwill"
-"""The `cause` of a credit that staff gave, and the `kind` of that decision."""
+"""The `cause` of a credit that staff gave as goodwill. It is also the `kind` of their `CreditDecision`."""
 
 
 class GoodwillRevision(CreditGranted, frozen=True):
-    """A revision of a goodwill credit, which is in billing's ledger and on no topic. `period` is the instant
-    at which it was given, and `calculation` has its `reason` and any `withdrawal_reason`. `terms` and
-    `journal` are placeholders."""
+    """A revision of a goodwill credit. It is stored only in billing's ledger, and is not published on Kafka.
+    `period` is the time at which the credit was given, and `calculation` has the `reason` and any
+    `withdrawal_reason`. `terms` and `journal` are placeholders."""
 
     cause: Literal["goodwill"]  # type: ignore[assignment]
 

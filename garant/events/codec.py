@@ -125,10 +125,8 @@ def encode_entry(recorded_at: int, event: bytes | msgspec.Raw, source: Source | 
 
 
 def decode_event(data: bytes | msgspec.Raw) -> Event:
-    """Decodes any event that can be published. Raises Undecodable.
-
-    That is the case for invalid JSON, an unknown type, and a field that is missing, wrong or out of bounds.
-    """
+    """Decodes any event that the journal can hold. Raises Undecodable for invalid JSON, an unknown event
+    type, or a field that is missing, wrong or out of bounds."""
     return _decode_record(_event, data)  # type: ignore[no-any-return]
 
 
@@ -138,7 +136,7 @@ def decode_probe_event(data: bytes | msgspec.Raw) -> ProbeEvent:
 
 
 def decode_target(data: bytes) -> TargetConfigured:
-    """Decodes an event of probe.targets that is about a target. Raises Undecodable."""
+    """Decodes a `TargetConfigured` event from the topic probe.targets. Raises Undecodable."""
     return _decode_record(_target, data)  # type: ignore[no-any-return]
 
 
@@ -169,7 +167,8 @@ def decode_credit(data: bytes) -> Credit:
 
 
 def decode_ledger_record(data: bytes) -> Credit:
-    """Decodes a revision in billing's ledger: an event of sla.credits, or goodwill. Raises Undecodable."""
+    """Decodes a credit revision from billing's ledger, which is either an event of sla.credits or a
+    `GoodwillRevision`. Raises Undecodable."""
     return _decode_record(_ledger_record, data)  # type: ignore[no-any-return]
 
 
@@ -230,7 +229,8 @@ def line_as_entry(data: bytes) -> tuple[bytes, DecodedEntry] | None:
         elif _is_too_deep(data):
             return None
     if _BACKSLASH in data or data.count(b"recorded_at") != 1:
-        return None  # of a key that is repeated, perhaps with escapes, only the last value would be checked
+        # A key may be repeated, perhaps spelled with escapes, and only its last value would be checked.
+        return None
     try:
         line = _plain_line.decode(data)
         recorded_at, event = parse_instant(line.recorded_at), _event.decode(line.event)
@@ -239,7 +239,7 @@ def line_as_entry(data: bytes) -> tuple[bytes, DecodedEntry] | None:
     except (ValueError, *_DECODE_ERRORS):
         return None
     if line.stated is not msgspec.UNSET or not line.recorded_at[20:23].isdigit():
-        return None  # the entry has no such field, and has the instant with three decimals
+        return None  # An entry must have no field `stated`, and its time must have three decimals.
     entry = _encoder.encode(line)
     if _SPACE in entry or _TAB in entry or _RETURN in entry or _NEWLINE in entry:
         entry = compact(entry)
@@ -326,7 +326,7 @@ def _mask_if_new(found: re.Match[bytes]) -> bytes:
 
 
 def _is_too_deep(data: bytes) -> bool:
-    # In a list of objects, most of them begin where another has just ended, and go no deeper.
+    # A quick upper bound for the depth. An object that follows "}," is a sibling, and adds no depth.
     if len(data) < _SHORT or data.count(b"{") + data.count(b"[") - data.count(b"},{") <= MAX_NESTING:
         return False
     level = 0

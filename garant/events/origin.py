@@ -25,8 +25,8 @@ class Origin(NamedTuple):
 
     @property
     def stream_partition(self) -> str:
-        """ "STREAM/PARTITION". Only origins that have the same stream and partition can be compared by
-        position."""
+        """The stream and partition, as "STREAM/PARTITION". Origins can be compared by position only if this
+        value is equal."""
         return f"{self.stream}/{self.partition}"
 
     @property

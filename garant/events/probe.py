@@ -29,7 +29,7 @@ PromQl = Annotated[str, Meta(min_length=1, max_length=10_000)]
 
 
 class Check(Struct, frozen=True):
-    """One probe of a target, e.g. "icmp" or "tcp:443"; only required checks decide its state."""
+    """One check of a target, such as "icmp" or "tcp:443". Only required checks decide the target's state."""
 
     check: Id
     required: bool

@@ -49,7 +49,7 @@ class RepeatFilter:
         if remember_origin(self._highest, scope, parse_origin(written)):
             self._newest[scope] = max(newest, time)
             return True
-        if time > newest:  # a repeat has the time of its original
+        if time > newest:  # a true duplicate has the same time as its original
             raise HistoryRewound(
                 f"The event {written} of {time} is new, but its origin was used before: Garant was restored "
                 "from a backup. Follow 'After Garant is restored' in its docs/how-to/python-api.md."

@@ -28,7 +28,7 @@ class JournalPosition(Struct, frozen=True, gc=False):
 
 
 POSITION_PENDING = JournalPosition(0, 0, 0, "")
-"""A placeholder; the projection fills in the position when it emits the event."""
+"""The placeholder for an event's `journal` field. The projection replaces it when it emits the event."""
 
 
 class QuarterFigures(Struct, frozen=True, gc=False):
@@ -60,7 +60,7 @@ class EndOfPeriod:
 
     @property
     def length(self) -> PeriodLength:
-        """ "year" or "quarter" if this month has the figures of such a period, and otherwise "month"."""
+        """The length of the period that this month closes: "year", "quarter", or otherwise "month"."""
         return "year" if self.year else "quarter" if self.quarter else "month"
 
 
@@ -81,7 +81,7 @@ class MonthClosed(Struct, EndOfPeriod, frozen=True, gc=False, omit_defaults=True
     """The figures of the whole quarter, if the terms promise uptime by quarter. They are set only on the last
     month of the quarter in which the subscription was active."""
     may_terminate: bool = False
-    """The period that ends with this month gives the customer the right to terminate."""
+    """Whether the uptime period that ends with this month gives the customer the right to terminate."""
     year: QuarterFigures | None = None
     """The figures of the whole year, if the terms promise uptime by year. They are set only on the last month
     of the year in which the subscription was active."""

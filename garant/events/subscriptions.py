@@ -21,15 +21,15 @@ even a hundred years of a subscription's credits fit into a database column for 
 Targets = Annotated[tuple[Id, ...], Meta(max_length=MAX_TARGETS)]
 
 MAX_PLAN = 200
-"""The most characters in the name of a plan."""
+"""The maximum number of characters in the name of a plan."""
 
 if TYPE_CHECKING:
     _Plan = str | None
     _YearOrMonth = Term
 else:
-    # Histories may hold a `plan` of any type from when it was an unknown field. Those events must stay valid.
+    # Earlier releases ignored `plan`, so old events may have a value of any type. They must stay valid.
     _Plan = Annotated[Any, Meta(extra_json_schema={"type": ["string", "null"], "maxLength": MAX_PLAN})]
-    # Histories may hold a rejected start with another billing period. It must stay rejected.
+    # An old `SubscriptionStarted` with another billing period was rejected, and must stay rejected.
     _YearOrMonth = Literal["year", "month"]
 
 
@@ -132,5 +132,5 @@ class UsageCharged(Struct, frozen=True, tag=True, tag_field="type"):
         return date.fromisoformat(f"{self.month}-01")
 
 
-# `UsageCharged` is no member, because released programs rely on these four being all.
+# `UsageCharged` is left out, because released programs rely on this union having exactly these four types.
 SubscriptionEvent = SubscriptionStarted | SubscriptionStartedV2 | SubscriptionChanged | SubscriptionCancelled

@@ -24,7 +24,7 @@ else:
     _DecodedAsV1 = TermsV1
     _DecodedAsV2 = in_form(Terms, 2)
     _DecodedByForm = Annotated[Any, Meta(extra_json_schema={"$ref": "#/components/schemas/Terms"})]
-    # Earlier releases ignore these fields, so no value of them may get the event rejected.
+    # Earlier releases ignore these fields, so the event must be accepted whatever their values are.
     _Flag = Annotated[Any, Meta(extra_json_schema={"type": "boolean"})]
     _PlansById = Annotated[
         Any, Meta(extra_json_schema={"type": "object", "additionalProperties": {"type": "string"}})
@@ -32,12 +32,14 @@ else:
 
 
 class _EmailChoices(Struct, frozen=True, kw_only=True):
-    """What decides the emails about `major` terms. No figure depends on it, nor does `TermsNoticeDue`."""
+    """The options for the emails that announce `major` terms. They affect neither any figure nor the event
+    `TermsNoticeDue`."""
 
     only_affected: _Flag = False
-    """If true, only the customers for whom something changes are emailed."""
+    """If true, the new terms are announced by email only to the customers for whom something changes."""
     plan_changes: _PlansById = None
-    """The plans, by subscription, that the publisher assigns next. Those customers' emails wait for that."""
+    """The plans that the publisher is about to assign, by subscription id. The emails to those customers wait
+    until the plans are assigned."""
 
 
 class TermsPublished(_EmailChoices, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
@@ -53,7 +55,7 @@ class TermsPublished(_EmailChoices, frozen=True, omit_defaults=True, tag=True, t
     field matters only in the first version of the terms that Garant accepts."""
 
     def __post_init__(self) -> None:
-        check_year(self.effective_on, least=1)  # "from the beginning" is any date of the past
+        check_year(self.effective_on, least=1)  # terms that apply from the beginning may have any past date
         force_setattr(self, "built_in_applied", self.built_in_applied is not False)
         force_setattr(self, "only_affected", self.only_affected is True)
         changes = self.plan_changes.items() if isinstance(self.plan_changes, dict) else ()
@@ -93,7 +95,8 @@ class TermsPublishedV3(TermsPublishedV2, frozen=True, tag=True, tag_field="type"
             raise ValueError(f"terms of form {self.form} need a later release of Garant")
         if type(self.terms) is not Terms:
             force_setattr(self, "terms", read_terms(self.terms, self.form))
-        elif self.form < LATEST_FORM:  # with too low a form, the SLA service would reject the event
+        # raise `form` if it is too low, or the SLA service would reject the event
+        elif self.form < LATEST_FORM:
             force_setattr(self, "form", max(self.form, first_form(self.terms)))
         super().__post_init__()
 

@@ -55,7 +55,8 @@ def _struct_in_form(struct: type[Struct], form: int) -> type[Struct]:
         f"{struct.__name__}V{form}",
         fields,
         module=__name__,
-        namespace={"model": struct, "__post_init__": to_model},  # the model makes the other checks
+        # Converting to the current class also runs that class's own validation.
+        namespace={"model": struct, "__post_init__": to_model},
         frozen=True,
         forbid_unknown_fields=True,
         omit_defaults=True,

@@ -111,7 +111,7 @@ class ListedStatement(Answer):
 
 
 class StatementChange(Answer):
-    """A verdict, a right or an amount that is no longer what a sent statement said."""
+    """A figure or result that has changed since the statement was emailed, such as the amount of a credit."""
 
     kind: str = Field(
         description="uptime, downtime (of a month inside a quarter or year), termination, response, "

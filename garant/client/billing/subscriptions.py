@@ -93,7 +93,7 @@ class SubscriptionSummary(Answer):
 
 
 class SubscriptionName(Answer):
-    """What people know a subscription by."""
+    """The details from which a subscription's display name is built, such as its customer and product."""
 
     subscription: str
     customer: str = Field(description="The customer's name, or its account if it has none")
@@ -113,8 +113,8 @@ class LapsingCredit(Answer):
 
 
 class CancellationPreview(Answer):
-    """What would lapse of the credits that are booked so far, if the subscription ended on a date. Credits
-    that are held or can still be claimed count as released and claimed today."""
+    """A preview of the booked credits that the customer would lose if the subscription ended on a given date.
+    It assumes that held credits are released today, and that claimable credits are claimed today."""
 
     forfeits: bool = Field(
         description="Whether the terms of the last day forfeit credit, so that later credits can lapse too"
@@ -235,7 +235,8 @@ class RegionResponse(Answer):
 
     @property
     def needs_upgrade_warning(self) -> bool:
-        """Whether to show `V2_TERMS_WARNING`, because old services or programs may read the events."""
+        """Whether to show `V2_TERMS_WARNING`, the warning that older services or programs cannot read the
+        event for quarterly or half-yearly billing."""
         return self.is_old or not self.country
 
 

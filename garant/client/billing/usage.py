@@ -31,7 +31,7 @@ class UsageMonth(Answer):
 
 
 class UsageFee(UsageMonth):
-    """The whole usage fee of a month, in the subscription's currency."""
+    """A subscription's total usage fee for one month, in the subscription's currency."""
 
     amount: MoneyText
 

@@ -76,7 +76,8 @@ class Outage(Figures):
 
 
 class ExcludedTime(Figures):
-    """An interval in which a target's downtime, `down_ms` in all, does not count because of its cause."""
+    """An interval in which a target's downtime is excluded from the uptime calculation. `down_ms` is the
+    total downtime in the interval, and `cause` says why it is excluded."""
 
     target: str
     starts_at: Time
@@ -86,7 +87,7 @@ class ExcludedTime(Figures):
 
 
 class ExclusionCost(Figures):
-    """The credits for a period's uptime and outages, and what they would be without any exclusion."""
+    """A period's credits for uptime and outages, with and without the exclusions of downtime."""
 
     period: str
     currency: str
@@ -170,7 +171,8 @@ class Consequences(Figures):
 
 
 class ClaimDeadline(Figures):
-    """Until when the customer can claim the credit for an uptime period, even before it is granted."""
+    """The deadline for claiming the credit of an uptime period. The customer can claim even before the credit
+    is granted."""
 
     period: str
     until: date | None = Field(description="The last date for the claim, or null if there is no limit")

@@ -1,4 +1,4 @@
-"""Who would be told of an incident or of maintenance."""
+"""The status service's endpoint that previews who would be notified of an incident or of maintenance."""
 
 from __future__ import annotations
 
@@ -7,14 +7,14 @@ from garant.client.endpoint import Endpoint
 
 
 class UnreachableCustomer(Answer):
-    """An affected customer at which nobody would be emailed."""
+    """An affected customer who would not be notified, because none of its contacts would get the email."""
 
     account: str
     reason: str = Field(description="no_contacts, no_announcements, opted_out or bouncing")
 
 
 class Audience(Answer):
-    """Whom a post would reach if it notified both subscribers and customers."""
+    """The recipients that an announcement would reach if it notified both subscribers and customers."""
 
     customers: int | None = Field(description="The affected accounts; null while they are not known")
     contacts: int | None = Field(

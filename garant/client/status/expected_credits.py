@@ -23,8 +23,8 @@ LIST_EXPECTED_CREDITS = Endpoint("GET", "/expected-credits", list[ExpectedCredit
 
 
 def fetch_expected_total(status: ServiceClient, subscription: str) -> int:
-    """Returns what a subscription has earned but was not granted yet, in hundredths. The result is 0 if the
-    status service cannot say."""
+    """Returns the total of the credits that a subscription has earned but that are not granted yet, in
+    hundredths of the currency's unit. Returns 0 if the request to the status service fails."""
     with suppress(RequestRefused):
         return sum(
             one.amount for one in status.call(LIST_EXPECTED_CREDITS) if one.subscription == subscription

@@ -80,7 +80,7 @@ class IncidentImpact(Answer):
 
 
 class CreditShare(Answer):
-    """A credit with and without an incident's outages."""
+    """The amount of one credit, calculated both with and without the outages of an incident."""
 
     account: str
     subscription: str

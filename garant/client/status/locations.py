@@ -96,7 +96,8 @@ class RemoteLocationDetails(RemoteLocation):
 
 
 class LocationToken(Answer):
-    """A location's token, which is not stored and cannot be shown again."""
+    """A probe location's new access token, with setup instructions. The token is not stored, so it cannot be
+    shown again."""
 
     location: RemoteLocation
     token: str

@@ -28,7 +28,7 @@ class SignedOutage(Figures):
     starts_at: Time
     ends_at: Time
     down_ms: int
-    excluded_ms: int = Field(default=0, exclude_if=not_)  # downtime under exclusions, besides `down_ms`
+    excluded_ms: int = Field(default=0, exclude_if=not_)  # excluded downtime, not part of `down_ms`
 
 
 class SignedVerdict(Figures):
@@ -39,7 +39,8 @@ class SignedVerdict(Figures):
     down_ms: int
     uptime_percent: str | None
     met: bool | None
-    may_terminate: bool = Field(default=False, exclude_if=not_)  # so that other lists keep their bytes
+    # Omitted if false, so that the signed bytes of lists without this right do not change.
+    may_terminate: bool = Field(default=False, exclude_if=not_)
 
 
 class SignedCredit(Figures):

@@ -40,7 +40,7 @@ class SkippedSubscriber(Answer):
 
 
 class ImportedSubscribers(Answer):
-    """What an import did, or in a dry run would do."""
+    """The result of importing subscribers. For a dry run, it is the result that the import would have."""
 
     added: int
     known: int = Field(description="The rows of people who subscribe already, and whose choices stay")

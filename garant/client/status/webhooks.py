@@ -17,17 +17,17 @@ URL_MOST = 2_000
 
 
 def is_workflow_url(url: str) -> bool:
-    """Whether `url` starts one of Microsoft's Workflows. Their hosts vary, so the path decides."""
+    """Whether `url` is the trigger URL of a Microsoft workflow. Only the path is checked, as hosts vary."""
     return re.search(r"/workflows/[^/]+/triggers/[^/]+/paths/invoke", url) is not None
 
 
 def lacks_signature(url: str) -> bool:
-    """Whether `url` is a workflow's, but without the secret `sig` that lets Garant start the workflow."""
+    """Whether `url` is a Microsoft workflow URL that lacks the secret `sig`, which is needed to call it."""
     return is_workflow_url(url) and not re.search(r"[?&]sig=[^&]", url)
 
 
 def hide_signature(url: str) -> str:
-    """Returns `url` without its query if that has the secret `sig`, and otherwise as it is."""
+    """Returns `url` with its query replaced by "..." if the query contains the secret parameter `sig`."""
     return re.sub(r"\?.*\bsig\b.*", "?...", url)
 
 

@@ -51,8 +51,8 @@ class BackupState(Answer):
 GET_BACKUPS = Endpoint("GET", "/backups", BackupState)
 CONFIRM_REVIEW = Endpoint("DELETE", "/backups/review", NoneType)
 REPORT_RESTORE = Endpoint("POST", "/backups/review", NoneType)
-"""Opens the review, because a service has noticed that its database was restored."""
+"""Tells support that a service's database was restored, which opens the review that staff must do."""
 REPORT_BACKUP = Endpoint("POST", "/backups", NoneType)
-"""Records that a backup has just succeeded. A scheduled one sends a body with `every_hours`."""
+"""Records that a backup has just succeeded. A scheduled backup also sends its interval, `every_hours`."""
 REPORT_BACKUP_FAILURE = Endpoint("POST", "/backups/failure", NoneType)
-"""Records that a backup has just failed. Its body has the `reason`, of 1,000 characters at most."""
+"""Records that a backup has just failed. The request body has a `reason` of at most 1,000 characters."""

@@ -12,7 +12,7 @@ from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
 
 NO_CUSTOMER = "unknown"
-"""The account of a ticket that belongs to no customer."""
+"""The special account id for tickets that belong to no customer."""
 
 
 @dataclass(frozen=True)
@@ -118,7 +118,7 @@ class ErasedContact(Answer):
 
 
 class KnownPerson(Answer):
-    """Somebody who is to be erased."""
+    """A person whose data is to be erased, with the email addresses that support knows for that person."""
 
     contact: str | None = Field(description="The person's id, or null if the person is not a contact")
     addresses: list[str] = Field(description="In lower case. A contact who was erased has none")

@@ -36,7 +36,7 @@ class PollStatus(Answer):
 
 
 class HelpDeskStatus(Answer):
-    """Which help desks are in use, and what needs attention."""
+    """The external help desks in use, their polling status, and the number of unmatched organizations."""
 
     desks: list[str]
     polls: list[PollStatus]

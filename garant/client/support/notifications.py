@@ -81,7 +81,7 @@ class ErasedEmails(Answer):
 
 
 class ToldContact(Answer):
-    """A contact's email about the latest update of an incident that went to this contact."""
+    """The latest email that one contact was sent about an incident, and that email's delivery state."""
 
     account: str
     contact: str
@@ -92,7 +92,7 @@ class ToldContact(Answer):
 
 
 class IncidentEmails(Answer):
-    """Who was emailed about an incident."""
+    """The contacts who were emailed about an incident, and the number of emails for each of its updates."""
 
     contacts: list[ToldContact] = Field(description="Also those who got the email as subscribers")
     updates: dict[str, dict[str, int]] = Field(
@@ -101,7 +101,7 @@ class IncidentEmails(Answer):
 
 
 class CustomerRecipients(Answer):
-    """Who at some accounts would be emailed about an incident or maintenance."""
+    """A preview of which contacts of the given accounts would be emailed about an incident or maintenance."""
 
     contacts: list[list[str]] = Field(description="The addresses of each contact")
     unreachable: dict[str, str] = Field(description="For each account without such a contact, the reason")

@@ -1,4 +1,4 @@
-"""What support knows of outages and incidents, and the tickets that customers open during them."""
+"""Support's endpoints for outages and incidents, and for the tickets that customers open during them."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from garant.client.fields import Time
 
 
 class TicketOutage(Answer):
-    """What was down for a subscription at some time, according to the probes."""
+    """A measured outage that affected a subscription at a given time, such as when a ticket was received."""
 
     names: dict[Language, list[str]] = Field(
         description="The names of the components or targets, by language"
@@ -22,7 +22,7 @@ class TicketOutage(Answer):
 
 
 class TicketIncident(Answer):
-    """The incident that concerned a subscription at some time."""
+    """An incident that affected a subscription at a given time, such as when a ticket was received."""
 
     incident: str
     title: dict[Language, str] = Field(description="By language")
@@ -31,7 +31,7 @@ class TicketIncident(Answer):
 
 
 class IncidentTicket(Answer):
-    """A ticket as an incident's page lists it."""
+    """The summary of a ticket that is shown on an incident's page."""
 
     ticket: str
     account: str
@@ -49,7 +49,8 @@ class IncidentTicket(Answer):
 
 
 class IncidentTickets(Answer):
-    """Tickets of some accounts, the unanswered ones first. `count` includes those that did not fit."""
+    """The tickets that the given accounts opened in a time range, with the unanswered tickets first. The
+    list's length is limited, but `count` includes all matching tickets."""
 
     tickets: list[IncidentTicket]
     count: int
@@ -57,7 +58,7 @@ class IncidentTickets(Answer):
 
 
 class SentReplies(Answer):
-    """What became of a reply to several tickets."""
+    """The result of sending one reply to several tickets: which tickets were answered, and which skipped."""
 
     answered: list[str] = Field(description="The tickets that have the reply now")
     skipped: list[str] = Field(

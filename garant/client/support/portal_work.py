@@ -1,4 +1,5 @@
-"""The descriptions of a customer's time entries, indexed like descriptions[TICKET][ENTRY]."""
+"""The portal's endpoint for the descriptions of the work that was logged on a customer's tickets. The
+response is indexed like `descriptions[TICKET][ENTRY]`."""
 
 from garant.client.endpoint import Endpoint
 

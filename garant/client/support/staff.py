@@ -21,16 +21,16 @@ class StaffMember(Answer):
     """The person's roles. None means that the roles are unknown, and an empty list means that the person was
     removed."""
     invited: bool = False
-    """Whether the person may sign in by a link."""
+    """Whether the person was invited, and may therefore sign in to the console with a sign-in link."""
 
 
 class TicketEmails(Answer):
-    """Whether an address of staff gets emails about new tickets and customers' replies."""
+    """The setting that says whether a staff address gets emails about new tickets and customers' replies."""
 
     address: str
     is_on: bool
     is_support: bool
-    """False if the address is told only of replies in the tickets that are assigned to its owner."""
+    """False if the address gets emails only about replies in the tickets that are assigned to its owner."""
 
 
 class StaffLink(Answer):

@@ -197,7 +197,7 @@ class LoggedWork(Ticket):
 
 
 class Signature(Answer):
-    """The text below a person's replies from the console. It is empty if they have written none."""
+    """The signature that is added to a staff member's replies from the console. It is empty if not set."""
 
     text: str
 
