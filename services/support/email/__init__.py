@@ -1,1 +1,1 @@
-"""Emails themselves: writing, reading and sending them, and fetching them from a mailbox."""
+"""Composes, sends and parses emails, and fetches them from a mailbox."""

@@ -16,7 +16,7 @@ _PLAIN_IMAP_PORT = 143
 
 
 def list_mail_servers(settings: SupportSettings) -> Iterator[TlsServer]:
-    """The mailbox's server and the relay, unless TLS is off."""
+    """Yields the IMAP server and the SMTP relay, leaving out a server that is not set or has TLS off."""
     for kind, is_tls_port, after_starttls in (
         ("imap", settings.imap_port != _PLAIN_IMAP_PORT, _fetch_by_imap),
         ("smtp", settings.smtp_port == smtplib.SMTP_SSL_PORT, _fetch_by_smtp),

@@ -1,4 +1,4 @@
-"""One IMAP session on one folder, without the quirks of servers and of the client library."""
+"""An IMAP session on one folder, which hides the quirks of servers and of the client library."""
 
 from __future__ import annotations
 
@@ -24,17 +24,17 @@ from shared.web.oauth import AccessToken
 
 _CONNECT_S = 5.0
 _UIDS_AT_ONCE = 50_000
-"""imaplib refuses an answer with a line of more than a million bytes."""
+"""The size of the UID range in one search. imaplib refuses a response line of over a million bytes."""
 _ENTRIES_AT_ONCE = 500
 _PLAIN_PORT = 143
 _MOST_DAMAGED = 8
-"""Where so many emails in a row, or all of the folder's, cannot be listed, the server is at fault."""
+"""If this many emails in a row, or all emails of the folder, cannot be listed, the server is at fault."""
 _SESSION_TROUBLE = re.compile(r"throttled|AccessTokenExpired|not connected|\[OVERQUOTA\]", re.IGNORECASE)
 
 
 class FolderEntry(Struct, frozen=True):
-    """An email in the folder that was not fetched yet. Where the server does not give them, `size` is 0 and
-    `received_at` is now. `is_read` is also true of drafts and of emails that are marked as deleted."""
+    """The metadata of an email in the folder. If the server does not report them, `size` is 0 and
+    `received_at` is the current time. `is_read` is also true for drafts and for emails marked as deleted."""
 
     uid: int
     size: int
@@ -44,25 +44,25 @@ class FolderEntry(Struct, frozen=True):
 
 
 class FolderUnavailable(IMAPClientError):  # type: ignore[misc]
-    """The folder cannot be opened; the message is the server's."""
+    """The IMAP folder cannot be opened. The error message comes from the server."""
 
 
 def is_session_trouble(error: Exception) -> bool:
-    """Whether the server says that it serves this session or this user no more for now: no email is at
-    fault."""
+    """Whether `error` is a temporary refusal of the whole session or user, such as throttling or an expired
+    token, and not a problem with one email."""
     return bool(_SESSION_TROUBLE.search(str(error)))
 
 
 class ImapFolder:
-    """A session. Any method may raise OSError, IMAPClientError or TokenError, and opening it NotEncrypted;
-    the session cannot be used after that."""
+    """An IMAP session on one folder. Any method may raise OSError, IMAPClientError or TokenError, and the
+    constructor may also raise NotEncrypted. The session cannot be used after an error."""
 
     def __init__(self, mailbox: Mailbox) -> None:
         self._mailbox = mailbox
         self._uidnext: int | None = None
         self.count = 0
         """How many emails the folder had when it was last opened."""
-        # Else it formats every line of every email, and logs the login.
+        # At lower levels the library formats every line of every email, and logs the login.
         logging.getLogger("imapclient").setLevel(logging.WARNING)
         self._token: AccessToken | None = mailbox.tokens.get() if mailbox.tokens else None
         self.is_encrypted = mailbox.tls == "implicit" or (
@@ -99,7 +99,7 @@ class ImapFolder:
             # LOGIN takes ASCII only.
             (self._client.login if (user + password).isascii() else self._client.plain_login)(user, password)
             return
-        # Google explains a refusal in a second challenge, and waits for an empty answer to it.
+        # Google explains a refused login in a second challenge, and waits for an empty response.
         answers = [f"user={self._mailbox.user}\1auth=Bearer {self._token.value}\1\1".encode()]
         try:
             self._client.sasl_login("XOAUTH2", lambda _: answers.pop() if answers else b"")
@@ -112,33 +112,30 @@ class ImapFolder:
             self._mailbox.tokens.discard(self._token)
 
     def has_old_token(self) -> bool:
-        """Whether there is a newer token than this session's. Microsoft and Google end a session with its
-        token, so a new one is due."""
+        """Whether a newer OAuth token has replaced this session's token. The caller should then reconnect,
+        because Microsoft and Google end a session when its token expires."""
         tokens = self._mailbox.tokens
         return tokens is not None and self._token is not None and tokens.get().value != self._token.value
 
     def cut(self) -> None:
-        """End the session at once; a thread that waits for the server gets an error."""
+        """Shut down the socket immediately. A thread that is waiting for the server gets an error."""
         with contextlib.suppress(OSError):
             self._client.socket().shutdown(socket.SHUT_RDWR)
 
     def close(self) -> None:
-        """Free what the session holds."""
+        """Close the connection and release its resources."""
         self.cut()
         with contextlib.suppress(OSError, IMAPClientError):
             self._client.shutdown()
 
     def select(self) -> int:
-        """Open the folder for reading, also if it is open already, and return its UIDVALIDITY.
-
-        Raises FolderUnavailable.
-        """
+        """Open or reopen the folder read-only, and return its UIDVALIDITY. Raises FolderUnavailable."""
         try:
             status = self._client.select_folder(self._mailbox.folder, readonly=True)
         except IMAPClientAbortError:
             raise
         except IMAPClientError as error:
-            self._discard_token()  # Microsoft accepts a login whose token does not open the mailbox
+            self._discard_token()  # Microsoft accepts a login even if the token cannot open the mailbox
             raise FolderUnavailable(str(error)) from None
         self.count = status.get(b"EXISTS", 0)
         self._uidnext = status.get(b"UIDNEXT")
@@ -147,7 +144,7 @@ class ImapFolder:
         return int(status[b"UIDVALIDITY"])
 
     def above(self, uid: int) -> Iterator[FolderEntry]:
-        """The emails with a higher UID, in order."""
+        """Yield the emails whose UID is higher than `uid`, in order of UID."""
         first, window = uid + 1, _UIDS_AT_ONCE
         while self._uidnext is None or first < self._uidnext:
             last = None if self._uidnext is None else min(first + window, self._uidnext) - 1
@@ -159,16 +156,17 @@ class ImapFolder:
             first, window = last + 1, window if uids else window * 4
 
     def find(self, uids: list[int]) -> list[FolderEntry]:
-        """Those of a few hundred emails that are still in the folder, in order."""
+        """Return the emails among `uids` that are still in the folder, by UID. Pass a few hundred at most."""
         return self._entries(sorted(self._client.search(["UID", ",".join(map(str, uids))])))
 
     def find_unread(self, since: int) -> Iterator[FolderEntry]:
-        """The unread emails that came at `since` (ms) or later, and some that came a little earlier."""
-        day = datetime.fromtimestamp(max(0, since - DAY) // 1_000, UTC).date()  # the server has its own zone
+        """Yield the unread emails that arrived at or after `since` (ms). Some earlier emails are included."""
+        # Start a day early, because the server compares dates in its own time zone.
+        day = datetime.fromtimestamp(max(0, since - DAY) // 1_000, UTC).date()
         return self._entries_in_parts(sorted(self._client.search(["UNSEEN", "SINCE", day])))
 
     def fetch_newest_headers(self, count: int) -> list[bytes]:
-        """The headers of the last emails in the folder, the newest first. None is marked as read."""
+        """Fetch the headers of the newest `count` emails, newest first, without marking them as read."""
         numbers = list(range(self.count, max(0, self.count - count), -1))
         self._client.use_uid = False
         try:
@@ -191,7 +189,8 @@ class ImapFolder:
         except IMAPClientError as error:
             if is_session_trouble(error):
                 raise
-            if half := len(uids) // 2:  # one is damaged, and the others must not pass for new and unread
+            # One email is damaged. List each half separately, or all the others would look new and unread.
+            if half := len(uids) // 2:
                 both = self._entries(uids[:half]) + self._entries(uids[half:])
                 if len(both) >= min(_MOST_DAMAGED, self.count) and not any(entry.size for entry in both):
                     raise
@@ -208,7 +207,7 @@ class ImapFolder:
         return entries
 
     def fetch(self, uid: int, part: str = "") -> bytes:
-        """An email, which is not marked as read. Raises IMAPClientError if the server does not give it."""
+        """Fetch an email without marking it as read. Raises IMAPClientError if the server returns nothing."""
         answer = self._client.fetch([uid], [f"BODY.PEEK[]{part}"]).get(uid, {})
         for name, data in answer.items():
             if name.startswith(b"BODY[]") and data:
@@ -216,11 +215,11 @@ class ImapFolder:
         raise IMAPClientError(f"the email with uid {uid} was not given")
 
     def find_other(self, uid: int) -> int:
-        """The UID of any other email in the folder, not always the same: it may be damaged. `uid` itself if
-        there is none near it."""
+        """Return the UID of another email near `uid`, or `uid` itself if there is none. The choice is random,
+        because the chosen email may be damaged too."""
         near = self._client.search(["UID", f"{max(1, uid - _UIDS_AT_ONCE)}:{uid + _UIDS_AT_ONCE}"])
         return int(random.choice([one for one in near if one != uid] or [uid]))
 
     def fetch_beginning(self, uid: int) -> bytes:
-        """The first `cut_bytes` of an email."""
+        """Fetch only the beginning of an email, up to `Mailbox.cut_bytes` bytes."""
         return self.fetch(uid, f"<0.{self._mailbox.cut_bytes}>")

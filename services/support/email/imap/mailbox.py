@@ -1,5 +1,4 @@
-"""Receive emails from an IMAP mailbox: every email above a position is handed over, in order, until
-cancelled."""
+"""Poll an IMAP mailbox, and pass each new email to a handler in order of UID."""
 
 from __future__ import annotations
 
@@ -32,25 +31,22 @@ from shared.web.oauth import TokenError
 log = structlog.get_logger()
 
 _ATTEMPTS = 3
-"""How often an email is fetched before it is handed over without its content."""
+"""The number of attempts to fetch an email before it is passed to the handler without its content."""
 _LONGEST_OUTAGE_S = 3600.0
-"""How long attempts do not count while the server gives no other email either."""
+"""For this many seconds, a failed fetch does not count as an attempt if other emails fail as well."""
 _LONGEST_BACKOFF_S = 900.0
 _BACKOFF = re.compile(r"Backoff Time: (\d{1,9}) milliseconds")
-"""How Microsoft says for how long it throttles us."""
+"""Matches the time to wait in the error message with which Microsoft throttles a client."""
 SERVER_ERRORS = (OSError, EOFError, IMAPClientError, TokenError, NotEncrypted)
-"""What a session raises."""
+"""The exceptions that an IMAP session can raise."""
 
 ChooseEmails = Callable[[ImapFolder, int], Iterable[FolderEntry]]
-"""Which emails of a folder with this UIDVALIDITY are to be handed over now."""
+"""A function that takes a folder and its UIDVALIDITY, and returns the emails to fetch and handle now."""
 
 
 class FetchedEmail(Struct, frozen=True):
-    """One email as our mail server gave it.
-
-    `received_at` is when the server received it, `size` what the server says. `problem` says why `raw` is
-    empty or incomplete.
-    """
+    """An email that was fetched from our mail server. `received_at` and `size` are the server's time of
+    receipt and reported size. `problem` says why `raw` is empty or incomplete."""
 
     uidvalidity: int
     uid: int
@@ -61,13 +57,13 @@ class FetchedEmail(Struct, frozen=True):
 
 
 class MailboxState(Struct):
-    """Whether the mailbox can be read; written by the thread that reads it, for /ready and metrics."""
+    """The state of the mailbox connection. The reading thread updates it for /ready and the metrics."""
 
     connected: bool = False
     error: str | None = None
-    """What is wrong now, in words for staff; None while all is well."""
+    """A description of the current problem, written for staff. None if there is no problem."""
     elsewhere: bool = False
-    """Another instance reads the mailbox; this one stands by."""
+    """Whether another instance is reading the mailbox, while this instance is on standby."""
 
 
 async def receive_emails(
@@ -77,12 +73,12 @@ async def receive_emails(
     state: MailboxState,
     choose: ChooseEmails | None = None,
 ) -> None:
-    """Call `handle` with every email above `position(uidvalidity)` (0: none was handled yet), in order of
-    UID, until cancelled. Both are called in a thread of its own. `choose` may name other emails instead.
+    """Call `handle` for each new email in order of UID, until the task is cancelled. `position(uidvalidity)`
+    must return the last handled UID, or 0. If `choose` is given, it selects the emails instead.
 
-    When `handle` returns, the email must be stored and the position be its UID. What either raises is raised
-    here; nothing that the server does ends it. An email that could not be fetched three times, while others
-    could, is handed over with a `problem`.
+    The callbacks run in a separate thread. Before `handle` returns, it must store the email and advance the
+    position to its UID. A callback's exception is raised here, but server errors are retried forever. An
+    email that failed to fetch three times, while others could be fetched, is handled with `problem` set.
     """
     choose = choose or (lambda folder, uidvalidity: folder.above(position(uidvalidity)))
     loop, receiver = asyncio.get_running_loop(), _Receiver(mailbox, choose, handle, state)
@@ -98,10 +94,10 @@ async def receive_emails(
             receiver.run()
         except Exception as caught:
             error = caught
-        with contextlib.suppress(RuntimeError):  # the loop is closed: nobody waits any more
+        with contextlib.suppress(RuntimeError):  # the event loop is closed, so nobody is waiting
             loop.call_soon_threadsafe(report_end, error)
 
-    # Not a thread of the loop's pool: the interpreter would wait for it at its end.
+    # Use a daemon thread, because the interpreter would wait at exit for a thread of the loop's pool.
     threading.Thread(target=copy_context().run, args=[run], name="mailbox", daemon=True).start()
     try:
         await asyncio.shield(ended)
@@ -111,7 +107,7 @@ async def receive_emails(
 
 
 class _Receiver:
-    """The session with the server, and how often the next email could not be fetched."""
+    """Runs the IMAP session in the mailbox thread, and counts the failed attempts to fetch the next email."""
 
     def __init__(
         self,
@@ -126,7 +122,7 @@ class _Receiver:
         self.next_email, self.failures, self.first_attempt_at = (0, 0), 0, 0.0
 
     def stop(self) -> None:
-        """Make `run` return at once, also while it waits for a silent server."""
+        """Make `run` return immediately, even while it is waiting for an unresponsive server."""
         self.stopping.set()
         if self.folder is not None:
             self.folder.cut()
@@ -156,7 +152,7 @@ class _Receiver:
         self.state.connected, self.state.error = False, None
 
     def receive_new(self, folder: ImapFolder) -> None:
-        """Hand over the emails that are due."""
+        """Fetch the emails that `choose` selects, and pass each to `handle`."""
         uidvalidity = folder.select()
         self.state.connected = True
         for entry in self.choose(folder, uidvalidity):
@@ -171,8 +167,8 @@ class _Receiver:
         self.state.error = None
 
     def fetch(self, folder: ImapFolder, uidvalidity: int, entry: FolderEntry) -> FetchedEmail:
-        """Fetch one email. The last attempt asks for its beginning only: that may arrive even if the
-        connection breaks each time during the whole. Raises what the session raises."""
+        """Fetch one email, raising any of `SERVER_ERRORS`. The last attempt fetches only the beginning, which
+        may succeed even if the connection always breaks during a full download."""
         if self.next_email != (uidvalidity, entry.uid):
             self.next_email, self.failures = (uidvalidity, entry.uid), 0
             self.first_attempt_at = time.monotonic()
@@ -195,12 +191,12 @@ class _Receiver:
         return FetchedEmail(uidvalidity, entry.uid, entry.received_at, entry.size, raw, problem)
 
     def is_to_blame(self, uid: int) -> bool:
-        """Whether an email could not be fetched although the server gives others, or has given none for
-        long."""
+        """Whether a failed fetch counts against the email `uid` and not against the server. It does if
+        another email can be fetched, or if the first attempt was at least an hour ago."""
         if time.monotonic() - self.first_attempt_at >= _LONGEST_OUTAGE_S:
             return True
         try:
-            self.folder = ImapFolder(self.mailbox)  # an error may have ended the other session
+            self.folder = ImapFolder(self.mailbox)  # the error may have ended the previous session
             self.folder.select()
             self.folder.fetch_beginning(self.folder.find_other(uid))
         except SERVER_ERRORS:
@@ -215,7 +211,7 @@ def _read_backoff(error: Exception) -> float:
 
 
 def explain_error(error: Exception, mailbox: Mailbox) -> str:
-    """What is wrong, for the person who can correct it."""
+    """Describe an IMAP error for the operator, with advice on which setting to check if there is any."""
     text = sanitize_header(hide_secrets(str(error) or type(error).__name__, mailbox.password), 200)
     if text.startswith(("b'", 'b"')):  # imaplib quotes the server's answer as bytes
         text = text[2:].removesuffix(text[1])

@@ -1,1 +1,1 @@
-"""What an email says, who sent it, and which thread it belongs to."""
+"""Parses incoming emails to find their content, their sender and the thread that they belong to."""

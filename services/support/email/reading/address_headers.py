@@ -21,10 +21,10 @@ _GROUP = re.compile(r"^[^<>@]*:")
 
 
 def parse_sender(headers: Headers) -> tuple[str, str | None]:
-    """The name and the address in From. Without exactly one valid address the address is None.
+    """The display name and the address in From, or ("", None) unless it has exactly one valid address.
 
-    Mail programs disagree on how to read an unusual From, and we recognise customers by it: so it counts only
-    if there is one way to read it.
+    An ambiguous From is rejected, because mail programs disagree on how to read it, and support identifies
+    customers by this address.
     """
     values = headers.all("from")
     if len(values) != 1 or len(values[0]) > _FROM_MOST:
@@ -65,7 +65,7 @@ def parse_address(text: str) -> str | None:
 
 
 def parse_return_path(headers: Headers) -> str | None:
-    """The topmost Return-Path: "" for the null path `<>`, None if there is no valid one."""
+    """The topmost Return-Path address, "" for the null path `<>`, or None if it is missing or invalid."""
     value = headers.first("return-path")
     if value is None:
         return None
@@ -78,8 +78,9 @@ def parse_recipients(headers: Headers) -> tuple[str, ...]:
 
 
 def parse_reply_to(headers: Headers) -> tuple[str, tuple[str, ...]]:
-    """The addresses in Reply-To in lower case, and the name where there is one address. Of two such headers
-    neither counts: one may have been added to an email that its sender had signed."""
+    """The display name and the lower-case addresses in Reply-To. The name is empty unless there is exactly
+    one address. If the header occurs twice, both are ignored, since one may have been added after the sender
+    signed the email."""
     fields = tuple(("from", value) for name, value in headers.fields if name == "reply-to")
     if len(fields) != 1:
         return "", ()
@@ -88,7 +89,7 @@ def parse_reply_to(headers: Headers) -> tuple[str, tuple[str, ...]]:
 
 
 def parse_addresses(headers: Headers, *names: str) -> tuple[str, ...]:
-    """The first 50 addresses in the headers with these names, also those in a group."""
+    """The first 50 addresses in the headers `names`, including the members of address groups."""
     found: list[str] = []
     for value in (value for name in names for value in headers.all(name)):
         for piece in re.split(r"[,;]", _COMMENT.sub(" ", _QUOTED.sub("", value))):

@@ -1,4 +1,4 @@
-"""Find the attachments of an email, and decode one of them, whatever its sender made of it."""
+"""List, decode and serve the attachments of an email, even if the email is malformed."""
 
 from __future__ import annotations
 
@@ -22,7 +22,8 @@ _NAME_LENGTH = 150
 _FILES_MOST = 1_000
 _SIGNATURES_MOST = 3
 _OPENED_MOST = 50_000_000
-"""How many bytes of an email's parts are copied to look for files in them. Other parts stay whole files."""
+"""The maximum total size (bytes) of the HTML and S/MIME parts of an email that are searched for embedded
+files. Parts beyond the limit are listed as whole files."""
 _CHARSET_AND_LANGUAGE = re.compile(r"([\w-]*)'[\w-]*'")
 
 
@@ -32,7 +33,6 @@ def list_attachments(raw: bytes) -> list[Attachment]:
 
 
 def count_attachments(raw: bytes) -> int:
-    """How many attachments an email has."""
     return sum(1 for _ in _find_attachments(raw))
 
 
@@ -42,20 +42,20 @@ def read_attachment(raw: bytes, number: int) -> bytes:
 
 
 def read_attachments(raw: bytes) -> tuple[AttachedFile, ...]:
-    """All attachments of an email, to send them on."""
+    """The names and decoded contents of all attachments of an email, for forwarding them."""
     return tuple(
         AttachedFile(_file_name(part), _decode(source, part)) for _, (source, part) in _find_attachments(raw)
     )
 
 
 def download_attachment(raw: bytes, number: int) -> Response:
-    """The attachment with this number as a download. Raises NotFound."""
+    """An HTTP response that downloads the email's attachment with this number. Raises NotFound."""
     source, part = _get_attachment(raw, number)
     return make_download(_describe(number, part), _decode(source, part))
 
 
 def make_download(attachment: Attachment, content: bytes) -> Response:
-    """A response that browsers store: nobody has checked the file, so none should show it as a page."""
+    """An HTTP response that makes browsers save the file. The file is unchecked, so it must not be shown."""
     name = quote(attachment.name or f"file-{attachment.number}", safe="")
     headers = {
         "Content-Disposition": f"attachment; filename*=utf-8''{name}",
@@ -80,8 +80,9 @@ def _find_attachments(raw: bytes) -> Iterator[tuple[int, tuple[bytes, Part]]]:
 
 
 def _find_files(raw: bytes) -> Iterator[tuple[bytes, Part]]:
-    """Each file, with the bytes that it is a part of. Every part that is not text is one, whether or not we
-    can open it. Files inside other parts come last, so that links to the outer ones keep their numbers."""
+    """Yield (source, part) for each file in an email, where `source` holds the part's bytes. Every part that
+    is not body text counts as a file, even if it cannot be opened. Files that are embedded in other parts
+    come last, so that the outer files keep their numbers and links to them stay valid."""
     sources, room, seen = [raw], _OPENED_MOST, set[bytes]()
     for source in sources:
         parts = list(iterate_parts(source, *parse_headers(source)))
@@ -108,7 +109,7 @@ def _decode(raw: bytes, part: Part) -> bytes:
 
 
 def _estimate_size(part: Part) -> int:
-    """Without decoding it. A line of base64 has 78 bytes for 57."""
+    """Estimate a part's size in bytes without decoding it. A base64 line of 78 bytes holds 57 bytes."""
     if isinstance(part, PastedFile):
         return part.size
     length = part.end - part.start
@@ -117,7 +118,7 @@ def _estimate_size(part: Part) -> int:
 
 
 def _file_name(part: Part) -> str:
-    """What the sender wrote, without control characters and folders."""
+    """The file name that the sender gave the part, without control characters and directories."""
     disposition = (part.headers.first("content-disposition") or "")[:2_000]
     written = content_parameters(disposition).get("filename") or part.parameters.get("name", "")
     if encoded := _CHARSET_AND_LANGUAGE.match(written):  # RFC 2231: utf-8'de'Bericht%20M%C3%A4rz.pdf

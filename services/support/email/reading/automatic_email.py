@@ -18,7 +18,7 @@ FAILED = re.compile(
     r"|(user|recipient|address) unknown|unzustellbar|nicht zugestellt|non remis|non recapitat",
     re.IGNORECASE,
 )
-"""How mail servers say that an email did not arrive."""
+"""Matches the phrases with which mail servers report that an email was not delivered."""
 _ANSWER = re.compile(r"(re|aw|antw|fwd?|wg|tr|rif?|i|sv|vs)\s*:", re.IGNORECASE)
 _REPLIERS = ("x-autoreply", "x-autorespond", "x-autoresponder", "x-autoreply-from", "x-mail-autoreply")
 _AWAY = re.compile(
@@ -31,11 +31,11 @@ _AWAY = re.compile(
 def detect_automatic_email(
     headers: Headers, sender: str | None, return_path: str | None
 ) -> tuple[AutomaticKind, str] | None:
-    """Return what kind of machine wrote the email and which header shows it; None if it was probably a
-    person. `return_path` is "" for the null path `<>`.
+    """Return the kind of an automatic email and the name of the header that reveals it, or None if a person
+    probably wrote the email. `return_path` is "" for the null path `<>`.
 
-    X-Auto-Response-Suppress does not count: emails from people have it too (Exchange adds it to what its
-    rules send, and some clients to everything). `is_reply_unwanted` reads it.
+    X-Auto-Response-Suppress is left to `is_reply_unwanted`, because emails from people have that header too.
+    Exchange adds it to emails that its rules send, and some clients add it to every email.
     """
     kind, parameters = content_type(headers)
     if kind == "multipart/report":
@@ -57,7 +57,7 @@ def detect_automatic_email(
     precedence = _word(headers, "precedence")
     if precedence in ("auto_reply", "auto-reply"):
         return "auto-reply", "Precedence"
-    # People write about automatic replies, too: it is one only if it answers something without "Re:".
+    # People also write about automatic replies, so the subject counts only in a reply that has no "Re:".
     answers = return_path == "" or any(headers.first(name) for name in ("in-reply-to", "references"))
     if answers and _AWAY.match(subject):
         return "auto-reply", "Subject"
@@ -84,14 +84,14 @@ def reports_failure(subject: str) -> bool:
 
 
 def is_reply_unwanted(headers: Headers) -> bool:
-    """Whether the sender asks that no machine answers ([MS-OXCMAIL] 2.1.3.2.20). Other values of that header,
-    such as DR, are about delivery reports."""
+    """Whether the header X-Auto-Response-Suppress forbids automatic replies ([MS-OXCMAIL] 2.1.3.2.20). Its
+    other values, such as DR, concern delivery reports and are ignored."""
     wishes = {wish.strip().lower() for wish in (headers.first("x-auto-response-suppress") or "").split(",")}
     return bool(wishes & {"all", "autoreply"})
 
 
 def _word(headers: Headers, name: str, default: str = "") -> str:
-    """The first word of the header's value; `default` if there is no such header."""
+    """The header's value up to the first semicolon, in lower case, or `default` if the header is missing."""
     value = headers.first(name)
     if value is None:
         return default

@@ -1,5 +1,5 @@
-"""Find all the text that a mail program shows of an email: every part in order, one of each set of
-alternatives, and the emails that it forwards."""
+"""Extract all the text that a mail program would show for an email. This is the text of every part in order,
+including forwarded emails, with only one part from each set of alternatives."""
 
 from __future__ import annotations
 
@@ -21,7 +21,8 @@ from shared.user_input.encoded_words import decode_text, decode_words, sanitize_
 _DEPTH_MOST = 20
 _PARTS_MOST = 1_000
 _SOURCE_MOST = 6_000_000
-"""How many bytes of an email are decoded for its text. HTML may hold pictures before its last words."""
+"""The maximum number of bytes that are decoded to extract an email's text. The limit is high because HTML may
+embed pictures before the end of its text."""
 _EMAILS = ("message/rfc822", "message/global")
 _ENRICHED = ("text/enriched", "text/richtext")
 _OTHER_TEXTS = ("text/markdown", "text/x-markdown", *_ENRICHED)
@@ -30,22 +31,22 @@ _WORD = re.compile(r"[^\W_]+")
 
 
 class _Text(Struct, frozen=True):
-    """`text` is shown. `words` are what a mail program shows of it: neither where links lead, nor the
-    alternative texts of pictures."""
+    """The `text` that was extracted from a part, and the set of `words` that a mail program would show for
+    it. `words` leaves out link targets and the alt texts of pictures."""
 
     text: str = ""
     words: frozenset[str] = frozenset()
 
 
 def find_body_text(raw: bytes, headers: Headers, body: int, most: int, *, with_emails: bool = True) -> str:
-    """The text of an email whose body begins at `body`; of a long one at least the first `most` bytes.
-    `with_emails` False leaves out emails inside it."""
+    """The text of the email whose body begins at the offset `body`. A long text may be cut, but not before
+    `most` bytes. If `with_emails` is false, attached emails are left out."""
     top = Part(*content_type(headers), headers, body, len(raw))
     return _Reader(most, with_emails).read(raw, top, 0).text
 
 
 class _Reader:
-    """Reads parts until the limits for one email are used up."""
+    """Extracts the text of one email's MIME parts, within limits on their number, depth and size."""
 
     def __init__(self, most: int, with_emails: bool) -> None:
         self._most, self._with_emails = most, with_emails
@@ -53,7 +54,7 @@ class _Reader:
         self._invitations: set[str] = set()
 
     def read(self, raw: bytes, part: Part, depth: int) -> _Text:
-        """The text of a part and of those in it."""
+        """The text of a MIME part, including the parts that are nested in it."""
         if depth > _DEPTH_MOST or self._bytes_left <= 0:
             return _Text()
         if part.kind.startswith("multipart/"):
@@ -98,7 +99,7 @@ class _Reader:
                 texts.append(self.read(raw, child, depth + 1))
         if part.kind != "multipart/alternative":
             return _join(texts)
-        # An invitation is offered as an alternative, but mail programs show it beside the text.
+        # A calendar invitation is sent as an alternative, but mail programs show it beside the text.
         is_beside = [child.kind == "text/calendar" for child in children]
         chosen = _choose([one for one, beside in zip(texts, is_beside, strict=True) if not beside])
         return _join([chosen, *(one for one, beside in zip(texts, is_beside, strict=True) if beside)])
@@ -115,7 +116,7 @@ class _Reader:
 
     def _decode(self, raw: bytes, part: Part, most: int) -> bytes:
         data = part.decoded(raw, max(0, min(most + 1, self._bytes_left)))
-        # What wraps other parts counts less: its text is counted when it is read.
+        # A container part counts only half, because its text is counted again when it is read.
         self._bytes_left -= len(data) if part.kind.startswith("text/") else len(data) // 2
         return data
 
@@ -147,8 +148,8 @@ def _join(texts: list[_Text]) -> _Text:
 
 
 def _choose(alternatives: list[_Text]) -> _Text:
-    """Mail programs show the last alternative. The first, plain text, reads better here, but may be a stub
-    ("Please view this as HTML") or lack a part: it will do if it has every word of the last."""
+    """Choose the first alternative that has every word of the last, which is what mail programs show. The
+    first, plain text, reads better, but may be incomplete or a stub ("Please view this as HTML")."""
     texts = [one for one in alternatives if one.text.strip()]
     if not texts:
         return _Text()

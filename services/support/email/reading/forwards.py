@@ -1,4 +1,4 @@
-"""Recognise an email that passes another one on, in whatever language and mail program."""
+"""Recognise forwarded emails, across languages and mail programs."""
 
 from __future__ import annotations
 
@@ -23,17 +23,16 @@ _FROM = re.compile(
 )
 _ADDRESS = re.compile(r"[\w.%+=-]{1,64}@[\w-]+(?:\.[\w-]+)+")
 _WROTE = re.compile(r"\d.*<([^<>\s]+@[^<>\s]+)>[^<>]*:\s*$")
-"""Outlook for Mac begins a forward as it does a reply: "On 3.11.2026, Anna <anna@demo.example> wrote:"."""
+"""Matches a line like "On 3.11.2026, Anna <anna@demo.example> wrote:". Outlook for Mac begins forwards with
+such a line, as it does replies."""
 _ATTRIBUTION = re.compile(r"(?:\d:\d\d|\d{4}|@|wrote|schrieb|écrit|scritto).*:$", re.IGNORECASE)
-"""The line above the quote in a reply, or its end where a mail program has broken it."""
+"""Matches the "... wrote:" line above the quote in a reply, or the end of that line if it was wrapped."""
 _LINES_READ = 500
 
 
 def is_forward(raw: bytes, subject: str, text: str, ticket_subject: str = "") -> bool:
-    """Whether the email forwards or redirects another, or answers one that did.
-
-    The customer's email may itself have been a forward (`ticket_subject`): then "Re: Fwd:" is a plain reply.
-    """
+    """Whether the email forwards or redirects another email, or is a reply to such a forward. If
+    `ticket_subject` shows that the customer's own email was a forward, "Re: Fwd:" counts as a plain reply."""
     prefixes = subject_prefixes(subject)
     if not FORWARD_PREFIXES.isdisjoint(subject_prefixes(ticket_subject)):
         prefixes = prefixes[:1]
@@ -50,7 +49,7 @@ def is_forward(raw: bytes, subject: str, text: str, ticket_subject: str = "") ->
 
 
 def find_forwarded_sender(text: str) -> str | None:
-    """The address, in lower case, of the first email that a text repeats. Anybody can write such a text."""
+    """The lower-case sender of the first email that is quoted in `text`, or None. Anybody can forge it."""
     for line in text.split("\n")[:_LINES_READ]:
         if (found := _FROM.match(line[:300])) and (addresses := _ADDRESS.findall(found[1])):
             return parse_address(addresses[-1].lower())
@@ -60,8 +59,8 @@ def find_forwarded_sender(text: str) -> str | None:
 
 
 def _announces_forward(text: str) -> bool:
-    """Whether a line such as "--- Forwarded message ---" stands right above the first email that the text
-    repeats. One further down is a part of what is quoted."""
+    """Whether a line such as "--- Forwarded message ---" is directly above the first email that is quoted in
+    `text`. Such a line further down belongs to the quoted email, and is ignored."""
     above = ""
     for line in text.split("\n")[:_LINES_READ]:
         line = line[:300].strip()

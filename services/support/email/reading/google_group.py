@@ -17,7 +17,7 @@ _LIST = re.compile(r"list\s+([^\s;]{3,254})")
 
 
 def find_own_group(headers: Headers, settings: SupportSettings) -> str | None:
-    """The address, in lower case, of our Google group that the email claims to have come through."""
+    """The lower-case address of our own Google group that the email claims to have come through, or None."""
     if headers.first("x-google-group-id") is None:
         return None
     for value in headers.all("mailing-list"):
@@ -28,7 +28,8 @@ def find_own_group(headers: Headers, settings: SupportSettings) -> str | None:
 
 
 def restore_author_headers(headers: Headers, settings: SupportSettings) -> Headers:
-    """The headers with the author in From, and without those by which our group marks a mailing list."""
+    """Undo our Google group's changes to the headers: put the author back in From, and remove the group's
+    mailing-list headers. The list headers stay if the email may be a newsletter or an all-staff email."""
     if (group := find_own_group(headers, settings)) is None:
         return headers
     fields = headers.fields
@@ -38,7 +39,8 @@ def restore_author_headers(headers: Headers, settings: SupportSettings) -> Heade
             ("from" if name == source else name, value) for name, value in fields if name != "from"
         )
     author = (parse_sender(Headers(fields))[1] or "").lower()
-    # The group hides the list headers of a newsletter, and our mailbox may be in a group for all employees.
+    # Keep the list headers for a no-reply author, because the group replaces a newsletter's own list headers.
+    # Also keep them for a colleague, because our mailbox may be in a group for all employees.
     if is_no_reply(author) or (is_colleague(author, settings) and not is_our_mailbox(group, settings)):
         return Headers(fields)
     return Headers(tuple(field for field in fields if not _is_added_by_group(*field, group)))

@@ -1,5 +1,5 @@
-"""Extract the text that a person reads from HTML, in linear time whatever it contains: unlike that of
-html.parser, each match here ends where the next one begins."""
+"""Convert HTML to readable plain text. Unlike html.parser, this takes linear time for any input, because each
+match ends where the next one begins."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _MARKUP = re.compile(
     r"|<[!?/][^>]*+>?",
     re.DOTALL | re.IGNORECASE,
 )
-"""Comments, elements whose content nobody sees, tags, and declarations."""
+"""Matches HTML markup: comments, tags, declarations, and invisible elements such as scripts."""
 _ATTRIBUTE = re.compile(r"""([^\s=/]++)(?:\s*+=\s*+(?:"([^"]*+)"|'([^']*+)'|(\S*+)))?""")
 _PARAGRAPHS = {"p", "blockquote", "pre", "hr", "h1", "h2", "h3", "h4", "h5", "h6"}
 _LINES = {
@@ -33,8 +33,8 @@ _QUOTES_MOST = 10
 
 
 def html_to_text(source: str, *, with_targets: bool = True) -> str:
-    """The text of `source`: each block on lines of its own, quotes behind ">", items behind "-" or their
-    number, and "|" between the columns of a table. `with_targets` adds where links lead, and the alternative
+    """Convert HTML to plain text. Each block starts a new line, quotes are prefixed with ">", list items with
+    "-" or their number, and table columns are separated by "|". `with_targets` adds link targets and the alt
     texts of pictures."""
     page, at = _Page(with_targets), 0
     for count, found in enumerate(_MARKUP.finditer(source)):
@@ -52,7 +52,7 @@ def html_to_text(source: str, *, with_targets: bool = True) -> str:
 
 
 def find_attribute_values(source: bytes) -> Iterator[tuple[int, int]]:
-    """Where the value of each attribute begins and ends. Nothing is copied: one may hold a large file."""
+    """Yield the (start, end) offsets of each HTML attribute value, without copying large values."""
     markup, attribute = (
         re.compile(one.pattern.encode(), one.flags & ~re.UNICODE) for one in (_MARKUP, _ATTRIBUTE)
     )
@@ -63,15 +63,15 @@ def find_attribute_values(source: bytes) -> Iterator[tuple[int, int]]:
 
 @dataclass
 class _Table:
-    """`gaps` are the places in the page's pieces between two cells."""
+    """The state of one HTML table. `gaps` has the indexes of its cell separators in `_Page.pieces`."""
 
     rows: int = 0
     gaps: list[int] = field(default_factory=list)
 
 
 class _Page:
-    """Text as it is laid out. Line ends and gaps wait for the next word, so that empty elements leave
-    none."""
+    """Builds the plain text of an HTML page. Line breaks and spaces are written only when the next word
+    comes, so that empty elements leave no blank space."""
 
     def __init__(self, with_targets: bool) -> None:
         self.pieces: list[str] = []
@@ -97,7 +97,7 @@ class _Page:
             self._blank = text[-1].isspace()
 
     def start(self, name: str, attributes: str) -> None:
-        """An element begins."""
+        """Handle an opening tag."""
         self._break(name)
         match name:
             case "br":
@@ -126,7 +126,7 @@ class _Page:
                 self._add(f"[{alt}]")
 
     def end(self, name: str) -> None:
-        """An element ends."""
+        """Handle a closing tag."""
         self._break(name)
         match name:
             case "br":
@@ -155,7 +155,7 @@ class _Page:
             self._lists[-1] = number + 1
 
     def _start_row(self) -> None:
-        """A table of one row only lays things out: columns are marked from the second row on."""
+        """Begin a table row. A table with one row is only layout, so "|" is added once there is a second."""
         table = self._tables[-1]
         table.rows += 1
         if table.rows == 2:
@@ -191,7 +191,7 @@ class _Page:
 
 
 def _find_attribute(attributes: str, name: str) -> str:
-    """The attribute's value on one line; empty without one."""
+    """The value of the attribute `name` with its white space collapsed, or "" if the attribute is missing."""
     for found in _ATTRIBUTE.finditer(attributes):
         if found[1].lower() == name:
             return " ".join(unescape((found[2] or found[3] or found[4] or "")[:2_000]).split())

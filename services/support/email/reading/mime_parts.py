@@ -37,7 +37,7 @@ class Headers(Struct, frozen=True):
     fields: tuple[tuple[str, bytes], ...]
 
     def all(self, name: str) -> list[str]:
-        """Every value of the header `name`; bytes beyond ASCII are read as UTF-8, else as windows-1252."""
+        """All values of the header `name`, decoded as UTF-8 or, if that fails, as windows-1252."""
         return [decode_text(value, "").strip() for found, value in self.fields if found == name]
 
     def first(self, name: str) -> str | None:
@@ -56,23 +56,23 @@ class Part(Struct, frozen=True):
 
     @property
     def attached(self) -> bool:
-        """Whether it is an attachment rather than something to read."""
+        """Whether the part is an attachment and not body text."""
         return self.kind not in ("text/plain", "text/html") or self.is_marked_as_attachment
 
     @property
     def is_marked_as_attachment(self) -> bool:
-        """Whether its sender asks that it is not shown."""
+        """Whether the part has the header `Content-Disposition: attachment`."""
         return (self.headers.first("content-disposition") or "").lower().startswith("attachment")
 
     @property
     def is_smime(self) -> bool:
-        """Whether it wraps an email (RFC 8551, section 3.10). A signed file such as order.pdf.p7m has the
-        same media type."""
+        """Whether the part is an S/MIME wrapper around an email (RFC 8551, section 3.10). A signed file such
+        as order.pdf.p7m has the same media type, but does not count."""
         name = self.parameters.get("name", "").lower()
         return name == "smime.p7m" or (self.kind in _SMIME and name.count(".") < 2)
 
     def decoded(self, raw: bytes, most: int) -> bytes:
-        """The decoded content; of a long one at least the first `most` bytes."""
+        """The part's decoded content. Long content may be cut, but not before `most` bytes."""
         encoding = (self.headers.first("content-transfer-encoding") or "").lower().strip('"')
         if encoding.startswith("base64"):
             end = min(self.end, self.start + most * 2)
@@ -87,7 +87,7 @@ class Part(Struct, frozen=True):
 def parse_headers(
     raw: bytes, start: int = 0, end: int | None = None, most: int = _HEAD_MOST
 ) -> tuple[Headers, int]:
-    """Parse the header fields at `start`; also returns where the body begins. Never raises."""
+    """Parse the headers at the offset `start`, and return them with the offset of the body. Never raises."""
     end = len(raw) if end is None else end
     if raw.startswith(b"From ", start):  # an mbox's separator
         start = min(end, raw.find(b"\n", start, start + 1_000) + 1 or start)
@@ -111,7 +111,7 @@ def parse_headers(
 
 
 def content_type(headers: Headers) -> tuple[str, dict[str, str]]:
-    """The media type in lower case and its parameters; text/plain without a valid Content-Type."""
+    """The lower-case media type and its parameters. Without a valid Content-Type, the type is text/plain."""
     text = (headers.first("content-type") or "")[:2_000]
     found = _KIND.match(text)
     if not found:
@@ -120,8 +120,8 @@ def content_type(headers: Headers) -> tuple[str, dict[str, str]]:
 
 
 def content_parameters(text: str) -> dict[str, str]:
-    """The parameters after the first word of Content-Type or Content-Disposition, by name in lower case. A
-    long one may come in pieces (RFC 2231)."""
+    """Parse the parameters of a Content-Type or Content-Disposition value into a dict with lower-case keys. A
+    long parameter that was split into pieces (RFC 2231) is joined."""
     parameters: dict[str, str] = {}
     for name, piece, value in _PARAMETER.findall(text):
         name, is_quoted = name.lower(), value[:1] == '"'
@@ -134,8 +134,8 @@ def content_parameters(text: str) -> dict[str, str]:
 
 
 def iterate_parts(raw: bytes, top: Headers, body: int) -> Iterator[Part]:
-    """The first leaf parts in their order; a multipart that is nested too deeply counts as one. Never
-    raises."""
+    """Yield the leaf parts of an email in order, visiting at most 1,000 parts. A multipart that is nested too
+    deeply counts as a leaf. Never raises."""
     kind, parameters = content_type(top)
     ahead = [(0, Part(kind, parameters, top, body, len(raw)))]
     seen = 0
@@ -149,7 +149,8 @@ def iterate_parts(raw: bytes, top: Headers, body: int) -> Iterator[Part]:
 
 
 def child_parts(raw: bytes, part: Part, most: int) -> list[Part]:
-    """The first parts right inside a multipart. One without a boundary holds plain text."""
+    """The direct children of a multipart, limited by `most`. Without a boundary, the multipart's whole body
+    is returned as one plain-text part."""
     children = []
     for start, end in _find_part_ranges(raw, part, most):
         headers, inner = parse_headers(raw, start, end, _PART_HEAD_MOST)
@@ -158,7 +159,7 @@ def child_parts(raw: bytes, part: Part, most: int) -> list[Part]:
 
 
 def _find_part_ranges(raw: bytes, part: Part, most: int) -> list[tuple[int, int]]:
-    """Where the parts of a multipart begin and end; empty if it has no boundary."""
+    """The start and end offsets of each child of a multipart. The list is empty if it has no boundary."""
     boundary = part.parameters.get("boundary", "").rstrip().encode("utf-8", "replace")
     if not boundary:
         return []
@@ -181,5 +182,5 @@ def _find_part_ranges(raw: bytes, part: Part, most: int) -> list[tuple[int, int]
             part_start = part.end if next_line < 0 else next_line + 1
         at = after
     if part_start >= 0 and len(ranges) <= most:
-        ranges.append((part_start, part.end))  # it was never closed
+        ranges.append((part_start, part.end))  # the closing boundary is missing
     return ranges

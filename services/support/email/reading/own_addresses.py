@@ -1,4 +1,4 @@
-"""Tell our own addresses, and those of our colleagues, from everybody else's."""
+"""Recognise our own addresses, our colleagues' addresses, public domains and no-reply addresses."""
 
 from __future__ import annotations
 
@@ -20,33 +20,33 @@ _NO_REPLY = re.compile(
 
 
 def is_our_mailbox(address: str, settings: SupportSettings) -> bool:
-    """Whether email to the address reaches this service: ours, an alias, or a return address."""
+    """Whether `address` delivers to this service, as the support address, an alias or a return address."""
     if any(plus_detail(address, ours) is not None for ours in (settings.address, *settings.aliases)):
         return True
     return fnmatchcase(address.lower(), settings.return_address.lower())
 
 
 def is_staff(address: str, settings: SupportSettings) -> bool:
-    """Whether the address, in lower case, is of somebody who answers tickets."""
+    """Whether the lower-case `address` is the support address, or belongs to somebody who answers tickets."""
     return address in settings.staff or address == settings.address.lower()
 
 
 def is_colleague(address: str, settings: SupportSettings) -> bool:
-    """Whether the address, in lower case, is of our staff or in our own domain."""
+    """Whether the lower-case `address` belongs to our staff, or is in our own domain."""
     return is_staff(address, settings) or is_same_organization(address, settings.address)
 
 
 def is_same_organization(address: str, other: str) -> bool:
-    """Whether both are in one domain, and not in one where anybody can have a mailbox."""
+    """Whether two addresses have the same domain, and that domain is not a public email provider's."""
     domain = domain_of(address)
     return domain == domain_of(other) and not is_public_domain(domain)
 
 
 def is_public_domain(domain: str) -> bool:
-    """Whether anybody can have a mailbox in the domain. Only the largest providers are known."""
+    """Whether the domain belongs to a public email provider, such as Gmail. Only the largest are known."""
     return bool(_PUBLIC_DOMAIN.fullmatch(domain))
 
 
 def is_no_reply(address: str) -> bool:
-    """Whether the address, in lower case, says that nobody reads what is sent to it."""
+    """Whether the lower-case `address` is a no-reply address, such as noreply@ or mailer-daemon@."""
     return bool(_NO_REPLY.search(address))

@@ -1,4 +1,4 @@
-"""Parse emails that come in, tolerantly: any bytes give a `ParsedEmail`, and nothing in it is trusted."""
+"""Parse incoming emails leniently. Any input gives a `ParsedEmail`, whose contents are not verified."""
 
 from __future__ import annotations
 
@@ -30,20 +30,20 @@ _STEP = 1_048_576
 
 
 class ParsedEmail(Struct, frozen=True):
-    """What an email claims. All texts are valid UTF-8 without NUL.
+    """The unverified contents of an incoming email. All texts are valid UTF-8 without NUL.
 
-    - `sender`: the address in From; None without exactly one valid address.
-    - `return_path`: None if unknown, "" for the null path `<>`.
+    - `sender`: the address in From, or None unless From has exactly one valid address.
+    - `return_path`: None if unknown, and "" for the null path `<>`.
     - `references`: the Message-IDs in References and In-Reply-To, at most 100.
     - `recipients`: the first 50 addresses in To and Cc.
-    - `automatic`: the kind of machine that wrote it, None if it was probably a person; `automatic_because`
-      names the header that shows it.
-    - `reply_unwanted`: no machine may answer it, although a person may have written it.
-    - `own`: its Message-ID has the form of ours; anybody can forge that.
-    - `content_digest`: equal for two delivered copies of one email.
-    - `unreadable`: nothing could be made of its bytes.
+    - `automatic`: the kind of automatic email, or None if a person probably wrote it. `automatic_because`
+      names the header that reveals this.
+    - `reply_unwanted`: the email must get no automatic reply, although a person may have written it.
+    - `own`: the Message-ID looks like one of ours. Anybody can forge that.
+    - `content_digest`: a hash that is equal for two delivered copies of one email.
+    - `unreadable`: the email could not be parsed at all.
     - `reply_to`: the addresses in Reply-To, in lower case.
-    - `is_reaction`: it is an emoji reaction to another email.
+    - `is_reaction`: the email is an emoji reaction to another email.
     """
 
     content_digest: str
@@ -68,11 +68,11 @@ class ParsedEmail(Struct, frozen=True):
 def parse_email(
     raw: bytes, *, own_domain: str = "", body_bytes: int = 262_144, headers: Headers | None = None
 ) -> ParsedEmail:
-    """Parse any bytes; never raises. `text` is plain text of at most `body_bytes` bytes of UTF-8. `headers`
-    are read in place of the email's own."""
+    """Parse any bytes as an email, without ever raising. The result's `text` is cut to `body_bytes` bytes of
+    UTF-8. If `headers` are given, they are used instead of the email's own headers."""
     try:
         return _parse(raw, own_domain, body_bytes, headers)
-    except Exception:  # no known email does this, but one that nobody foresaw must not stop those after it
+    except Exception:  # no known email causes this, but an unforeseen one must not block later emails
         return ParsedEmail(sha256(raw).hexdigest(), unreadable=True)
 
 
@@ -82,7 +82,7 @@ def _parse(raw: bytes, own_domain: str, body_bytes: int, headers: Headers | None
     name, sender = parse_sender(headers)
     return_path = parse_return_path(headers)
     machine = detect_automatic_email(headers, sender, return_path)
-    # What a bounce returns is our own email, whose words must not be taken for the mail server's.
+    # A bounce includes our own email, whose text must not be mistaken for the mail server's report.
     is_report = machine is not None and machine[0] in ("bounce", "report")
     message_id = next(iter(find_message_ids((headers.first("message-id") or "")[:2_000])), None)
     text = _clean_text(find_body_text(raw, headers, body, body_bytes, with_emails=not is_report), body_bytes)
@@ -121,8 +121,8 @@ def _clean_text(text: str, most: int) -> str:
 
 
 def _digest_content(raw: bytes, headers: Headers, body: int) -> str:
-    """SHA-256 (hex) of Message-ID, From, Date, Subject and body, without what mail servers change: blanks in
-    headers, the kind of line ends, and those at the end of the body."""
+    """The SHA-256 (hex) of an email's Message-ID, From, Date, Subject and body. It ignores what mail servers
+    may change: white space in headers, the style of line endings, and line breaks at the end of the body."""
     digest = sha256()
     for wanted in ("message-id", "from", "date", "subject"):
         values = [b" ".join(value.split()) for name, value in headers.fields if name == wanted]
@@ -133,7 +133,7 @@ def _digest_content(raw: bytes, headers: Headers, body: int) -> str:
     while body < end:
         stop = min(end, body + _STEP)
         if stop < end and raw[stop - 1] == 13 and stop - 1 > body:
-            stop -= 1  # a line end is not cut in two
+            stop -= 1  # do not split a CRLF between two chunks
         digest.update(raw[body:stop].replace(b"\r\n", b"\n"))
         body = stop
     return digest.hexdigest()

@@ -1,4 +1,4 @@
-"""Find the files that HTML holds in `data:` URLs (RFC 2397). Each is decoded only when it is read."""
+"""Find the files that are embedded in HTML as `data:` URLs (RFC 2397). A file is decoded only when read."""
 
 from __future__ import annotations
 
@@ -22,17 +22,18 @@ _IN_STYLE = re.compile(
 )
 _KIND = re.compile(r"[\w.+-]{1,80}/[\w.+-]{1,80}", re.ASCII)
 _PIECE = re.compile(rb".{1,16384}[^%&]{0,40}[\x80-\xbf]{0,3}", re.DOTALL)
-"""A piece does not end within %20, &amp; or a character of UTF-8."""
+"""Matches one chunk of a `data:` URL. A chunk never ends inside %20, &amp; or a UTF-8 character."""
 
 
 class PastedFile(Part, frozen=True):
-    """The content of a `data:` URL, as a part of its page. `size` is an estimate in bytes."""
+    """A file that is embedded in an HTML page as a `data:` URL. `size` is an estimate in bytes."""
 
     is_base64: bool
     size: int
 
     def decoded(self, raw: bytes, most: int) -> bytes:  # noqa: ARG002
-        """The whole file. It is decoded in pieces, since unquoting takes many times a text's size."""
+        """Decode the whole file, ignoring `most`. It works in chunks, as unquoting needs much more memory
+        than the text itself."""
         pieces = (
             unquote_to_bytes(unescape(decode_text(piece[0], self.parameters["charset"])))
             for piece in _PIECE.finditer(raw, self.start, self.end)
@@ -41,7 +42,8 @@ class PastedFile(Part, frozen=True):
 
 
 def find_pasted_files(page: bytes, charset: str, seen: set[bytes]) -> Iterator[PastedFile]:
-    """The files in `page` whose digests are not in `seen` yet, and adds these."""
+    """Yield the files that are embedded in an HTML `page`, skipping any whose digest is in `seen`. The digest
+    of each yielded file is added to `seen`."""
     for url in islice(_find_urls(page), _URLS_MOST):
         head, (start, end) = unescape(url[1].decode("latin-1")).strip().lower(), url.span(2)
         digest = sha256(memoryview(page)[url.start(1) : end]).digest()

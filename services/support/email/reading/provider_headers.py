@@ -1,7 +1,7 @@
-"""Where Microsoft 365 and Google Workspace write what they verified.
+"""Find the sender authentication results that Microsoft 365 and Google Workspace add to an email.
 
-The number of their Received headers changes from email to email, so it cannot be a setting. Both are read
-from the top down to the hop at which the email entered the provider: the sender may have written the rest.
+The number of their Received headers varies, so it cannot be a setting. Instead, the headers are read from the
+top down to the "border", the hop at which the email entered the provider. The sender can forge the rest.
 """
 
 from __future__ import annotations
@@ -24,7 +24,8 @@ _FROM_A_MAILBOX = re.compile(r"\swith\s+mapi\s", re.IGNORECASE)
 
 
 def google_results(headers: Headers) -> str | None:
-    """The Authentication-Results right below the Received of Google's border."""
+    """Google's Authentication-Results, or None. The header must be directly below the Received header of the
+    hop at which the email entered Google."""
     fields = _texts(headers)
     for at, (name, value) in enumerate(fields):
         if name != "received" or _INSIDE_GOOGLE.match(value):
@@ -39,10 +40,12 @@ def google_results(headers: Headers) -> str | None:
 
 
 def google_group_results(headers: Headers) -> str | None:
-    """What Google verified when a group received the email: the ARC-Authentication-Results between the
-    group's X-BeenThere and the border. Empty if there is none; None if the email crossed no border.
+    """Google's authentication results for an email that came through a Google group. Returns "" if there are
+    none, and None if the email did not come from outside Google.
 
-    X-Original-Authentication-Results says the same, but stands among the headers that the author wrote.
+    They are read from the ARC-Authentication-Results between the group's X-BeenThere and the hop at which the
+    email entered Google. X-Original-Authentication-Results says the same, but is among the headers that the
+    author can forge.
     """
     results = ""
     for name, value in dropwhile(lambda field: field[0] != "x-beenthere", _texts(headers)):
@@ -54,8 +57,8 @@ def google_group_results(headers: Headers) -> str | None:
 
 
 def microsoft_results(headers: Headers) -> str | None:
-    """The Authentication-Results right above the Received of Microsoft's border, with its server's name,
-    which Microsoft often leaves out."""
+    """Microsoft's Authentication-Results, or None. The header must be directly above the hop at which the
+    email entered Microsoft. The result always begins with the server's name, which Microsoft often omits."""
     fields = _texts(headers)
     for at, (name, value) in enumerate(fields):
         if name == "received-spf" or (name == "received" and not _is_inside_microsoft(value)):
@@ -76,8 +79,8 @@ def microsoft_results(headers: Headers) -> str | None:
 
 
 def is_from_own_microsoft_tenant(headers: Headers) -> bool:
-    """Whether the email went from a mailbox of our own organisation to ours. Microsoft verifies no SPF or
-    DKIM there, but marks it, and removes that mark from whatever crosses its border."""
+    """Whether the email was sent from a mailbox in our own Microsoft 365 organisation. Microsoft checks no
+    SPF or DKIM for such emails. It marks them as internal, and removes that mark from emails from outside."""
     hops = headers.all("received")
     return (
         bool(hops)
@@ -89,7 +92,8 @@ def is_from_own_microsoft_tenant(headers: Headers) -> bool:
 
 
 def _is_inside_microsoft(received: str) -> bool:
-    """A sender chooses the name after `from`, but not the one after `by`."""
+    """Whether a Received header records a hop within Microsoft, and not the hop at which the email entered.
+    The host after `by` decides, because a sender can choose the name after `from`."""
     hop = _MICROSOFT_HOP.match(received)
     return hop is not None and ".protection." not in hop["by"].lower()
 

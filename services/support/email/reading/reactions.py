@@ -11,14 +11,14 @@ _OUTLOOK = re.compile(
     r"\s*+(?:\[(?:like|heart|celebrate|laugh|surprised|sad|0)\]|[\[<]https://\S+/assets/reaction/\S+)"
     r"\s*+[^\n]{1,200}:\s*+(?:(?P<rule>_{10})|\w+\s?:.*@|\Z)"
 )
-"""Outlook sets no header. Its text is the name of a picture ("0" takes a reaction back), one line in the
-sender's language, and the quoted email."""
+"""Matches the text of an Outlook reaction, which no header identifies. The text has the name of a picture
+("0" withdraws a reaction), one line in the sender's language, and the quoted email."""
 _OUTLOOK_PICTURE = b"cdn.office.net/assets/reaction/"
 _SEARCHED_BYTES = 20_000
 
 
 def is_reaction(raw: bytes, headers: Headers, body: int, text: str) -> bool:
-    """Whether the email, whose text is `text`, is a reaction and nothing more."""
+    """Whether the email is only an emoji reaction. `body` is the body's offset, and `text` is its text."""
     parts = list(iterate_parts(raw, headers, body))
     if not parts or any(part.is_marked_as_attachment for part in parts):
         return False
@@ -32,5 +32,5 @@ def is_reaction(raw: bytes, headers: Headers, body: int, text: str) -> bool:
 
 
 def _is_marked_as_reaction(part: Part) -> bool:
-    """Whether the part is a reaction by RFC 9078, which allows a written reply in another part."""
+    """Whether the part is marked as a reaction (RFC 9078). Other parts may still hold a written reply."""
     return (part.headers.first("content-disposition") or "").lower().startswith("reaction")
