@@ -1,1 +1,1 @@
-"""Support: requests by e-mail and over HTTP, first responses, the work, and the people's data."""
+"""The support service: tickets that arrive by email or HTTP, first responses, logged work and contacts."""

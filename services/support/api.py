@@ -1,7 +1,7 @@
-"""The HTTP API of support: what a help desk reports about tickets, and what staff decide.
+"""The support service's HTTP API, through which help desks report on tickets and staff act on them.
 
-Every route but health and the webhook wants `Authorization: Bearer TOKEN`. Errors say what to do next, and
-never repeat what was sent: it may be somebody's words.
+Every route except the health checks and the webhook requires `Authorization: Bearer TOKEN`. Error messages
+say what to do next, and never quote the request, which may contain a person's text.
 """
 
 from __future__ import annotations
@@ -87,13 +87,14 @@ def build_api(
     ready: Check,
     mailbox: MailboxState | None = None,
 ) -> FastAPI:
-    """The application; `live` and `ready` answer /live and /ready."""
+    """Builds support's FastAPI application. `live` and `ready` are the checks behind /live and /ready."""
     api = new_api("Garant support")
     add_health(api, live, ready, metrics.REGISTRY)
     add_conditions(api, watch_conditions(engine, settings, clock, ready, mailbox or MailboxState()))
     with_files = MAX_BODY_BYTES + settings.max_attachment_bytes * 3 // 2  # base64 adds a third
     larger = {"/tickets(/[^/]+/(response|notes))?": with_files, "/profile": 2 * MAX_LOGO_BYTES}
-    larger["/outages"] = 10 * MAX_BODY_BYTES  # it may name every subscription for each of its targets
+    # The report of outages may list every subscription once for each of its targets.
+    larger["/outages"] = 10 * MAX_BODY_BYTES
     guard_bodies(api, TOKEN, token, {PATH: BODY_BYTES}, larger)
     api.description, api.openapi_tags = _DESCRIPTION, _TAGS
     needs_token = guarded(TOKEN, token)
@@ -108,7 +109,7 @@ def build_api(
         backlog_routes(engine, settings),
         backup_routes(engine, clock),
         outbox_routes(engine, clock, settings.sending_limits().per_day),
-        notification_routes(engine, settings, clock),  # before /contacts/{contact}
+        notification_routes(engine, settings, clock),  # must be matched before /contacts/{contact}
         statement_routes(engine, settings, clock),
         contact_routes(engine, clock, settings),
         contact_import_routes(engine, clock),

@@ -1,7 +1,7 @@
-"""The support service as a process: its HTTP API, emails in and out, events from Kafka and to it, until one
-of them ends.
+"""The support service's process. It serves the HTTP API, receives and sends emails, and consumes and
+publishes Kafka events, until one of these tasks ends.
 
-Kafka, the mailbox and the mail relay may each be away, also at the start: what depends on them waits.
+Kafka, the mailbox and the mail relay may be unreachable, even at startup. The tasks that need them wait.
 """
 
 from __future__ import annotations
@@ -69,11 +69,9 @@ _CATCH_UP_MOST_S = 300.0
 async def serve(
     settings: SupportSettings, kafka: KafkaSettings, home: Path, clock: Clock = wall_clock
 ) -> None:
-    """Runs until SIGTERM or SIGINT, or until a part fails: then its exception ends the whole process.
-
-    Raises DatabaseUnusable, PortTaken, BrokerUnreachable, TopicMismatch, RecordsMissing.
-    """
-    logging.getLogger("mail.log").setLevel(logging.CRITICAL)  # it logs who writes to whom
+    """Runs the support service until SIGTERM or SIGINT. If one of its tasks fails, the exception ends the
+    process. Raises DatabaseUnusable, PortTaken, BrokerUnreachable, TopicMismatch or RecordsMissing."""
+    logging.getLogger("mail.log").setLevel(logging.CRITICAL)  # it would log senders and recipients
     check_port(settings.host, settings.port, "GARANT_SUPPORT_PORT")
     for port, name in (
         (settings.smtp_listen_port, "SMTP_LISTEN_PORT"),
@@ -85,7 +83,7 @@ async def serve(
     with lock_database_file(engine, SUPPORT_DATABASE):
         await asyncio.to_thread(migrate, engine, SUPPORT_DATABASE, DatabaseSettings().wait_s)
         with write_transaction(engine) as connection:
-            ensure_notifications_start(connection, clock)  # at the first start: now
+            ensure_notifications_start(connection, clock)  # on the first start, stores the current time
             replace_placeholder_sender(connection, settings.address)
         await _run(settings, kafka, engine, service_token(TOKEN, settings.token, home), clock)
     engine.dispose()
@@ -111,7 +109,9 @@ async def _run(
         return lambda: heartbeat.beat(part)
 
     async def catch_up() -> None:
-        await restores.compared.wait()  # or events and emails that are read again would reach who has left
+        # Repeat any lost erasures and opt-outs first. Otherwise events and emails that are read again after a
+        # restore could cause emails to people who have left.
+        await restores.compared.wait()
         await asyncio.to_thread(terms.catch_up)
         await asyncio.to_thread(restore_at_start, kafka, engine, clock)
 
@@ -166,16 +166,17 @@ async def _wait_for_subscriptions(
     restores: RestoreWatch,
     may_ingest: asyncio.Event,
 ) -> None:
-    """Set `may_ingest` once all subscriptions are known: a new ticket names the one that covers it, for ever.
+    """Set `may_ingest` once all subscriptions have been read from Kafka. Ingesting must wait for them,
+    because a new ticket is tied permanently to the subscription that covers it.
 
-    Emails that wait in their mailbox meanwhile lose nothing, as their time runs from their receipt. While
-    Kafka is away, a service that has known subscriptions before waits for half a minute only.
+    The delay does no harm, since deadlines run from an email's receipt. If Kafka is unreachable and the
+    service has consumed events before, it waits only 30 seconds.
     """
     try:
         async with asyncio.timeout(_WAIT_FOR_KAFKA_S):
             await connection.connected.wait()
     except TimeoutError:
-        # No email must overtake the catching up of a database that is, or may turn out to be, restored.
+        # If the database is or may be restored from a backup, it must catch up before emails are ingested.
         is_catching_up = connection.was_reached or restores.is_restored
         if await asyncio.to_thread(read_positions, engine) and not is_catching_up:
             log.warning("support.email.without_kafka")
@@ -189,12 +190,13 @@ async def _wait_for_subscriptions(
 async def _catch_up_for_notices(
     engine: Engine, connection: KafkaConnection, subscriber: Any, terms: TermsFollower
 ) -> None:
-    """Return once the terms and subscriptions that are on the log now are known here."""
+    """Wait until support has read the terms and subscription events that are on Kafka now. The wait for the
+    subscriptions ends after five minutes at most."""
     await connection.connected.wait()
     while True:
         try:
             await asyncio.to_thread(terms.catch_up)
-            # A partition that ends with the marker of a transaction never looks consumed.
+            # Time out, since a partition that ends with a transaction marker never looks fully consumed.
             async with asyncio.timeout(_CATCH_UP_MOST_S):
                 return await wait_for_subscriptions(subscriber.consumer, connection.kafka, engine)
         except TimeoutError:
@@ -223,4 +225,4 @@ async def _gauges_loop(
         await update_lag(metrics.LAG, subscriber, kafka, TOPICS)
         progress()
         await asyncio.sleep(_GAUGES_EVERY_S)
-        await writes.wait(0)  # longer only at rest
+        await writes.wait(0)  # waits longer only while the database is idle

@@ -1,6 +1,6 @@
-"""Records tickets as of a past instant `at` (ms), for the demonstration's history.
+"""Records tickets with a time in the past (`at`, in ms), to create the history of the demo.
 
-The API has no such routes, so that no caller can forge when something was recorded.
+The API has no routes for this, so that no caller can forge the time at which something was recorded.
 """
 
 from __future__ import annotations
@@ -25,20 +25,20 @@ from shared.database import open_engine, write_transaction
 
 
 def open_database(settings: SupportSettings, home: Path) -> Engine:
-    """The database of the running service, for the functions below."""
+    """Opens the running support service's database, for use with the other functions of this module."""
     return open_engine(settings.engine_url(home), SUPPORT_DATABASE)
 
 
 def receive_email(engine: Engine, settings: SupportSettings, raw: bytes, at: int) -> str | None:
-    """Ingests an email as if the mail server had received it. Returns its ticket, if it has one."""
+    """Ingests an email as if it had been received at `at` (ms). Returns the id of its ticket, or None."""
     fetched = FetchedEmail(0, NO_UID, Instant(at), len(raw), raw)
     handled = ingest_email(engine, settings, HISTORY_MAILBOX, fetched, fixed_clock(at))
     return handled.ticket if handled else None
 
 
 def reply(engine: Engine, settings: SupportSettings, ticket: str, text: str, at: int) -> None:
-    """Answers a ticket in the name of the current author. The email counts as sent then: in the outbox, it
-    would seem to have been stuck ever since."""
+    """Answers a ticket at `at` (ms) as the current author. The email is marked as sent at that time, because
+    it would otherwise appear to have been stuck in the outbox ever since."""
     queued = update(outgoing_emails).filter_by(ticket=ticket, state="waiting")
     with write_transaction(engine) as connection:
         answer_ticket(connection, settings, ticket, text, fixed_clock(at))
@@ -53,7 +53,7 @@ def finish_ticket(
     state: Literal["open", "closed", "withdrawn"],
     at: Instant,
 ) -> None:
-    """Records the kind, the work and the end of a ticket."""
+    """Classifies a ticket, logs work on it, and closes or withdraws it unless `state` is "open"."""
     clock = fixed_clock(at)
     with write_transaction(engine) as connection:
         account = lock_ticket(connection, ticket).account

@@ -1,4 +1,5 @@
-"""Finds support's conditions in its database and mailbox. Others in `conditions.toml` come from metrics."""
+"""Finds the support service's operational problems ("conditions") in its database and mailbox. The other
+conditions in `conditions.toml` are derived from metrics."""
 
 from __future__ import annotations
 
@@ -32,15 +33,15 @@ from shared.database.outbox_restore import read_counter
 from shared.web.api import Check
 
 _BACKUP_OLD_MS = 36 * HOUR
-_BACKUP_RETRIED_MS = 150 * MINUTE  # an hourly backup may fail once without waking anybody
-_FAILURE_SHOWN_MS = 4 * DAY  # longer than a weekend: the alert about it may have bounced too
+_BACKUP_RETRIED_MS = 150 * MINUTE  # an hourly backup may fail once without causing an alert
+_FAILURE_SHOWN_MS = 4 * DAY  # longer than a weekend, since the alert email may have bounced too
 _MAX_FAILURES_READ = 1_000
 
 
 def watch_conditions(
     engine: Engine, settings: SupportSettings, clock: Clock, ready: Check, mailbox: MailboxState
 ) -> ConditionWatch:
-    """The conditions of the support service. `ready` returns why it is not ready."""
+    """Returns the watch for support's operational problems. `ready` lists why the service is not ready."""
 
     def list_other_problems() -> list[str]:
         own_conditions = mailbox_problems(settings, mailbox, watched=True)
@@ -66,7 +67,8 @@ def _find_in_backups(connection: Connection, now: int) -> Iterator[Finding]:
         waits = 0 <= now - backed_up_at < _BACKUP_RETRIED_MS
         case = ConditionCase(value=failure.at / SECOND, detail=failure.reason, stage=day, is_pending=waits)
         yield "backup_failed", case
-    # While a failure is reported, the next two are only pending: they need no message, and have not ended.
+    # While a failed backup is reported, the next two conditions stay pending. They need no alert of their
+    # own, but must not appear to have ended.
     if backed_up_at and now - backed_up_at > _BACKUP_OLD_MS:
         yield "backup_old", ConditionCase(value=backed_up_at / SECOND, is_pending=failure is not None)
     elif not backed_up_at and os.environ.get("GARANT_BACKUP_TARGET"):
@@ -85,7 +87,8 @@ def _find_in_email(
     per_day = settings.sending_limits().per_day
     if per_day and (held_back := count_over_budget(connection, per_day, now, TO_CUSTOMERS + TO_SUBSCRIBERS)):
         yield "emails_over_limit", ConditionCase(value=held_back)
-    # An email that the relay has put off says nothing of the others, so it does not stop the heartbeat.
+    # A deferred email does not mean that other emails are stuck. It therefore has its own condition, which
+    # does not stop the heartbeat to the vendor's monitor.
     is_deferred = outgoing_emails.c.deferred_at.is_not(None)
     oldest = select_oldest_waiting(settings.sending_limits())
     is_from_person = (messages.c.state == "quarantined") & messages.c.automatic.is_(None)
@@ -106,8 +109,8 @@ def _find_in_email(
 
 
 def _find_in_bounces(connection: Connection, now: int) -> Iterator[Finding]:
-    """Finds recent emails that failed for another reason than their recipient. The servers' answers stay out
-    of the cases, which reach chats, because they can name people."""
+    """Finds recent emails that bounced or were refused for a reason unrelated to their recipient. The
+    findings omit the mail servers' replies, which can name people, because findings are posted to chats."""
     c = outgoing_emails.c
     failed_at = func.coalesce(c.bounced_at, c.created_at)
     failed = select(c.reason, c.purpose, failed_at).where(c.state.in_(UNDELIVERED), c.recipient.is_not(None))
@@ -125,7 +128,7 @@ def _find_in_tickets(connection: Connection, settings: SupportSettings, now: int
     c, roles = tickets.c, dict(connection.execute(select(staff.c.person, staff.c.roles)).all())
     assigned = select(c.ticket, c.assignee).where(c.status == "open", c.assignee.is_not(None))
     for ticket, person in connection.execute(assigned):
-        # Somebody who was invited and later erased has left only their id.
+        # An invited person ("staff-...") without a row was erased, and counts as removed.
         if roles.get(person, [] if person.startswith("staff-") else None) == []:
             yield "assignee_removed", ConditionCase(subject=ticket)
     for poll in list_polls(connection, settings, now):

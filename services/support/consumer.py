@@ -1,9 +1,8 @@
-"""Consume the events of other services: each changes the tables here, may cause emails, and moves the
-position of its partition, in one transaction. The group's offsets are committed after that; only lag is read
-from them.
+"""Consume the Kafka events that support needs. One transaction updates the tables, queues any emails and
+stores the partition's offset. The consumer group's offsets are committed afterwards, and only measure lag.
 
-Reading begins at the position in the database, not at the group's offset: a database restored from a backup
-gets what it has not seen, and a group that the broker forgot repeats nothing.
+Reading resumes at the offset in the database, not at the group's offset. A restored database thus gets the
+events that it has missed, and nothing is handled twice if the broker forgets the group.
 """
 
 from __future__ import annotations
@@ -53,13 +52,13 @@ _EMITTED_BY_SLA = (DEADLINES, QUOTA, NOTICES)
 _USED = events.SubscriptionEvent | DeadlineEvent | QuotaEvent | NotifyingEvent
 _MOST_AT_ONCE = 500
 _MAX_EVENTS_PER_ENTRY = 1 << 20
-"""One journal entry never causes so many events."""
+"""An upper bound for the number of events that one journal entry can cause."""
 
 
 class ConsumedEvent(Struct, frozen=True):
-    """A record of a topic; `event` is None if it could not be decoded. `recorded_at` is when the event was
-    recorded, or for one of the SLA service the event that caused it; `appended_at` (ms) is the record's
-    time."""
+    """A Kafka record with its decoded `event`, which is None if decoding failed. `recorded_at` is when the
+    event was recorded or, if the SLA service emitted it, when its cause was recorded. `appended_at` is the
+    Kafka record's timestamp (ms)."""
 
     topic: Topic
     partition: int
@@ -68,7 +67,7 @@ class ConsumedEvent(Struct, frozen=True):
     recorded_at: Instant = Instant(0)
     appended_at: int = 0
     cause: Cause | None = None
-    """The trace that it belongs to."""
+    """The tracing context of the Kafka record, if it has one."""
 
 
 def subscribe(
@@ -78,8 +77,8 @@ def subscribe(
     clock: Clock,
     busy: Callable[[bool], None],
 ) -> Any:
-    """Makes the broker of `connection` consume `TOPICS` once it is started, and returns its subscriber. See
-    `consume_topics` for `busy`."""
+    """Subscribes to `TOPICS`, and returns the subscriber. Consuming begins when the broker of `connection` is
+    started. `busy` is called when a batch begins and ends, for the liveness check."""
 
     async def handle_batch(batch: Batch, _: Any) -> None:
         failpoint("support.log.read")
@@ -109,7 +108,7 @@ async def _decode(broker: KafkaBroker, kafka: KafkaSettings, record: KafkaRecord
             raise Undecodable(f"a {type(event).__name__} does not belong on this topic")
     except Undecodable as error:
         event = None
-        if topic in _EMITTED_BY_SLA:  # of the other topics the SLA service reports them
+        if topic in _EMITTED_BY_SLA:  # the SLA service reports undecodable records of the other topics
             await send_to_dead_letters(broker, kafka, record, topic.name, str(error), "support")
             failpoint("support.log.dead-lettered")
             metrics.RECORDS.labels(topic.name, "dead").inc()
@@ -125,7 +124,7 @@ async def _decode(broker: KafkaBroker, kafka: KafkaSettings, record: KafkaRecord
 
 
 def _recorded_at(record: KafkaRecord) -> Instant:
-    """The time in the event's header, or else when the record was appended."""
+    """The time in the record's `ce_time` header, or the record's timestamp if it has no valid header."""
     for name, value in record.headers or ():
         if name == "ce_time":
             try:
@@ -138,11 +137,10 @@ def _recorded_at(record: KafkaRecord) -> Instant:
 def handle_events(
     engine: Engine, settings: SupportSettings, consumed: Sequence[ConsumedEvent], clock: Clock
 ) -> None:
-    """Handle events and move the positions, in one transaction. Those that come again change nothing."""
+    """Handle a batch of events and store their offsets, in one transaction. Duplicate events are skipped."""
     handled: list[tuple[ConsumedEvent, str | None]] = []
     with write_transaction(engine) as connection:
-        # Tickets before partitions, each in one order, as everywhere: two transactions must not wait for each
-        # other.
+        # To avoid deadlocks, lock tickets before partitions, each kind in a fixed order, as elsewhere.
         tickets = {str(ticket) for one in consumed if (ticket := getattr(one.event, "ticket", None))}
         lock_names(connection, tickets)
         lock_names(connection, (partition_name(one.topic.name, one.partition) for one in consumed))
@@ -174,10 +172,10 @@ def handle_events(
 
 
 def _is_repeat(consumed: ConsumedEvent, offsets: dict[str, int]) -> bool:
-    """Whether the event was handled before; if not, `offsets` is moved to it.
+    """Whether the event was already handled. If it was not, `offsets` is advanced to the event.
 
-    After a crash the SLA service may publish an event again at another offset, so each is also compared with
-    the journal entry that caused it, and with its place among that entry's events.
+    After a crash, the SLA service may publish an event again at another offset. Its events are therefore also
+    compared by the journal entry that caused them, and by their index among that entry's events.
     """
     partition = partition_name(consumed.topic.name, consumed.partition)
     if consumed.offset <= offsets.get(partition, -1):
@@ -199,7 +197,7 @@ def _is_repeat(consumed: ConsumedEvent, offsets: dict[str, int]) -> bool:
 
 
 def _apply_together(connection: Connection, of_topic: Sequence[object]) -> None:
-    """Apply the events of subscriptions and quotas, which an import brings for every customer at once."""
+    """Apply subscription and quota events in bulk, since an import causes them for all customers at once."""
     apply_subscription_events(
         connection, [one for one in of_topic if isinstance(one, events.SubscriptionEvent)]
     )
@@ -214,8 +212,8 @@ def _handle(
     notify_since: Instant,
     clock: Clock,
 ) -> str | None:
-    """Do what follows from an event, after `_apply_together`. Returns what became of the acknowledgement of a
-    new ticket, if one was due."""
+    """Update the deadlines and create the notifications for one event. Call `_apply_together` first. Returns
+    the result of acknowledging a new ticket, or None if no acknowledgement was due."""
     event, acknowledgement = consumed.event, None
     if isinstance(event, DeadlineEvent):
         acknowledgement = apply_deadline_event(connection, settings, event, clock)
@@ -229,7 +227,7 @@ def _handle(
 
 
 async def wait_for_subscriptions(consumer: AIOKafkaConsumer, kafka: KafkaSettings, engine: Engine) -> None:
-    """Return once every subscription that is on the log now is known here."""
+    """Wait until support has consumed all subscription events that are on Kafka at the time of the call."""
     topic = kafka.topic(SUBSCRIPTION_EVENTS)
     partitions = [TopicPartition(topic, number) for number in range(kafka.partitions(SUBSCRIPTION_EVENTS))]
     starts, ends = await consumer.beginning_offsets(partitions), await consumer.end_offsets(partitions)

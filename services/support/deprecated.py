@@ -1,4 +1,4 @@
-"""Released names of the support service that Garant itself no longer uses."""
+"""Functions that Garant no longer uses, but keeps because earlier releases exposed them."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ log = structlog.get_logger()
 
 _CHECK_EVERY_S = 10.0
 _REMINDERS_MS = (7 * DAY, DAY, 0)
-"""How long before the expiry the email is repeated."""
+"""The times before a certificate's expiry at which staff get a reminder email."""
 
 
 async def alert_of_certificates(engine: Engine, settings: SupportSettings, clock: Clock) -> None:
-    """Runs until it is cancelled."""
+    """Emails staff about expiring certificates. Checks every 10 seconds until the task is cancelled."""
     while True:
         if (expiring := list_expiring()) and parse_kinds(settings.alert_kinds):
             try:
@@ -43,7 +43,7 @@ async def alert_of_certificates(engine: Engine, settings: SupportSettings, clock
 def queue_certificate_alerts(
     engine: Engine, settings: SupportSettings, expiring: Sequence[Expiry], clock: Clock
 ) -> None:
-    """Queues the first email about each certificate, or the due reminder, unless the outbox has it."""
+    """Queues the alert or reminder that is due for each expiring certificate, unless it was queued before."""
     with write_transaction(engine) as connection:
         locale, now = alert_locale(apply_profile(connection, settings).staff_language), clock()
         rows = [(locale.text("certificate_advice"), RUNBOOK)]
@@ -55,6 +55,6 @@ def queue_certificate_alerts(
 
 
 def find_others(connection: Connection, settings: SupportSettings, ticket: str, to: Recipient) -> list[str]:
-    """The addresses of the people in the ticket, besides ours and that of `to`."""
+    """The email addresses of the ticket's participants, except our own addresses and the recipient `to`."""
     others = read_participants(connection, settings, get_ticket(connection, ticket)).others
     return [one for one in others if one != to.address.lower()]

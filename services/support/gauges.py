@@ -1,4 +1,4 @@
-"""Count what waits in the database, for the gauges of Prometheus."""
+"""Update the Prometheus gauges for emails, tickets, quotas and events from the database."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from shared.database import read_transaction
 
 
 def update_gauges(engine: Engine, now: Instant, limits: SendingLimits = NO_LIMITS) -> None:
-    """Set the gauges to what holds at `now`."""
+    """Set the gauges for emails, tickets, quotas, rejections and unpublished events, as of `now`."""
     with read_transaction(engine) as connection:
         _count_emails(connection, now, limits)
         _count_tickets(connection)
@@ -44,7 +44,7 @@ def update_gauges(engine: Engine, now: Instant, limits: SendingLimits = NO_LIMIT
 
 
 def update_poll_gauge(engine: Engine, settings: SupportSettings, now: Instant) -> None:
-    """Set how far behind each polled help desk is."""
+    """Set the gauge for each polled help desk to the seconds since its last complete poll."""
     with read_transaction(engine) as connection:
         for poll in list_polls(connection, settings, now):
             metrics.HELP_DESK_BEHIND.labels(poll.desk).set(seconds_since(poll.complete_at, now))
@@ -63,10 +63,10 @@ def _count_emails(connection: Connection, now: Instant, limits: SendingLimits) -
 
 
 def select_oldest_waiting(limits: SendingLimits) -> Select[Any]:
-    """The query for the time (ms) since which the oldest email has waited for the mail relay."""
+    """Build the query for the creation time (ms) of the oldest email that is waiting for the mail relay."""
     c = outgoing_emails.c
     oldest = select(func.min(c.created_at)).where(c.state == "waiting", ~is_held())
-    if limits != NO_LIMITS:  # bulk email that only waits for its turn must wake nobody
+    if limits != NO_LIMITS:  # bulk email that only waits for a sending limit must not cause an alert
         oldest = oldest.where(c.purpose.not_in(BULK) | c.reason.is_not(None))
     return oldest
 
@@ -94,7 +94,8 @@ def _count_rows(
     values: Sequence[str],
     *conditions: ColumnElement[bool],
 ) -> int:
-    """Set the gauge to how many rows have each of the values in a column; returns how many have any."""
+    """For each of `values`, set the gauge with that label to the number of rows that have the value in
+    `column` and meet the `conditions`. Returns the sum of these numbers."""
     query = select(column, func.count()).where(column.in_(values), *conditions).group_by(column)
     numbers = dict.fromkeys(values, 0) | dict(connection.execute(query).all())
     for value, number in numbers.items():

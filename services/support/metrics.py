@@ -1,4 +1,4 @@
-"""The support service's metrics for Prometheus. No label says whose ticket or email it is."""
+"""The support service's Prometheus metrics. No label identifies a customer or a person."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from shared.runtime.metrics import register_leavers_gauge, register_process_metr
 from shared.topics import DEADLINES, NOTICES, QUOTA, SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS
 
 AcknowledgementResult = Literal["written", "unwanted", "too-many", "nobody"]
-"""What became of a ticket's acknowledgement: in the outbox; not wanted any more; the sender got enough of
-them; nobody to write to."""
+"""The result of acknowledging a new ticket: the email was queued (`written`), is no longer needed
+(`unwanted`), would exceed the sender's hourly limit (`too-many`), or has no recipient (`nobody`)."""
 RESPONSES = ("waiting", "at-risk", "missed", "met", "late")
 QUOTA_USED = ("left", "warned", "used-up")
 
@@ -98,7 +98,7 @@ QUOTAS = _gauge(
     "used",
 )
 
-# It has no value until the database was read: a 0 at each start would end the alert.
+# This gauge has no value until the database is read, because a 0 at each start would resolve the alert.
 REJECTIONS = _gauge(
     "rejections", "Events without effect that nobody has resolved, by kind: rejected, unreadable.", "kind"
 )

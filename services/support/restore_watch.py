@@ -1,4 +1,5 @@
-"""What support's `RestoreWatch` looks at, and what it does after a restore."""
+"""Configures the `RestoreWatch`, which detects that support's database was restored from a backup, and then
+repeats the erasures and opt-outs that were lost."""
 
 from __future__ import annotations
 
@@ -31,7 +32,8 @@ from shared.restore.watch import WatchedDatabase
 
 
 def describe_database(engine: Engine, clock: Clock) -> WatchedDatabase:
-    """Support's database. It holds the review itself."""
+    """Describes support's database for `RestoreWatch`. Support stores the staff's review of a restore, so a
+    restore is reported directly to this database."""
 
     def report(restore: RestoreReport) -> None:
         with write_transaction(engine) as connection:
@@ -49,13 +51,14 @@ def describe_database(engine: Engine, clock: Clock) -> WatchedDatabase:
 
 
 def _leave_again(engine: Engine, left: Mapping[str, int]) -> None:
-    """Repeats the erasures and opt-outs in `left`, each with its original time. They are only keyed hashes,
-    so every address and id in the database is hashed to find them."""
+    """Repeats the erasures and opt-outs that a restore has lost, each with its original time. `left` maps
+    keyed hashes to those times (ms), so every address and id in the database is hashed for comparison."""
 
     def find(
         leavers: Leavers, name: ColumnElement[Any], key: ColumnElement[Any] | None = None
     ) -> dict[Any, int]:
-        """The `key` of each row whose `name` has left, with the time. By default the key is the name."""
+        """Finds the rows whose `name` column is in `left`, and maps each row's `key` column to the time (ms)
+        of the erasure or opt-out. `key` defaults to `name`."""
         with read_transaction(engine) as connection:
             query = select(name, name if key is None else key).where(name.is_not(None)).distinct()
             rows = connection.execute(query).all()

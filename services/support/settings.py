@@ -49,11 +49,11 @@ def _check_kinds(text: str) -> str:
 
 
 Address = Annotated[str, AfterValidator(_check_address)]
-"""name@domain."""
+"""A validated email address of the form name@domain."""
 ReturnAddress = Annotated[str, AfterValidator(_check_return_address)]
-"""name@domain with at most one `*` before the @, or empty."""
+"""A validated address for bounces: name@domain with at most one `*` before the @, or an empty string."""
 Addresses = Annotated[tuple[Address, ...], NoDecode, BeforeValidator(_split_addresses)]
-"""Addresses separated by commas."""
+"""A list of email addresses, written with commas between them."""
 
 
 class SupportSettings(ServiceSettings):
@@ -61,148 +61,151 @@ class SupportSettings(ServiceSettings):
 
     port: int = Field(default=28084, ge=1, le=65_535)
     zone: ZoneName = "Europe/Zurich"
-    """The time zone of dates in emails and on pages. Unless it is set, the terms decide: see `local_zone`."""
+    """The time zone of dates in emails and on pages. If it is not set, `local_zone` uses the terms' zone."""
 
     address: Address = "support@garant.example"
     """The address that customers write to. Every email that we send comes from it."""
     aliases: Addresses = ()
     """Other addresses whose emails reach the same mailbox, separated by commas. No reply goes to them."""
     sender_name: str = "Support"
-    """The name beside `address` in emails about tickets and in notifications."""
+    """The display name in the From header of ticket emails and notifications."""
     vendor: str = "Garant"
-    """Who signs notifications."""
+    """The company name with which notifications are signed."""
     product: str = "Garant"
-    """What is subscribed to, as customers call it."""
+    """The name under which customers know the product that they subscribe to."""
     terms_url: str = ""
-    """Where the terms of service can be read; empty: no link."""
+    """The URL of the terms of service. If it is empty, emails have no link to the terms."""
     console_url: str = ""
-    """Where staff find the console, for the links in emails to them; empty: no links."""
+    """The console's URL, for links in emails to staff. If it is empty, those emails have no links."""
     portal_url: str = ""
-    """Where customers find their portal, for the links in emails to them; empty: there is none."""
+    """The portal's URL, for links in emails to customers. Empty means that there is no portal."""
     portal_tickets: bool | None = None
-    """Whether customers can open tickets in the portal. Empty: see `can_open_tickets`."""
+    """Whether customers can open tickets in the portal. If it is not set, `can_open_tickets` decides."""
     default_severity: Severity = "moderate"
     default_language: Language = "fr"
-    """The language for senders without a customer."""
+    """The language of emails to senders who belong to no customer."""
     staff: Addresses = ()
-    """Addresses of the people who answer tickets, separated by commas. They are told of first responses that
-    are at risk or missed."""
+    """The addresses of the people who answer tickets, separated by commas. They are emailed when a
+    first-response deadline is at risk or missed."""
     staff_language: Language = "fr"
     alert_to: Addresses = ()
-    """Who gets alerts by email, separated by commas; empty: `staff`, or else the invited people by role."""
+    """The addresses that get alerts, separated by commas. If it is empty, alerts go to `staff`, or else to
+    the invited staff members according to their roles."""
     alert_kinds: Annotated[str, AfterValidator(_check_kinds)] = "all"
     """Which alerts are emailed: all, none, or some of target, ticket, budget and outage."""
     reopen_days: int = Field(default=30, ge=0, le=3_650)
-    """For so many days after it was closed a ticket is reopened by an email to it; later a new one is
-    opened."""
+    """The number of days for which an email reopens a closed ticket. A later email opens a new ticket."""
     acknowledgements_per_hour: int = Field(default=10, ge=0)
-    """How many automatic acknowledgements one sender gets within an hour. The tickets are opened all the
-    same."""
+    """The maximum number of automatic acknowledgements that one sender gets in an hour. Further emails still
+    open tickets."""
     tickets_per_hour: int = Field(default=100, ge=1)
-    """How many tickets one sender's emails open within an hour. Further emails, as when monitoring goes wild,
-    wait in quarantine."""
+    """The maximum number of tickets that one sender can open by email in an hour. Further emails, such as a
+    flood from a monitoring system, are quarantined."""
 
     mail_provider: Literal["", "microsoft", "google"] = ""
-    """Microsoft 365 or Google Workspace: its preset fills in the mail settings that are not set."""
+    """The mail provider (Microsoft 365 or Google Workspace) whose preset fills in unset mail settings."""
     oauth_tenant: str = Field(default="", pattern=r"^[\w.-]*$")
     """Microsoft's directory (tenant) ID, or one of its domains."""
     oauth_client_id: str = ""
     oauth_client_secret: SecretStr = SecretStr("")
     oauth_refresh_token: SecretStr = SecretStr("")
-    """Empty: the application logs in as itself."""
+    """An OAuth refresh token of the mailbox's user. If it is empty, the application logs in as itself."""
     oauth_service_account_key: SecretStr = SecretStr("")
     """The text of a Google service account's JSON key."""
     oauth_token_url: str = ""
-    """Empty: the preset's."""
+    """The OAuth token endpoint. If it is empty, the preset of `mail_provider` supplies it."""
     oauth_scope: str = ""
-    """Empty: the preset's."""
+    """The OAuth scopes, separated by spaces. If it is empty, the preset of `mail_provider` supplies them."""
     oauth_ca_file: Path | None = None
 
     imap_host: str = ""
-    """The server of the mailbox of `address`; empty: no mailbox is read."""
+    """The IMAP server that hosts the support mailbox. If it is empty, no mailbox is read."""
     imap_port: int = Field(default=993, ge=1, le=65_535)
     imap_user: str = ""
-    """Empty: `address`."""
+    """The user name for the IMAP login. If it is empty, `address` is used."""
     imap_password: SecretStr = SecretStr("")
     imap_folder: str = "INBOX"
     imap_tls: Tls = "auto"
     imap_ca_file: Path | None = None
     imap_poll_s: float = Field(default=5.0, gt=0)
-    """How often to look for new emails."""
+    """The number of seconds between checks for new emails."""
     imap_skip_backlog: bool = True
-    """Whether emails from before the first connection are skipped if they are read, answered or old."""
+    """Whether to skip emails from before the mailbox was first connected that are read, answered or old."""
     imap_backlog_days: int = Field(default=7, ge=0, le=36_500)
-    """An email that came more days than this before the first connection is old."""
+    """An email is skipped as old if it arrived more than this many days before the first connection."""
     mail_listen_host: str = "127.0.0.1"
-    """Where SMTP and LMTP listen. Only our own mail server may reach it: what it says is believed."""
+    """The address on which the SMTP and LMTP servers listen. Only our own mail server may be able to reach
+    it, because support trusts what the connecting server says."""
     smtp_listen_port: int = Field(default=0, ge=0, le=65_535)
-    """0: off."""
+    """The port on which support receives emails by SMTP. 0 turns the SMTP server off."""
     lmtp_listen_port: int = Field(default=0, ge=0, le=65_535)
-    """0: off."""
+    """The port on which support receives emails by LMTP. 0 turns the LMTP server off."""
     max_message_bytes: int = Field(default=120_000_000, ge=10_000)
-    """Of a larger email in the mailbox only the beginning is stored; by SMTP and LMTP it is refused."""
+    """The maximum size of an incoming email. A larger email is truncated if it comes from the IMAP mailbox,
+    and refused if it comes by SMTP or LMTP."""
 
     authserv_id: str = ""
-    """The name under which our own mail server says what it verified (RFC 8601). Empty: no sender is
-    authenticated, and every email waits in quarantine."""
+    """The name that our own mail server uses in its Authentication-Results headers (RFC 8601). If both this
+    and `mail_provider` are empty, no sender is authenticated, and every email is quarantined."""
     received_hops: int = Field(default=1, ge=1, le=10)
-    """How many Received headers our own servers add. The sender may have written whatever is below them."""
+    """The number of Received headers that our own servers add. The sender can forge any header below them."""
     auth_results_below_received: bool = False
-    """Whether our server puts its Authentication-Results right below its Received instead of above. It must
-    then remove those that bear its name from emails that come in (RFC 8601 section 5)."""
+    """Whether our mail server puts its Authentication-Results header directly below its Received header
+    instead of above. The server must then remove incoming headers that bear its name (RFC 8601 section 5)."""
 
     smtp_host: str = ""
-    """The relay that takes the emails that we send; empty: they wait."""
+    """The SMTP relay for outgoing emails. If it is empty, the emails wait in the outbox."""
     smtp_port: int = Field(default=25, ge=1, le=65_535)
     smtp_user: str = ""
     smtp_password: SecretStr = SecretStr("")
     smtp_tls: Tls = "auto"
     smtp_ca_file: Path | None = None
     smtp_daily_limit: int | None = Field(default=None, ge=0)
-    """How many emails the relay takes in 24 hours; bulk email waits before it uses them up. 0: no limit.
-    Empty: the limit of Microsoft's or Google's relay, and none for any other."""
+    """The number of emails that the relay accepts in 24 hours, or 0 for no limit. Bulk email is delayed so
+    that it does not use up the limit. By default, only Microsoft's and Google's relays have a limit."""
     max_attachment_bytes: int = Field(default=10_000_000, ge=0, le=25_000_000)
-    """How large the files in an answer may be in all. On their way they grow by a third: the relay and
-    customers' mail servers have to accept that."""
+    """The maximum total size of the attachments of one reply. Encoding makes them a third larger, and the
+    relay and the customers' mail servers must accept that larger size."""
     domain: str = ""
-    """The domain of our Message-IDs; empty: the one of `address`."""
+    """The domain in the Message-IDs of outgoing emails. If it is empty, the domain of `address` is used."""
     return_address: ReturnAddress = ""
-    """Where bounces come; mail to it must reach us. A `*` stands for what is different in each email, by
-    which its bounces are recognised. Empty: `address` with +* before the @."""
+    """The address for bounces, which must deliver to this service. A `*` is replaced by a token that is
+    unique to each email, and identifies its bounces. The default is `address` with `+*` before the @."""
 
     zammad_secret: SecretStr = SecretStr("")
-    """The key with which Zammad signs its webhooks; empty: they are refused."""
+    """The key with which Zammad signs its webhook calls. If it is empty, all calls are refused."""
     zammad_accounts: dict[str, str] = Field(default={})
-    """The account of each of Zammad's organizations, by name. Contacts' addresses come first."""
+    """Maps the names of Zammad's organizations to accounts. A match by a contact's address takes priority."""
     zammad_severities: dict[str, Severity] = Field(
         default={"1 low": "limited", "2 normal": "moderate", "3 high": "serious"}
     )
-    """The severity of each of Zammad's priorities. A tag such as `severity:down` comes first."""
+    """Maps Zammad's priorities to severities. A tag such as `severity:down` takes precedence."""
     zammad_minutes_per_unit: float = Field(default=1.0, gt=0, le=10_000)
     """Minutes in one unit of Zammad's time accounting."""
     zammad_kind_field: str = "garant_kind"
-    """The field of Zammad's tickets that holds the kind of ticket. A tag such as `kind:bug` comes first."""
+    """The Zammad field that holds a ticket's kind. A tag such as `kind:bug` takes precedence."""
     zammad_severity_field: str = "garant_severity"
-    """The field of Zammad's tickets with the severity. It comes after a tag, and before the priority."""
+    """The Zammad field that holds a ticket's severity. It overrides the priority, but not a severity tag."""
     zammad_closed_states: str = "closed,merged,removed"
     """The names of Zammad's states in which a ticket is closed, with commas between them."""
 
     zendesk_url: str = ""
-    """Such as https://example.zendesk.com; empty: Zendesk is not read."""
+    """Zendesk's URL, such as https://example.zendesk.com. If it is empty, Zendesk is not polled."""
     zendesk_client_id: str = ""
     zendesk_client_secret: SecretStr = SecretStr("")
     zendesk_since: Annotated[date | None, BeforeValidator(lambda day: day or None)] = Field(
         default=None, ge=date(2000, 1, 1)
     )
-    """Tickets that were created from this day on are read, too. Empty: only those since the first start."""
+    """The earliest creation date of the Zendesk tickets to read. By default, only tickets that were created
+    since the first start are read."""
     zendesk_severities: dict[Literal["low", "normal", "high", "urgent"], Severity] = Field(
         default={"low": "limited", "normal": "moderate", "high": "serious", "urgent": "down"}
     )
-    """The severity of each of Zendesk's priorities. A tag such as `severity_down` comes first."""
+    """Maps Zendesk's priorities to severities. A tag such as `severity_down` takes precedence."""
     zendesk_time_field: str = "Total time spent (sec)"
     """The title or id of the ticket field with the total logged time, in seconds."""
     zendesk_bot_users: Annotated[tuple[int, ...], NoDecode, BeforeValidator(_split_addresses)] = ()
-    """The ids of agents that are programs, separated by commas. Their comments are no responses."""
+    """The ids of Zendesk agents that are bots, separated by commas. Their comments are not responses."""
 
     @field_validator("zendesk_url")
     @classmethod
@@ -227,7 +230,8 @@ class SupportSettings(ServiceSettings):
 
     @model_validator(mode="after")
     def _apply_preset(self) -> Self:
-        """Fill in the provider's servers. A relay of somebody else gets no login that was not asked for."""
+        """Fill in unset server settings from the preset of `mail_provider`. The SMTP port and user are filled
+        in only for the provider's own relay, so that no other relay gets a login by accident."""
         if (preset := PROVIDERS.get(self.mail_provider)) is None:
             return self
         given = set(self.model_fields_set)
@@ -240,11 +244,11 @@ class SupportSettings(ServiceSettings):
         return self
 
     def imap_login(self) -> Login | None:
-        """How we log in to the mailbox; None where there is none."""
+        """The method of logging in to the mailbox, or None if no mailbox is configured."""
         return login_kind(self, self.imap_password) if self.imap_host else None
 
     def smtp_login(self) -> Login | None:
-        """How we log in to the relay; None where we do not."""
+        """The method of logging in to the mail relay, or None if there is no relay or it needs no login."""
         return login_kind(self, self.smtp_password) if self.smtp_host and self.smtp_user else None
 
     def id_domain(self) -> str:
@@ -256,11 +260,11 @@ class SupportSettings(ServiceSettings):
         return bool(self.imap_host or self.smtp_listen_port or self.lmtp_listen_port)
 
     def verifies_senders(self) -> bool:
-        """Whether it is known where our mail server or provider says what it verified."""
+        """Whether senders can be authenticated, which requires `authserv_id` or `mail_provider` to be set."""
         return bool(self.authserv_id or self.mail_provider)
 
     def mailbox(self) -> Mailbox | None:
-        """Our mailbox, if there is one. Raises SettingsInvalid."""
+        """The connection settings of the IMAP mailbox, or None if there is none. Raises SettingsInvalid."""
         if not self.imap_host:
             return None
         return Mailbox(
@@ -278,11 +282,11 @@ class SupportSettings(ServiceSettings):
 
     @property
     def set_zone(self) -> str | None:
-        """The time zone, if it was set."""
+        """The value of `zone` if it was set explicitly, and otherwise None."""
         return self.zone if "zone" in self.model_fields_set else None
 
     def relay(self) -> SmtpRelay | None:
-        """The mail relay that takes the emails that we send, if there is one. Raises SettingsInvalid."""
+        """The connection settings of the mail relay, or None if there is none. Raises SettingsInvalid."""
         if not self.smtp_host:
             return None
         return SmtpRelay(
@@ -296,7 +300,7 @@ class SupportSettings(ServiceSettings):
         )
 
     def sending_limits(self) -> SendingLimits:
-        """How many emails the relay takes."""
+        """The numbers of emails that the relay accepts per day and per minute."""
         provider, per_day = find_relay_provider(self.smtp_host), self.smtp_daily_limit
         if provider is None or per_day == 0:
             return SendingLimits(per_day or 0)
@@ -306,7 +310,8 @@ class SupportSettings(ServiceSettings):
         )
 
     def delivery(self) -> DeliveryOptions:
-        """How emails go out: each with a return address of its own, if bounces reach us."""
+        """The options for sending emails. If this service receives email, each outgoing email normally gets a
+        unique return address that identifies its bounces."""
         provider = find_relay_provider(self.smtp_host)
         if provider is None and self.smtp_login() not in (None, "password"):
             provider = PROVIDERS.get(self.mail_provider)
@@ -315,7 +320,8 @@ class SupportSettings(ServiceSettings):
             options = replace(options, connections=provider.connections)
         if not self.receives_email():
             return options
-        # Microsoft throttles a mailbox that keeps trying another sender, and Google replaces the sender.
+        # Providers need the plain address. Microsoft throttles a mailbox that keeps trying another sender,
+        # and Google replaces the sender.
         usual = self.address if provider else self.address.replace("@", "+*@")
         return_address = self.return_address or usual
         if "*" not in return_address:

@@ -1,7 +1,7 @@
-"""Support's tables. Constraints make impossible what must not happen twice.
+"""The support service's database tables. Constraints ensure that nothing is recorded twice.
 
-Instants are in ms since the epoch. Only the columns in `PERSONAL` say something about a person: erasing
-somebody empties them, and leaves ids, instants and events as they were.
+Times are in ms since the epoch. Only the columns in `PERSONAL` hold personal data. Erasing a person empties
+those columns, and leaves ids, times and events unchanged.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ SUPPORT_DATABASE = DatabaseConfig(
     Path(__file__).parent / "migrations",
     "tickets, emails and contacts",
 )
-"""The only database of an installation that holds customers' names and texts."""
+"""Support's database. No other database of an installation holds customers' names and texts."""
 
 metadata = MetaData()
 
@@ -68,10 +68,11 @@ PERSONAL = {
 """Every column that holds personal data, by table."""
 
 ERASED = "erased"
-"""The reason of an email whose content was erased."""
+"""The value of the column `reason` for an email whose content was erased."""
 
 NEW_REPLY = "is_news AND state IN ('joined', 'released')"
-"""The emails in `messages` that staff may have to hear of. A query uses their index only with this text."""
+"""The SQL condition for the replies in `messages` that staff may still have to be notified of. A query must
+use exactly this text for the partial index to apply."""
 
 
 def _partial_index(name: str, condition: str, *columns: str) -> Index:
@@ -79,7 +80,8 @@ def _partial_index(name: str, condition: str, *columns: str) -> Index:
 
 
 def _news_column() -> Column[bool]:
-    """True until `ticket_news.py` has decided who hears of the row. Rows of earlier releases are no news."""
+    """Creates the column `is_news`, which is true until `ticket_news.py` has decided whom to notify of the
+    row. It is false for rows from earlier releases."""
     return Column("is_news", Boolean, nullable=False, default=True, server_default=false())
 
 
@@ -90,15 +92,15 @@ counters = Table(
     Column("last", _Number, nullable=False),
     info=PARTLY_REBUILT,
 )
-"""The last number given out for emails, tickets and events, without gaps: a counter's row stays locked until
-the transaction that got a number ends. "notifications.begin" is an instant: nobody is notified of what was
-recorded before it. The names that begin with "news." are the instants of the last emails about new tickets
-and replies."""
+"""Named counters, such as the last number given to an email, ticket or event. Numbers have no gaps, because a
+counter's row stays locked until the transaction ends. Some rows hold times: nobody is notified of events
+before "notifications.begin", and the "news." rows date the last emails about new tickets and replies."""
 HELD_UNTIL, RESTORED_AT = "restore.held_until", "restore.at"
-"""The counters of an open review: when any database was last restored, and when support's own was."""
+"""The names of two rows in `counters` that exist while staff have yet to review a restore. They hold the time
+of the last restore of any database, and of support's own database."""
 REREAD_SINCE, REREAD_UNTIL = "reread.since", "reread.until"
-"""The counters with the period whose emails the last restore may have lost. They outlast the review, which
-can be confirmed before the mailbox is read."""
+"""The names of the rows in `counters` that bound the period whose emails the last restore may have lost. They
+are kept after the review of the restore, because staff may confirm it before the mailbox is read again."""
 
 contacts = Table(
     "contacts",
@@ -121,13 +123,14 @@ contacts = Table(
     Index("contacts_by_opt_out_token", "opt_out_token", unique=True),
     info=PRIMARY,
 )
-"""A person of a customer. `subscription`: the one this person writes about, where the account has several;
-`notifications`: whether warnings and notices go to this person; `removed_at`: when this person left;
-`former_addresses`: those that were replaced, separated by spaces, by which earlier emails are found when the
-person is erased; `mentioned`: the numbers of the emails that were left then and may be by or about the
-person. `author` changed the contact last. `opt_out_token` is the secret in the link that turns
-`incident_emails` off; it is void once the contact is erased. `opted_out_at` is when they were last turned
-off, or NULL if a release up to 0.5 did that."""
+"""The contact people at customers. `author` is who changed the contact last.
+- `subscription`: the subscription that the person's tickets belong to, if the account has several.
+- `notifications`: whether the person gets warnings and notices.
+- `removed_at`: when the person was removed from the customer.
+- `former_addresses`: replaced addresses, separated by spaces. An erasure uses them to find earlier emails.
+- `mentioned`: the numbers of the emails that an erasure kept, but that may be by or about the person.
+- `opt_out_token`: the secret in the link that turns `incident_emails` off. An erasure invalidates it.
+- `opted_out_at`: when `incident_emails` was last turned off, or NULL if a release up to 0.5 did that."""
 
 addresses = Table(
     "addresses",
@@ -137,14 +140,15 @@ addresses = Table(
     Column("place", Integer, nullable=False),
     info=PRIMARY,
 )
-"""The addresses that contacts write from, in lower case. We write to the one whose `place` is 0."""
+"""The contacts' email addresses, in lower case. Support writes to the address whose `place` is 0."""
 
 leavers = leavers_table(metadata)
 hash_keys = hash_key_table(metadata)
 OPT_OUTS = Leavers(leavers, hash_keys)
-"""The people who want no emails about incidents: by address and, if they are contacts, by id."""
+"""The people who have opted out of emails about incidents, by hashed address and hashed contact id."""
 ERASURES = Leavers(leavers, hash_keys, "erased ")
-"""What was erased: people by address and by id, customers as "account ID", and emails by content digest."""
+"""The record of erasures. It holds hashes of a person's address and id, of "account ID" for a customer, and
+of the content digest for an email."""
 
 customer_domains = Table(
     "customer_domains",
@@ -167,8 +171,9 @@ sign_in_links = Table(
     Column("revoked", Boolean, nullable=False),
     info=PRIMARY,
 )
-"""The unused links to the portal of the last day, by the SHA-256 of their secrets. `address_digest` is that
-of the address that one went to, and `page` where it leads. `revoked`: staff could read it in an email."""
+"""The portal's unused sign-in links from the last day, keyed by the SHA-256 of their secrets.
+`address_digest` is the SHA-256 of the recipient's address, and `page` is the page that the link opens. A link
+is `revoked` if an incoming email quoted it, because staff could read it there."""
 
 portal_sessions = Table(
     "portal_sessions",
@@ -179,7 +184,7 @@ portal_sessions = Table(
     Column("created_at", BigInteger, nullable=False, index=True),
     info=PRIMARY,
 )
-"""Who is signed in to the portal, by the SHA-256 of the secret in the cookie."""
+"""The portal's sessions, keyed by the SHA-256 of the secret in the session cookie."""
 
 subscriptions = Table(
     "subscriptions",
@@ -192,7 +197,7 @@ subscriptions = Table(
     Column("plan", String(200)),
     info=REBUILT,
 )
-"""The subscriptions, from subscription.events; `ends_on` is exclusive, and `plan` the one it started with."""
+"""The subscriptions, from subscription.events. `ends_on` is exclusive, and `plan` is the initial plan."""
 
 plan_changes = Table(
     "plan_changes",
@@ -203,10 +208,10 @@ plan_changes = Table(
     Column("plan", String(200)),
     info=REBUILT,
 )
-"""Which plan a subscription has from a date on, from subscription.events; NULL: the base of the terms."""
+"""The changes of subscriptions' plans, from subscription.events. A NULL `plan` means the base terms."""
 
 positions = offsets_table(metadata)
-"""The last offset of each "topic/partition" whose event was handled, stored in the same transaction."""
+"""The last handled Kafka offset of each "topic/partition". It is committed with the event's effects."""
 
 terms_records = terms_records_table(metadata)
 """A copy of terms.events, see `shared.terms.store`."""
@@ -222,8 +227,8 @@ quotas = Table(
     Column("warned", String(200), nullable=False),
     info=REBUILT,
 )
-"""How much of each year's quota is used, from sla.quota; `warned` are the thresholds that are crossed,
-"75,90"."""
+"""The used support quota of each subscription year, from sla.quota. `warned` lists the warning thresholds (in
+percent) that were crossed, such as "75,90"."""
 
 tickets = Table(
     "tickets",
@@ -272,17 +277,22 @@ tickets = Table(
     CheckConstraint("response IN ('waiting', 'at-risk', 'met', 'missed', 'late')", name="known_response"),
     info=PARTLY_REBUILT,
 )
-"""The tickets as they are now. `number` counts them, and is their key in `ticket_words`. `origin`: where one
-came from ("email/17", "api", "zammad/4711"). `covered`, `deadline_revision` (0: none), `due_at`,
-`at_risk_at`, `response` and `late_by_ms` come from sla.deadlines. `responded_at` is the earliest response,
-`closed_at` the latest closing. `acknowledged`: the email with the deadline was queued, or none is wanted.
-`waiting_for_customer`: whether we wrote last. `assignee` is the staff id of whoever takes care of it;
-`assigned_by` is who decided that. `moved_to` is the ticket that has the emails, notes and work now.
-`without_support`: `covered` is false only because the terms promise this ticket no response time.
-`resolution` (waiting, at-risk, met, missed) and its instants come from sla.deadlines; NULL: no deadline.
-`severity_is_assumed`: it is the default, because a person's email named none, and staff have not answered or
-classified the ticket. `outage` is a `TicketOutage` and `incident` a `TicketIncident`, as of its receipt.
-`remind_at`: staff have put the ticket aside until then; see `reminders.py`."""
+"""The current state of each ticket.
+- `number`: a serial number, which is also the ticket's key in `ticket_words`.
+- `origin`: where the ticket came from, such as "email/17", "api" or "zammad/4711".
+- `responded_at` is the time of the earliest response, and `closed_at` is the time of the latest closing.
+- `covered`, `deadline_revision` (0 without a deadline), `due_at`, `at_risk_at`, `response`, `late_by_ms`, and
+  `resolution` (waiting, at-risk, met, missed, or NULL without a deadline) with its times come from
+  sla.deadlines.
+- `without_support`: `covered` is false only because the terms promise this ticket no response time.
+- `acknowledged`: the automatic acknowledgement with the deadline was queued, or is not needed.
+- `waiting_for_customer`: staff wrote last.
+- `assignee` is the staff id of the person responsible, and `assigned_by` is who assigned the ticket.
+- `moved_to`: the ticket that now has this ticket's emails, notes and work.
+- `severity_is_assumed`: the ticket has the default severity because a person's email named none, and staff
+  have not yet answered or classified the ticket.
+- `outage`, `incident`: the `TicketOutage` and `TicketIncident` at the time when the ticket was received.
+- `remind_at`: staff have set the ticket aside until this time (see `reminders.py`)."""
 
 recent_outages = Table(
     "recent_outages",
@@ -291,7 +301,7 @@ recent_outages = Table(
     Column("report", Text, nullable=False),
     info=PARTLY_REBUILT,
 )
-"""The status service's last `RecentOutages` (JSON), in one row."""
+"""A single row with the latest `RecentOutages` report from the status service, as JSON."""
 
 ticket_words = Table(
     "ticket_words",
@@ -300,8 +310,8 @@ ticket_words = Table(
     Column("words", Text),
     info=PARTLY_REBUILT,
 )
-"""Every word of each ticket, see `full_text.py`. On SQLite it is a virtual table (FTS5), which has no other
-key than `rowid`; on PostgreSQL it has an index where the extension pg_trgm may be used."""
+"""The words of each ticket, for full-text search (see `full_text.py`). On SQLite this is an FTS5 virtual
+table, whose only key is `rowid`. On PostgreSQL the words are indexed if the extension pg_trgm can be used."""
 
 notes = Table(
     "notes",
@@ -313,7 +323,7 @@ notes = Table(
     author_column(),
     info=PRIMARY,
 )
-"""What staff wrote down about a ticket, such as what was said on the phone. No customer sees it."""
+"""Staff's internal notes on tickets, such as the summary of a phone call. Customers never see them."""
 
 note_attachments = Table(
     "note_attachments",
@@ -324,7 +334,7 @@ note_attachments = Table(
     Column("content", LargeBinary, nullable=False),
     info=PRIMARY,
 )
-"""The files that staff put with a note; `number` counts from 1."""
+"""The files that are attached to notes. `number` is a file's position in its note, starting at 1."""
 
 viewers = Table(
     "viewers",
@@ -335,7 +345,7 @@ viewers = Table(
     Column("typed_at", BigInteger),
     info=PRIMARY,
 )
-"""Which of our staff look at a ticket now, and when they last typed there."""
+"""The staff who are viewing each ticket now, and when they last typed in it."""
 
 ticket_events = Table(
     "ticket_events",
@@ -348,7 +358,7 @@ ticket_events = Table(
     author_column(),
     info=rebuilt_except("idempotency_key"),
 )
-"""The events of tickets as they are published (JSON), in the order of `sequence`, and who caused them."""
+"""The ticket events as they are published (JSON), ordered by `sequence`, each with its author."""
 
 outbox = Table(
     "outbox",
@@ -358,7 +368,7 @@ outbox = Table(
     Index("outbox_unsent", "sent_at", "sequence"),
     info=rebuilt_except("sent_at"),
 )
-"""When Kafka acknowledged each event; NULL: it is still to be published."""
+"""The publishing state of each ticket event. `sent_at` is when Kafka acknowledged it, or NULL until then."""
 EVENT_OUTBOX = EventOutbox("support", TICKET_EVENTS, ticket_events)
 
 work_entries = Table(
@@ -371,7 +381,8 @@ work_entries = Table(
     Column("description", Text),
     info=PARTLY_REBUILT,
 )
-"""The work on each ticket, after corrections. The customer reads the `description`, which no event has."""
+"""The work logged on each ticket, after corrections. `description` is shown to the customer, and is not part
+of any event."""
 
 messages = Table(
     "messages",
@@ -411,12 +422,15 @@ messages = Table(
     Index("messages_by_state", "state", "message"),
     info=PARTLY_REBUILT,
 )
-"""Every email that came in, and what became of it. For an email that came by SMTP or LMTP, `uid` is its own
-number. `automatic` is the kind of machine that wrote it, NULL for a person. `contact` is also the subscriber
-of the status page to whom a bounced email went. `decided_at` and `decided_by` say when staff released or
-discarded it, and who. `is_note`: it is internal, and the customer has not got it. `adds_copies`: the people
-whom it names get replies by default. False where an earlier release stored it, or where it was read again
-after a restore: nothing says then whom staff had left out or erased."""
+"""Every incoming email, and how support handled it.
+- `uid`: the IMAP UID. For an email that came by SMTP or LMTP, it equals the number in `message`.
+- `automatic`: the kind of automatic email, or NULL if a person wrote the email.
+- `contact`: for a bounce, this can also be the status page subscriber to whom the bounced email went.
+- `decided_at`, `decided_by`: when staff released or discarded the email, and who did.
+- `is_note`: the email is an internal note, which the customer has not received.
+- `adds_copies`: the people whom the email names get copies of replies by default. It is false if an earlier
+  release stored the email, or if the email was read again after a restore, because it is then unknown whom
+  staff had left out or erased."""
 
 participant_choices = Table(
     "participant_choices",
@@ -428,9 +442,9 @@ participant_choices = Table(
     author_column(),
     info=PRIMARY,
 )
-"""What was decided about somebody in a ticket, by the SHA-256 of the address. `gets_replies` is staff's
-choice, NULL without one. Emails up to number `left_after` no longer bring this person in: the ticket went to
-another customer since, or the person was erased."""
+"""The decisions about each participant of a ticket, keyed by the SHA-256 of the address. `gets_replies` is
+staff's choice, or NULL if they made none. Emails up to the number `left_after` do not make the person a
+participant, because the ticket has since moved to another customer, or the person was erased."""
 
 raw_messages = Table(
     "raw_messages",
@@ -449,11 +463,11 @@ mailbox_positions = Table(
     Column("uid", BigInteger, nullable=False),
     info=PARTLY_REBUILT,
 )
-"""The highest UID that was ingested from each mailbox, stored in the same transaction."""
+"""The highest IMAP UID that was ingested from each mailbox. It is committed together with the email."""
 
 
 WAITING = "waiting"
-"""In `mailbox_backlog`, an email that is to be ingested. Any other state is the reason why it is skipped."""
+"""The state in `mailbox_backlog` of an email to be ingested. Any other state is a reason for skipping."""
 
 mailbox_connections = Table(
     "mailbox_connections",
@@ -464,10 +478,10 @@ mailbox_connections = Table(
     Column("last_uid", BigInteger, nullable=False),
     info=PRIMARY,
 )
-"""`last_uid` is the highest UID that the folder had when it was first opened with this UIDVALIDITY.
-
-A row without a `mailbox` is from the upgrade of a version that did not record connections and had ingested
-nothing from a folder; `connected_at` is its first start."""
+"""The first connection to each mailbox. `last_uid` is the highest UID that the folder had when it was first
+opened with this UIDVALIDITY.
+A row with an empty `mailbox` comes from upgrading a release that did not record connections and had ingested
+nothing from a folder. Its `connected_at` is the time of that release's first start."""
 
 mailbox_backlog = Table(
     "mailbox_backlog",
@@ -480,7 +494,7 @@ mailbox_backlog = Table(
     Index("mailbox_backlog_by_state", "mailbox", "state", "uid"),
     info=PRIMARY,
 )
-"""The emails below a mailbox's position that were not ingested."""
+"""The emails that were not ingested, although their UID is below the UID in `mailbox_positions`."""
 
 ticket_message_ids = Table(
     "ticket_message_ids",
@@ -489,7 +503,7 @@ ticket_message_ids = Table(
     Column("ticket", ForeignKey("tickets.ticket"), nullable=False),
     info=PARTLY_REBUILT,
 )
-"""SHA-256 of the Message-ID of every email about a ticket, received or sent; replies refer to these."""
+"""Maps the SHA-256 of each received or sent email's Message-ID to its ticket, for matching replies."""
 
 desk_tickets = zammad_tickets = Table(
     "zammad_tickets",
@@ -500,8 +514,9 @@ desk_tickets = zammad_tickets = Table(
     Column("matched_account", String(200)),
     info=PARTLY_REBUILT,
 )
-"""The tickets of every help desk; the table has its name from the first. A report older than `updated_at`
-changes neither severity, kind nor state. `matched_account` is the account that an organization gave it."""
+"""The tickets that come from any external help desk, despite the table's name. A report from the help desk
+that is older than `updated_at` does not change the severity, kind or state. `matched_account` is the account
+that the ticket got through its organization."""
 
 organizations = Table(
     "organizations",
@@ -513,7 +528,8 @@ organizations = Table(
     Column("preset", String(200)),
     info=PARTLY_REBUILT,
 )
-"""The companies in help desks. The `account` that staff chose comes before the `preset` of the settings."""
+"""The customer organizations in external help desks. `account` is the account that staff chose, and overrides
+`preset`, the account from the settings."""
 
 desk_polls = Table(
     "desk_polls",
@@ -528,13 +544,14 @@ desk_polls = Table(
     Column("problem", Text, nullable=False),
     info=PRIMARY,
 )
-"""Where polling each help desk stands; see `PollStatus`. `retries` are the tickets before the `cursor` that
-failed. `listed_at` is when all organizations were last read, or 0."""
+"""The polling state of each help desk (see `PollStatus`). `retries` lists the tickets before `cursor` that
+failed and must be read again. `listed_at` is when all organizations were last read, or 0 if never."""
 
 TO_BE_PACKED = (
     "length(data) BETWEEN 1 AND 1500000 AND purpose <> 'sign-in' AND state IN ('accepted', 'cancelled')"
 )
-"""Larger emails would take much time and memory, for little gain. Links to sign in are not kept."""
+"""The SQL condition for the sent or cancelled emails that are to be compressed ("packed"). Larger emails
+would cost much time and memory for little gain, and emails with sign-in links are not kept."""
 
 
 outgoing_emails = Table(
@@ -565,7 +582,7 @@ outgoing_emails = Table(
     Column("incident", String(40)),
     Column("quotes", BigInteger),
     Column("resumed_at", BigInteger),
-    # An earlier release, which knows only `data`, can neither send a packed email nor erase it by half.
+    # Stops an earlier release, which knows only `data`, from sending a packed email or only half erasing it.
     CheckConstraint("packed IS NULL OR (data IS NOT NULL AND state <> 'waiting')", name="unpacked_first"),
     CheckConstraint(
         "state IN ('waiting', 'accepted', 'refused', 'bounced', 'cancelled')", name="known_email_state"
@@ -582,15 +599,18 @@ outgoing_emails = Table(
     _partial_index("outgoing_emails_to_be_packed", TO_BE_PACKED, "state", "purpose", "created_at"),
     info=PRIMARY,
 )
-"""Every email that we send. `data` is the whole email as it goes to our mail relay. `deferred_at` is when the
-relay first asked us to try again later; `return_token` is the part of the return address by which a bounce of
-this email is recognised, NULL if it went out with the address that all share. `incident` is
-set where the id is "incident/INCIDENT/UPDATE/RECIPIENT". `quotes` is the number of the email in `messages`
-that a reply quotes. The copies of a personal reply have the reply's Message-ID in `data`, not their own.
-`resumed_at` is when the paused recipient was resumed, so that this email's bounce no longer counts.
-
-Once an email is `packed`, its `data` is empty, and only `read_emails` has it; NULL still means erased. `base`
-is the email that it was compressed against, and a base names its `series` while it has room for more."""
+"""Every outgoing email.
+- `data`: the whole email as it is sent to the mail relay. NULL means that the email was erased. The copies of
+  a personal reply have the reply's Message-ID in `data`, not their own.
+- `deferred_at`: when the relay first asked us to try again later.
+- `return_token`: the part of the return address that identifies this email's bounces. It is NULL if the email
+  used the shared return address.
+- `incident`: set if the email's id has the form "incident/INCIDENT/UPDATE/RECIPIENT".
+- `quotes`: the number of the email in `messages` that this reply quotes.
+- `resumed_at`: when the paused recipient was resumed. This email's bounce then no longer counts.
+- `packed`: the compressed email. Once it is set, `data` is empty, so read the email with `read_emails`.
+- `base`: the email that this email was compressed against. A base has its `series` set while more emails can
+  be compressed against it."""
 
 staff_email_tickets = Table(
     "staff_email_tickets",
@@ -601,8 +621,8 @@ staff_email_tickets = Table(
     Column("subject_digest", String(64), nullable=False, index=True),
     info=PRIMARY,
 )
-"""The tickets that each of the `outgoing_emails` to staff names, with the severity that they had then.
-`subject_digest` is the SHA-256 of the email's subject, by which a reply without references is recognised."""
+"""The tickets that each email to staff mentions, with their severity at that time. `subject_digest` is the
+SHA-256 of the email's subject, and is used to recognise a reply that has no references."""
 
 ticket_email_opt_outs = Table(
     "ticket_email_opt_outs", metadata, Column("digest", String(64), primary_key=True), info=PRIMARY
@@ -616,8 +636,7 @@ customer_names = Table(
     Column("name", Text, nullable=False),
     info=PARTLY_REBUILT,
 )
-"""Billing's names of the customers, for emails to staff. Billing replaces them all when one changes or is
-erased."""
+"""Customers' names, for emails to staff. Billing replaces all rows when a name changes or is erased."""
 
 staff = Table(
     "staff",
@@ -629,8 +648,8 @@ staff = Table(
     Column("invited", Boolean, nullable=False, server_default=false()),
     info=PRIMARY,
 )
-"""Our own staff, by the id that events and the columns for authors hold. `roles` is a list: NULL where they
-are unknown, empty after a removal. Only people who were `invited` can sign in by a link."""
+"""The vendor's staff, keyed by the id that events and `author` columns use. `roles` is a list, which is NULL
+if the roles are unknown and empty if the person was removed. Only `invited` people can sign in by a link."""
 
 staff_links = Table(
     "staff_links",
@@ -642,7 +661,8 @@ staff_links = Table(
     Column("revoked", Boolean, nullable=False),
     info=PRIMARY,
 )
-"""Like `sign_in_links`, for the console. A link without `browser_digest` works in any browser."""
+"""The sign-in links for the console, like `sign_in_links` for the portal. A link without a `browser_digest`
+works in any browser."""
 
 staff_sessions = Table(
     "staff_sessions",
@@ -653,8 +673,8 @@ staff_sessions = Table(
     Column("ends_at", BigInteger),
     info=PRIMARY,
 )
-"""Like `portal_sessions`, for the console. The portal's routes read neither of these two tables. Only a
-session of somebody who chose to stay signed in has `ends_at`."""
+"""The console's sessions, like `portal_sessions` for the portal. The portal's routes read neither this table
+nor `staff_links`. `ends_at` is set only if the person chose to stay signed in."""
 
 staff_signatures = Table(
     "staff_signatures",
@@ -663,7 +683,7 @@ staff_signatures = Table(
     Column("text", Text, nullable=False),
     info=PRIMARY,
 )
-"""What each member of staff has written to stand below their replies."""
+"""The signature that is added to each staff member's replies."""
 
 reply_templates = Table(
     "reply_templates",
@@ -674,7 +694,7 @@ reply_templates = Table(
     Column("text", Text, nullable=False),
     info=PRIMARY,
 )
-"""What staff often answer, in each language. The migration adds the first ones."""
+"""The templates for staff's frequent replies, with a row for each language. A migration adds the defaults."""
 
 terms = Table(
     "terms",
@@ -705,11 +725,11 @@ notifications = Table(
     Index("notifications_due", "state", "next_attempt_at"),
     info=PARTLY_REBUILT,
 )
-"""What customers or staff have to be told of, with the event (JSON) that caused it. Its emails are written
-not before `next_attempt_at`; `reason` says why it still waits, or why it was cancelled."""
+"""The notifications for customers or staff, each with the event (JSON) that caused it. A notification's
+emails are not queued before `next_attempt_at`. `reason` says why it is still waiting or was cancelled."""
 
 PENDING: tuple[State, ...] = ("pending", "no-recipient")
-"""The states of notifications whose emails are still to be written."""
+"""The states of notifications whose emails have not been queued yet."""
 
 announced_credits = Table(
     "announced_credits",
@@ -720,7 +740,8 @@ announced_credits = Table(
     Column("must_be_claimed", Boolean, nullable=False),
     info=PRIMARY,
 )
-"""What the last email about each credit said. `total` is in hundredths; NULL: it named no amount."""
+"""The revision and total of each credit, as the last email about it announced them. `total` is in hundredths,
+or NULL if the email named no amount."""
 
 rejections = Table(
     "rejections",
@@ -745,7 +766,8 @@ rejections = Table(
     Index("rejections_open", "resolved_at", "rejection"),
     info=PARTLY_REBUILT,
 )
-"""Events that had no effect, each once. `topic`, `partition` and `offset` say where the event itself is."""
+"""The events that were rejected or unreadable, with one row for each. `topic`, `partition` and `offset`
+locate the original event on Kafka."""
 
 rejection_offsets = Table(
     "rejection_offsets",
@@ -755,7 +777,7 @@ rejection_offsets = Table(
     Column("digest", String(64), nullable=False),
     info=REBUILT,
 )
-"""The last record that was read of `sla.rejected` and of `dead.letters`."""
+"""The offset of the last record that was read from each of the topics `sla.rejected` and `dead.letters`."""
 
 profile = Table(
     "profile",
@@ -773,7 +795,7 @@ backup_failures = Table(
     Column("reason", Text, nullable=False),
     info=PRIMARY,
 )
-"""Why the last backup failed. It has one row at most, and none once a backup has succeeded."""
+"""The time and reason of the last failed backup, in at most one row. A successful backup deletes the row."""
 
 skipped_steps = Table(
     "skipped_steps",
@@ -783,7 +805,7 @@ skipped_steps = Table(
     author_column(),
     info=PRIMARY,
 )
-"""The steps of the setup that staff do not need."""
+"""The setup steps that staff have chosen to skip."""
 
 refresh_tokens = Table(
     "refresh_tokens",

@@ -1,4 +1,4 @@
-"""Finds customers by what people remember of them: an account, a subscription, a person's name or address."""
+"""Searches for customers by account id, subscription id, or a contact's name or email address."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ def find_accounts(
     limit: int = 100,
     only: Sequence[str] = (),
 ) -> list[Account]:
-    """The first `limit` accounts after `after`, by id, that have a subscription or a contact. With `search`
-    only those in `also`, and where the text is a part of the account, of a subscription, or of a name or
-    address. `only` restricts the result to those accounts."""
+    """Returns up to `limit` accounts that have a subscription or a contact, sorted by id and starting after
+    the id `after`. `search` keeps the accounts whose id, subscription id, contact name or contact address
+    contains the text, plus the accounts in `also`. If `only` is given, no other account is returned."""
     query = select_account_ids(search, also, only)
     account = query.selected_columns.account
     ids = connection.execute(query.where(account > after).limit(limit)).scalars()
@@ -88,7 +88,7 @@ def _read_accounts(connection: Connection, ids: list[str], now: int) -> list[Acc
 
 
 def _group(connection: Connection, pairs: Select[Any]) -> dict[str, list[Any]]:
-    """The second column of `pairs` by the first."""
+    """Runs a query with two columns, and groups the values of the second column by the first."""
     groups = defaultdict(list)
     rows: Iterable[Any] = connection.execute(pairs)
     for account, value in rows:

@@ -1,4 +1,4 @@
-"""The API's routes about people: contacts, and erasing what is known about somebody."""
+"""The API routes for customers' accounts, contacts and email domains, and for erasing a person's data."""
 
 from __future__ import annotations
 
@@ -35,13 +35,14 @@ _AccountId = Annotated[str, Path(pattern=ID)]
 
 
 def contact_routes(engine: Engine, clock: Clock, settings: SupportSettings | None = None) -> APIRouter:
-    """The routes. Without `settings`, the vendor's own addresses are read from the environment."""
+    """Build the routes for contacts, accounts and email domains. Without `settings`, the vendor's own
+    addresses are read from the environment."""
     settings = settings or SupportSettings()
     routes = APIRouter(tags=["people"])
 
     @routes.put("/contacts/{contact}", status_code=201)
     def put(contact: ContactId, body: PutContact, response: Response) -> Contact:
-        """Make the contact what is sent, addresses and all: 201 where it is new, 200 where it existed."""
+        """Create or replace a contact, including its addresses. Returns 201 if it is new, otherwise 200."""
         wanted = Contact(contact, **body.model_dump(exclude_none=True))
         with write_transaction(engine) as connection:
             is_new = contacts.put_contact(
@@ -54,7 +55,7 @@ def contact_routes(engine: Engine, clock: Clock, settings: SupportSettings | Non
     def list_all(
         account: Annotated[str | None, Query(pattern=ID)] = None, address: EmailAddress | None = None
     ) -> list[Contact]:
-        """Every contact, an account's, or the one who has an address; without those who were erased."""
+        """List the contacts that were not removed or erased, optionally filtered by account or address."""
         with read_transaction(engine) as connection:
             if address is not None:
                 found = contacts.find_by_address(connection, address)
@@ -63,26 +64,26 @@ def contact_routes(engine: Engine, clock: Clock, settings: SupportSettings | Non
 
     @routes.get("/contacts/{contact}")
     def show(contact: ContactId) -> Contact:
-        """One contact."""
+        """Get a contact by its id."""
         with read_transaction(engine) as connection:
             return contacts.get_contact(connection, contact)
 
     @routes.post("/contacts/{contact}/remove", status_code=204, response_class=Response)
     def remove(contact: ContactId) -> None:
-        """Remove somebody who has left the customer. Tickets and emails stay, with their names; to forget the
-        person, erase the contact."""
+        """Remove a contact who has left the customer. Tickets and emails keep the person's name. To delete
+        the personal data, erase the contact instead."""
         with write_transaction(engine) as connection:
             contacts.remove_contact(connection, contact, clock)
 
     @routes.delete("/contacts/{contact}")
     def erase(contact: ContactId) -> ErasedContact:
-        """Erase a person: name, addresses, emails. Events hold only ids and stay as they are. Whatever comes
-        from the person later is erased by its address."""
+        """Erase a contact's name, addresses and emails. Events hold only ids, and stay unchanged. Emails that
+        the person sends later must be erased separately, by the sender's address."""
         return erase_contact.erase_contact(engine, contact, clock)
 
     @routes.get("/accounts", responses=PAGED)
     def accounts(page: Annotated[AccountQuery, Query()], cut: CutPage) -> list[Account]:
-        """The customers, by account."""
+        """List the customers, sorted by account id."""
         with read_transaction(engine) as connection:
             found = find_accounts(
                 connection, clock(), page.search, page.also, page.after, page.limit + 1, page.account
@@ -91,15 +92,15 @@ def contact_routes(engine: Engine, clock: Clock, settings: SupportSettings | Non
 
     @routes.get("/account-ids", response_model=list[str])
     def account_ids(search: Text = "") -> Response:
-        """The ids of all customers that /accounts finds, in one answer."""
+        """List the ids of all customers that `/accounts` would find, without paging."""
         with read_transaction(engine) as connection:
-            # Its subquery is in order already, and SQLite would sort it again.
+            # The subquery is already sorted, so drop the outer ORDER BY. SQLite would sort again.
             found = select_json(connection, select_account_ids(search).order_by(None))
         return Response(found, media_type="application/json")
 
     @routes.get("/accounts/{account}/quotas")
     def quotas(account: _AccountId) -> list[RemainingQuota]:
-        """What is left of the support quota of each of an account's subscriptions, in its present year."""
+        """List the remaining support quota of each of the account's subscriptions, for its current year."""
         with read_transaction(engine) as connection:
             return list_remaining_quotas(connection, clock(), account=account)
 
@@ -134,12 +135,12 @@ def contact_routes(engine: Engine, clock: Clock, settings: SupportSettings | Non
 
 
 def contact_import_routes(engine: Engine, clock: Clock) -> APIRouter:
-    """The routes."""
+    """Build the route that imports contacts in bulk."""
     routes = APIRouter(tags=["people"])
 
     @routes.post("/contact-imports")
     def import_all(body: ImportContacts) -> ImportedContacts:
-        """Add the contacts that are new, in one transaction. The same request again changes nothing."""
+        """Import contacts in one transaction, adding the new ones. Repeating the request changes nothing."""
         with (read_transaction if body.dry_run else write_transaction)(engine) as connection:
             return import_contacts(connection, body, clock)
 

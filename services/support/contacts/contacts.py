@@ -1,4 +1,4 @@
-"""Contacts: the people of our customers, and the addresses that they write from."""
+"""Stores and finds contacts, who are the people at our customers, with their email addresses."""
 
 from __future__ import annotations
 
@@ -23,15 +23,15 @@ from shared.database import Clock, lock_name, upsert
 from shared.database.long_lists import in_parts
 
 IS_CONTACT = contacts.c.erased_at.is_(None) & contacts.c.removed_at.is_(None)
-"""The condition of a contact who was neither removed nor erased."""
+"""The SQL condition that selects the contacts who were neither removed nor erased."""
 
 
 def put_contact(connection: Connection, wanted: Contact, clock: Clock, *, keep_opt_out: bool = False) -> bool:
-    """Make the contact what `wanted` says, addresses and all; returns whether it is new. With
-    `keep_opt_out`, `incident_emails` stays as it is. Unlike an import, this brings back an erased address.
+    """Create or replace a contact, including its addresses, and return whether it is new. `keep_opt_out`
+    leaves `incident_emails` unchanged. Unlike an import, this function adds an address that was erased.
 
-    Raises InvalidRequest for an invalid address; Conflict for an address of another contact, for a contact of
-    another account, and for one who was erased.
+    Raises InvalidRequest for an invalid address. Raises Conflict if an address belongs to another contact, or
+    if the contact belongs to another account or was erased.
     """
     try:
         normalized = dict.fromkeys(normalize_address(one).lower() for one in wanted.addresses)
@@ -62,7 +62,7 @@ def put_contact(connection: Connection, wanted: Contact, clock: Clock, *, keep_o
     }
     names = [contact.contact, *contact.addresses]
     if existing is None and is_own_database_restored(connection) and OPT_OUTS.find(connection, names):
-        # Staff are entering a contact again whom a restore has lost, and cannot know of the opt-out.
+        # Staff are re-entering a contact that a restore has lost, and cannot know of the earlier opt-out.
         contact, keep_opt_out = replace(contact, incident_emails=False), False
     if not keep_opt_out:
         row["incident_emails"] = contact.incident_emails
@@ -82,7 +82,7 @@ def put_contact(connection: Connection, wanted: Contact, clock: Clock, *, keep_o
 
 
 def _former_addresses(connection: Connection, contact: Contact, existing: Row[Any] | None) -> str:
-    """What the contact's column holds from now on: also the addresses that it has and does not keep."""
+    """The new value of the column `former_addresses`: all earlier addresses that `contact` no longer has."""
     before, c = existing.former_addresses if existing else None, addresses.c
     present = connection.execute(select(c.address).where(c.contact == contact.contact)).scalars()
     return " ".join(sorted({*(before or "").split(), *present} - set(contact.addresses)))
@@ -102,25 +102,25 @@ def remove_contact(connection: Connection, contact: str, clock: Clock) -> None:
 
 
 def get_contact(connection: Connection, contact: str) -> Contact:
-    """The contact. Raises NotFound, also for one who was removed or erased."""
+    """The contact with this id. Raises NotFound if the contact is unknown, removed or erased."""
     for one in _select_contacts(connection, contacts.c.contact == contact):
         return one
     raise NotFound(f"no contact {contact}; `garant contact list` lists them")
 
 
 def find_by_address(connection: Connection, email_address: str) -> Contact | None:
-    """The contact who has the address, in whatever case it is written."""
+    """The contact who has this email address (ignoring case), or None."""
     owner = select(addresses.c.contact).where(addresses.c.address == email_address.lower())
     return next(iter(_select_contacts(connection, contacts.c.contact.in_(owner))), None)
 
 
 def list_contacts(connection: Connection, account: str | None = None) -> list[Contact]:
-    """Every contact, or an account's, by id; without those who were removed or erased."""
+    """All contacts, or the contacts of `account`, sorted by id. Removed and erased contacts are left out."""
     return _select_contacts(connection, contacts.c.account == account if account is not None else true())
 
 
 def list_notified_contacts(connection: Connection, account: str) -> list[Contact]:
-    """The account's contacts who get warnings and notices and have an address, by id."""
+    """The account's contacts who get warnings and notices and have an email address, sorted by id."""
     return [one for one in list_contacts(connection, account) if is_notified(one)]
 
 
@@ -136,7 +136,7 @@ def list_contacts_of(connection: Connection, accounts: Iterable[str]) -> list[Co
 
 
 def _select_contacts(connection: Connection, condition: Any) -> list[Contact]:
-    """The contacts that were neither removed nor erased and meet the condition, by id."""
+    """The contacts that meet the SQL `condition` and were neither removed nor erased, sorted by id."""
     rows = connection.execute(
         select(contacts, addresses.c.address)
         .outerjoin(addresses)

@@ -31,8 +31,8 @@ _DOMAIN = re.compile(r"([a-z0-9_-]+\.)+[a-z][a-z0-9-]+")
 
 
 def normalize_domain(typed: str) -> str:
-    """Return the domain in lower-case ASCII that a text such as "@Muster.ch", "Eva <eva@muster.ch>" or
-    "https://www.muster.ch/" names. Raises InvalidRequest unless the text names exactly one domain."""
+    """Extract the domain from input such as "@Muster.ch", "Eva <eva@muster.ch>" or "https://www.muster.ch/",
+    in lower-case ASCII. Raises InvalidRequest unless the input names exactly one domain."""
     with suppress(UnreadableValue):
         host = read_url(_BEFORE_DOMAIN.sub("", typed).strip().removesuffix(">")).host
         if _DOMAIN.fullmatch(domain := host.removeprefix("www.").removesuffix(".")):
@@ -53,8 +53,8 @@ def keep_company_domains(
 
 
 def add_domain(connection: Connection, settings: SupportSettings, account: str, domain: str) -> bool:
-    """Add a normalised domain to a customer, and return whether it is new. Raises Conflict for a domain that
-    cannot be a customer's, and InvalidRequest for the account of tickets without a customer."""
+    """Add a normalised domain to a customer, and return whether it is new. Raises Conflict for the vendor's
+    own domains and those of public providers, and InvalidRequest if `account` is `NO_CUSTOMER`."""
     if account == NO_CUSTOMER:
         raise InvalidRequest(f"the account {account} is not a customer; choose a customer's account")
     if not keep_company_domains(connection, settings, [domain]):

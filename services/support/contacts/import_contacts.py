@@ -20,7 +20,7 @@ from shared.requests.support.contacts import ImportContacts, ImportedContact
 
 
 def import_contacts(connection: Connection, body: ImportContacts, clock: Clock) -> ImportedContacts:
-    """What becomes of each contact. Unless it is a dry run, new contacts and names are stored."""
+    """Stores new contacts and changed names, unless this is a dry run. Returns each contact's outcome."""
     if not body.dry_run:
         lock_name(connection, "contacts")
     owners = _find_owners(connection, body.contacts)
@@ -31,7 +31,7 @@ def import_contacts(connection: Connection, body: ImportContacts, clock: Clock) 
 
 
 def _find_owners(connection: Connection, wanted: Sequence[ImportedContact]) -> dict[str, Row[Any]]:
-    """The contact who has each address, or had it until being removed."""
+    """Maps each of the imported addresses to the existing contact who has it, including removed contacts."""
     query = select(addresses.c.address, contacts).join_from(addresses, contacts)
     rows = select_in(connection, query, addresses.c.address, {one.address for one in wanted})
     return {row.address: row for row in rows}
@@ -81,7 +81,8 @@ def _store(
             renamed = update(contacts).where(contacts.c.contact == owners[one.address].contact)
             connection.execute(renamed.values(name=one.name, author=current_author()))
         elif result.outcome == "new":
-            id = f"{one.account[:80]}-{secrets.token_hex(6)}"  # events keep it, so it names nobody
+            # The id must not identify the person, because events keep it forever.
+            id = f"{one.account[:80]}-{secrets.token_hex(6)}"
             row = {"contact": id, "account": one.account, "name": "", "language": one.language}
             row = new.setdefault(one.address, row | {"notifications": True, "created_at": clock()})
             row["name"] = row["name"] or one.name

@@ -1,4 +1,5 @@
-"""Contacts who want no emails about incidents, either as a customer or as a subscriber."""
+"""Records and reads contacts' opt-outs from incident emails. An opt-out covers the emails that the person
+gets as a customer's contact and as a status page subscriber."""
 
 from __future__ import annotations
 
@@ -18,7 +19,8 @@ _emails = outgoing_emails.c
 
 
 def record_opt_out(connection: Connection, contact: str, now: int) -> None:
-    """Stop these emails for the contact, also those that wait. The caller holds the lock "contacts"."""
+    """Turn off a contact's emails about incidents, and cancel any that are still queued. The caller must hold
+    the lock "contacts"."""
     connection.execute(
         update(contacts).filter_by(contact=contact).values(incident_emails=False, opted_out_at=now)
     )
@@ -28,13 +30,14 @@ def record_opt_out(connection: Connection, contact: str, now: int) -> None:
     unwanted = is_theirs & _emails.purpose.in_(TO_SUBSCRIBERS)
     cancel_waiting(connection, unwanted, reason="the contact opted out")
     undelivered = update(outgoing_emails).where(unwanted, _emails.state.in_(UNDELIVERED))
-    connection.execute(undelivered.values(state="cancelled"))  # or staff would be asked to resend them
+    # Cancel the undelivered emails too, or staff would be asked to resend them.
+    connection.execute(undelivered.values(state="cancelled"))
     log.info("support.contact.opted_out", contact=contact)
 
 
 def opt_out_subscriber(connection: Connection, subscriber: str, now: int) -> None:
-    """Record the opt-out of a subscriber ("status-...") who is a contact too, or may become one. Only the
-    emails to the subscriber have the address, so call this before they are erased."""
+    """Record the opt-out of a status page subscriber ("status-...") who is also a contact or may become one.
+    Call this before the emails to the subscriber are erased, because only they hold the address."""
     lock_name(connection, "contacts")
     used = select(_emails.recipient).where(_emails.contact == subscriber, _emails.recipient.is_not(None))
     if not (address := connection.scalar(used.limit(1))):
@@ -46,13 +49,14 @@ def opt_out_subscriber(connection: Connection, subscriber: str, now: int) -> Non
 
 
 def find_earlier_opt_outs(connection: Connection, new_addresses: Iterable[str]) -> dict[str, int]:
-    """Like `read_opt_outs`, together with those of the `new_addresses` whose owners have unsubscribed."""
+    """Map addresses to the time of their opt-out (ms). The result has all contacts who opted out, and any of
+    `new_addresses` that unsubscribed before becoming a contact's address."""
     return OPT_OUTS.find(connection, new_addresses) | read_opt_outs(connection)
 
 
 def read_opt_outs(connection: Connection, address: str | None = None) -> dict[str, int]:
-    """When the owner of each address, or only of `address`, opted out (ms; 0 if that is not known). Removing
-    a contact does not undo an opt-out."""
+    """Map the addresses of contacts who opted out to the time of the opt-out (ms, or 0 if unknown). `address`
+    limits the result to one address. Removing a contact does not undo an opt-out."""
     query = select(addresses.c.address, contacts.c.opted_out_at).join_from(addresses, contacts)
     if address is not None:
         query = query.where(addresses.c.address == address.lower())

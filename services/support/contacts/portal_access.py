@@ -19,7 +19,8 @@ from shared.database import lock_name
 
 
 def find_due_contact(connection: Connection, address: str, now: int) -> Contact | None:
-    """The contact with this address (in lower case), if they may be sent a link at `now` (ms)."""
+    """Returns the contact with this lower-case address if a sign-in link may be sent at `now` (ms). Returns
+    None if there is no such contact, or if links are paused or rate-limited."""
     if (contact := find_by_address(connection, address)) is None:
         return None
     c = sign_in_links.c
@@ -28,7 +29,7 @@ def find_due_contact(connection: Connection, address: str, now: int) -> Contact 
 
 
 def send_link(connection: Connection, settings: SupportSettings, address: str, page: str, now: int) -> None:
-    """Queues an email with a link that leads to the portal's `page`, if one is due."""
+    """Queues an email with a sign-in link to the portal's `page`, if `find_due_contact` allows a link."""
     lock_name(connection, "contacts")
     if (contact := find_due_contact(connection, address, now)) is None:
         return
@@ -38,8 +39,8 @@ def send_link(connection: Connection, settings: SupportSettings, address: str, p
 
 
 def start_session(connection: Connection, link_secret: str, now: int) -> NewSession:
-    """Uses up a link. Raises NotFound where it is no good."""
-    lock_name(connection, "contacts")  # or the session could outlive a removal at this moment
+    """Exchanges a single-use sign-in link for a portal session. Raises NotFound if the link is invalid."""
+    lock_name(connection, "contacts")  # otherwise a concurrent removal of the contact could miss the session
     if (link := use_link(connection, link_secret, now)) is None:
         raise NotFound(ENDED)
     contact = _read_contact(connection, link).contact
@@ -51,14 +52,14 @@ def start_session(connection: Connection, link_secret: str, now: int) -> NewSess
 
 
 def check_session(connection: Connection, secret: str, now: int) -> SignedInContact:
-    """Whose the session is. Raises NotFound."""
+    """Returns the contact who is signed in with this session secret. Raises NotFound if the session ended."""
     return _read_contact(connection, get_session(connection, portal_sessions, secret, now))
 
 
 def _read_contact(connection: Connection, row: Row[Any]) -> SignedInContact:
-    """The contact of a link or session, who must still be one and have its address. Raises NotFound.
-
-    `end_access` does not suffice: during an upgrade an older instance changes contacts without it."""
+    """Returns the contact of a sign-in link or session. Raises NotFound if the contact was removed or erased,
+    or no longer has the address that the link was sent to. `end_access` normally deletes such rows, but
+    during an upgrade an older instance changes contacts without calling it."""
     try:
         contact = get_contact(connection, row.contact)
     except NotFound:

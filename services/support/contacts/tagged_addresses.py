@@ -1,5 +1,5 @@
-"""Addresses with a tag, such as anna+shop@: they are the contact's who has the address without the tag,
-unless somebody has them as they are. This holds for tickets only; signing in takes the exact address."""
+"""Matches tagged addresses, such as anna+shop@, to contacts. Unless a contact has the exact address, it
+belongs to the contact with the untagged address. This applies only to tickets, not to signing in."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from services.support.tables import addresses, contacts
 
 
 def remove_tag(address: str) -> str:
-    """The address without its tag."""
+    """Returns the address without its plus tag, so anna+shop@example.com becomes anna@example.com."""
     return re.sub(r"^([^+@]+)\+[^@]*@", r"\1@", address)
 
 
 def has_any_tag(column: ColumnElement[str], address: str) -> ColumnElement[bool]:
-    """The condition that a column holds the address (in lower case) with any tag, or with none."""
+    """The SQL condition that `column` equals the lower-case `address` if case and plus tags are ignored."""
     plain, held = remove_tag(address), func.lower(column)
     name, _, domain = plain.rpartition("@")
     is_tagged = held.startswith(f"{name}+", autoescape=True) & held.endswith(f"@{domain}", autoescape=True)
@@ -28,7 +28,7 @@ def has_any_tag(column: ColumnElement[str], address: str) -> ColumnElement[bool]
 
 
 def read_owners(connection: Connection, named: Collection[str]) -> dict[str, Row[Any]]:
-    """The contacts to whom these addresses (in lower case) belong, also those who have left, by address."""
+    """Maps each lower-case address in `named` to its contact, if any. Removed contacts are included."""
     query: Select[Any] = select(addresses.c.address, contacts.c.contact, contacts.c.account, contacts.c.name)
     query = query.add_columns(IS_CONTACT.label("is_present")).join(contacts)
     wanted = addresses.c.address.in_({*named, *map(remove_tag, named)})
@@ -37,6 +37,6 @@ def read_owners(connection: Connection, named: Collection[str]) -> dict[str, Row
 
 
 def find_by_sender(connection: Connection, sender: str) -> Contact | None:
-    """The contact who writes from this address, in whatever case it is written."""
+    """The contact who has the sender's address, with or without its plus tag, or None. Case is ignored."""
     owner = read_owners(connection, [sender.lower()]).get(sender.lower())
     return None if owner is None else find_by_address(connection, owner.address)
