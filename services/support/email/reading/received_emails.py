@@ -1,4 +1,4 @@
-"""Reads the emails that came in from the database, and locks them."""
+"""Reads received emails from the database, and locks the inbox."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from shared.database import lock_name
 
 
 def lock_inbox(connection: Connection) -> None:
-    """Handle emails one at a time. Take this lock before that of any ticket, or two transactions could wait
-    for each other."""
+    """Lock the inbox, so that emails are handled one at a time. Take this lock before any ticket's lock, or
+    two transactions could deadlock."""
     lock_name(connection, "support.inbox")
 
 
@@ -36,7 +36,7 @@ def with_files(connection: Connection, row: Row[Any]) -> MessageWithFiles:
 
 
 def read_raw_message(connection: Connection, message: int) -> bytes:
-    """An email as it was received. Raises NotFound, also where it was erased."""
+    """The bytes of an email as it was received. Raises NotFound if the email is unknown or was erased."""
     get_message(connection, message)
     data = connection.execute(select(raw_messages.c.data).where(raw_messages.c.message == message)).scalar()
     if data is None:

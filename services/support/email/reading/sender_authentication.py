@@ -1,9 +1,9 @@
-"""Find out whether an email is from who it says. Only what our own mail server verified and wrote into
-Authentication-Results headers counts (RFC 8601).
+"""Find out whether an email really comes from its From address. Only the results that our own mail server
+wrote into Authentication-Results headers count (RFC 8601).
 
-Mail servers add headers on top: those above the last Received header of our own servers were written by them,
-everything below by whoever sent the email. Nothing that the sender wrote is believed, in our name or not.
-Microsoft and Google have places of their own: `provider_headers.py`.
+Mail servers add headers at the top. Our servers wrote the headers above their last Received header, and the
+sender wrote everything below. The sender's headers are never trusted, even if they name our server. Microsoft
+and Google put their results elsewhere: see `provider_headers.py`.
 """
 
 from __future__ import annotations
@@ -37,8 +37,8 @@ _PAIR = re.compile(
 
 
 class AuthenticationResult(Struct, frozen=True):
-    """One result: the method that was tried ("dkim"), how it ended ("pass"), and the properties it is
-    about."""
+    """One result in an Authentication-Results header: a method ("dkim"), its outcome ("pass") and the
+    properties that were checked."""
 
     method: str
     result: str
@@ -46,8 +46,8 @@ class AuthenticationResult(Struct, frozen=True):
 
 
 def authenticate_sender(headers: Headers, sender: str | None, settings: SupportSettings) -> str | None:
-    """The domain of `sender`, the email's one From address, if our own mail server vouches for it. The
-    settings say how our servers add their headers."""
+    """Return the domain of `sender`, the email's only From address, if our own mail server has authenticated
+    the sender, and otherwise None. `settings` say how our servers add their headers."""
     if sender is None:
         return None
     results = trusted_results(headers, settings)
@@ -62,14 +62,14 @@ def authenticate_sender(headers: Headers, sender: str | None, settings: SupportS
 
 
 def provider_to_read(settings: SupportSettings) -> str:
-    """The provider whose headers are read; empty where the settings describe a server themselves."""
+    """The mail provider whose authentication headers are read, or "" if the settings describe a server."""
     names_another_server = settings.authserv_id.lower() not in ("", AUTHSERV_IDS.get(settings.mail_provider))
     says_where = settings.authserv_id and (settings.received_hops > 1 or settings.auth_results_below_received)
     return "" if names_another_server or says_where else settings.mail_provider
 
 
 def trusted_results(headers: Headers, settings: SupportSettings) -> list[AuthenticationResult]:
-    """What our own mail servers, or those of our provider, say that they verified."""
+    """The authentication results that our own mail servers, or our provider's, added to an email."""
     if provider := provider_to_read(settings):
         value = google_results(headers) if provider == "google" else microsoft_results(headers)
         return list(parse_results(value or "", AUTHSERV_IDS[provider]) or ())
@@ -80,8 +80,8 @@ def trusted_results(headers: Headers, settings: SupportSettings) -> list[Authent
 
 
 def parse_results(value: str, authserv_id: str) -> Sequence[AuthenticationResult] | None:
-    """The results in a header of the server `authserv_id`, without those that are not well formed; None for a
-    header of another server or one that cannot be read."""
+    """Parse an Authentication-Results header of the server `authserv_id`, skipping malformed results. Return
+    None if the header is from another server or cannot be parsed."""
     text = _without_comments(value[:_MOST_CHARACTERS])
     parts = _split(text) if text is not None else None
     if parts is None:
@@ -93,7 +93,7 @@ def parse_results(value: str, authserv_id: str) -> Sequence[AuthenticationResult
 
 
 def _trusted_headers(headers: Headers, received_hops: int, auth_results_below_received: bool) -> list[str]:
-    """The headers that stand where only our own servers write."""
+    """The Authentication-Results headers whose position proves that our own servers wrote them."""
     values, hops = [], 0
     for name, value in headers.fields:
         if hops == received_hops and not (auth_results_below_received and name == RESULTS):
@@ -102,7 +102,7 @@ def _trusted_headers(headers: Headers, received_hops: int, auth_results_below_re
             hops += 1
         elif name == RESULTS:
             values.append(value.decode("utf-8", "replace"))
-    # Fewer Received headers than our servers add: the email did not come by them, so nobody vouches for it.
+    # With fewer Received headers than our servers add, the email bypassed them, so no header is trusted.
     return values[:_MOST_HEADERS] if hops == received_hops else []
 
 
@@ -143,8 +143,8 @@ def _vouches_for(result: AuthenticationResult, sender: str) -> bool:
         case "spf":
             return domains_aligned(properties.get("smtp.mailfrom", "").rpartition("@")[2], domain)
         case "auth":
-            # Who logged in counts. The envelope does only where the server names no login, as it let that
-            # login use it.
+            # The login counts. Only if the server names no login does the envelope sender count, because the
+            # server allowed that login to use it.
             user = properties.get("smtp.auth") or properties.get("smtp.mailfrom", "")
             return "@" in user and domains_aligned(user.rpartition("@")[2], domain)
     return False
@@ -165,7 +165,7 @@ def _parse_result(part: str) -> AuthenticationResult | None:
 
 
 def _unquote(text: str) -> str:
-    """The text without its quotes; a quoted local part stays in front of what follows it."""
+    """Unquote a quoted string, and keep any text after it, such as the domain after a quoted local part."""
     if not text.startswith('"'):
         return text
     end = re.match(_QUOTED, text, re.DOTALL)
@@ -175,10 +175,11 @@ def _unquote(text: str) -> str:
 
 
 def _without_comments(value: str) -> str | None:
-    """The text with a blank for each comment, nested ones too; None where one or a quote is never closed.
+    """Replace each comment in a header, nested or not, with a space. Return None if a comment or quote is
+    never closed.
 
-    Also None where a comment ends inside quotes: servers repeat the sender's address in comments, and
-    `"a) ; dmarc=pass ... (b"@example.com` is an address.
+    Also return None if a comment ends inside quotes. Servers repeat the sender's address in comments, so an
+    address such as `"a) ; dmarc=pass ... (b"@example.com` could forge a result.
     """
     characters: list[str] = []
     depth, quoted, at = 0, False, 0
@@ -210,7 +211,7 @@ def _without_comments(value: str) -> str | None:
 
 
 def _split(text: str) -> list[str] | None:
-    """The parts between semicolons, except for semicolons in quotes."""
+    """Split the text at the semicolons outside quotes. Return None if a quote is never closed."""
     parts = re.findall(rf"(?:{_QUOTED}|[^;\"])*(?:;|\Z)", text, re.DOTALL)
     if not parts or "".join(parts) != text:
         return None

@@ -20,7 +20,7 @@ _BETWEEN_PARTS = re.compile(r"[–—:/,()\[\]]| - ")
 
 
 def _plain(text: str) -> str:
-    """Without accents, case and repeated spaces: people write MODERE."""
+    """Remove accents, case and repeated spaces, so that "MODERE" matches "modéré"."""
     bare = unicodedata.normalize("NFKD", text.casefold())
     return " ".join("".join(one for one in bare if not unicodedata.combining(one)).split())
 
@@ -36,10 +36,10 @@ _WORDS: dict[str, Severity] = {
 def parse_severity(
     subject: str, recipients: Iterable[str], our_address: str, own_names: Collection[Mapping[str, str]] = ()
 ) -> Severity | None:
-    """The severity that an email names, None if it names none: the first of the words in brackets in front
-    of the subject that is one, else the part behind the + of our own address. `own_names` are the vendor's
-    names by severity, in each language; "P1" and "Critical" each stand for "P1 – Critical". A word that
-    names two severities stands for the more urgent one."""
+    """Return the severity that an email names, or None. The first severity in brackets at the start of the
+    subject wins, and then the part after the + in our own address. `own_names` are the vendor's names for the
+    severities in each language; both "P1" and "Critical" match "P1 – Critical". A word that names two
+    severities means the more urgent one."""
     own = ((its[one], one) for one in SEVERITIES for its in own_names if one in its)
     parts = ((_plain(part), one) for name, one in own for part in (name, *_BETWEEN_PARTS.split(name)))
     named = [*_WORDS.items(), *(pair for pair in parts if pair[0])]
@@ -54,7 +54,7 @@ def parse_severity(
 
 
 def plus_detail(address: str, our_address: str) -> str | None:
-    """The part behind the + if `address` is our own, empty if there is none; None for another address."""
+    """The part after the + in `address`: "" if it has no +, and None if the address is not ours."""
     local, _, domain = address.lower().rpartition("@")
     name, _, detail = local.partition("+")
     return detail if f"{name}@{domain}" == our_address.lower() else None

@@ -1,4 +1,4 @@
-"""Turn the other formats in which emails hold text into plain text."""
+"""Convert flowed text, enriched text, calendar invitations and S/MIME parts of emails to readable text."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def unwrap_flowed(text: str, *, delete_space: bool) -> str:
 
 
 def describe_invitation(calendar: str) -> str:
-    """What, when and where the events of an iCalendar file (RFC 5545) are, a line for each field."""
+    """Describe the events of an iCalendar file (RFC 5545) as text, with one line for each field."""
     lines, inside = [], [""]
     for line in re.sub(r"\r?\n[ \t]", "", calendar).splitlines():
         if not (found := _EVENT_LINE.match(line)):
@@ -62,13 +62,13 @@ def describe_invitation(calendar: str) -> str:
 
 
 def enriched_to_text(text: str) -> str:
-    """Text/enriched (RFC 1896) without its commands."""
+    """Convert text/enriched (RFC 1896) to plain text by removing its formatting commands."""
     return re.sub(r"<<|<param>[^<]*</param>|</?[\w-]{1,60}>", lambda found: "<" * (found[0] == "<<"), text)
 
 
 def read_signed_content(data: bytes) -> bytes:
-    """The email inside an S/MIME signature that wraps it (RFC 8551); empty for an encrypted one. The
-    signature is not verified."""
+    """Extract the email that an S/MIME signature wraps (RFC 8551), without verifying the signature. The
+    result is empty if the email is encrypted."""
     at = data.find(_DATA, 0, 1_000)
     if at < 0 or _SIGNED_DATA not in data[:at]:
         return b""

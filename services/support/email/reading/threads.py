@@ -1,4 +1,4 @@
-"""Which ticket an email is about: the ticket's id in its subject, and the Message-IDs that it refers to.
+"""Find the ticket that an email is about, by the ticket id in its subject or the Message-IDs it refers to.
 
 Neither proves anything: `classify_email` decides who may join a ticket.
 """
@@ -23,7 +23,7 @@ FORWARD_PREFIXES = frozenset(
         *("הועבר", "إعادة توجيه"),
     }
 )
-"""What mail programs put before the subject of a forward. "VS" is one in Norway and a reply in Finland."""
+"""The subject prefixes of a forwarded email. "VS" is a forward in Norway, but a reply in Finland."""
 _REPLY_PREFIXES = (
     "re",
     "aw",
@@ -47,8 +47,8 @@ _SUBJECT_LENGTH = 200
 
 
 def referenced_ticket_ids(connection: Connection, parsed: ParsedEmail) -> list[str]:
-    """The tickets that an email refers to, the likeliest first: those in its subject, then those of the
-    emails that it answers, the latest first, then the ticket of its automated thread."""
+    """The ids of the tickets that an email refers to, likeliest first: the ids in its subject, then the
+    tickets of the emails that it answers (latest first), then the ticket of its automated thread."""
     tickets = ticket_ids_in(parsed.subject)
     digests = [message_id_digest(one) for one in reversed(parsed.references)]
     if thread := automated_thread_digest(parsed):
@@ -69,14 +69,14 @@ def find_linked_ticket(connection: Connection, message_id: str) -> str | None:
 
 
 def link_message(connection: Connection, message_id: str, ticket: str) -> None:
-    """Remember that an email belongs to a ticket, so that replies to it do, too. The first link stays."""
+    """Link a Message-ID to a ticket, so that replies find the ticket. An existing link is not replaced."""
     insert_missing(
         connection, ticket_message_ids, [{"digest": message_id_digest(message_id), "ticket": ticket}]
     )
 
 
 def link_automated_thread(connection: Connection, parsed: ParsedEmail, ticket: str) -> None:
-    """Remember the ticket of an automated email's thread. The last link stays: once a closed ticket can no
+    """Link an automated email's thread to a ticket, replacing any earlier link. Once a closed ticket can no
     longer be reopened, the next email opens a new ticket, and later emails must join the new ticket."""
     if digest := automated_thread_digest(parsed):
         upsert(connection, ticket_message_ids, {"digest": digest, "ticket": ticket})
@@ -99,7 +99,7 @@ def ticket_ids_in(subject: str) -> list[str]:
 
 
 def message_id_digest(message_id: str) -> str:
-    """What is stored of a Message-ID: enough for a reply to find its ticket, and nothing about anybody."""
+    """The SHA-256 hash that is stored for a Message-ID. It finds a reply's ticket but identifies nobody."""
     return sha256(message_id.encode("utf-8", "surrogatepass")).hexdigest()
 
 
@@ -110,8 +110,8 @@ def strip_subject(subject: str) -> str:
 
 
 def subject_prefixes(subject: str) -> list[str]:
-    """The "re", "fwd" and the like before a subject in lower case, the newest first. Tags such as "[EXT]" may
-    stand between them."""
+    """The prefixes of a subject, such as "re" and "fwd", in lower case and newest first. Tags such as "[EXT]"
+    between the prefixes are skipped."""
     prefixes, at = [], 0
     subject = subject.replace("İ", "I").strip()
     while found := _PREFIX_OR_TAG.match(subject, at):

@@ -1,1 +1,1 @@
-"""The outbox: from a queued email to the relay's answer, its bounces, and packing it."""
+"""The outbox: queues emails, sends them to the relay, records their bounces and compresses sent emails."""

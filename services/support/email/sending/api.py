@@ -19,7 +19,7 @@ EmailId = Annotated[str, Path(max_length=300, pattern=r"^[!-~]+$")]
 
 
 def outbox_routes(engine: Engine, clock: Clock, daily_limit: int = 0) -> APIRouter:
-    """The routes. `daily_limit` is the relay's; 0: it has none."""
+    """Build the outbox's routes. `daily_limit` is the relay's limit of emails a day, or 0 for no limit."""
     routes = APIRouter(tags=["outbox"])
 
     def read_email(email: str) -> EmailWithText:
@@ -32,7 +32,7 @@ def outbox_routes(engine: Engine, clock: Clock, daily_limit: int = 0) -> APIRout
         account: Annotated[str | None, Query(pattern=ID)] = None,
         limit: Annotated[int, Query(ge=1, le=1_000)] = 100,
     ) -> list[ListedEmail]:
-        """Emails that we send, the newest first; those that match everything given."""
+        """List the outgoing emails that match all given filters, newest first."""
         with read_transaction(engine) as connection:
             emails = outbox.list_emails(connection, state and [state], account, limit)
             limits = SendingLimits(daily_limit)
@@ -62,8 +62,8 @@ def outbox_routes(engine: Engine, clock: Clock, daily_limit: int = 0) -> APIRout
 
     @routes.post("/outbox/{email:path}/give-up")
     def give_up_email(email: EmailId) -> EmailWithText:
-        """Take a refused or bounced email off the work list: the recipient was told otherwise, or need not
-        know."""
+        """Take a refused or bounced email off the work list, because the recipient was informed in another
+        way or does not need the email."""
         with write_transaction(engine) as connection:
             outbox.give_up_email(connection, email)
         return read_email(email)

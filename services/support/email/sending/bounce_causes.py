@@ -1,7 +1,7 @@
-"""Tell from a mail server's answer why it did not take an email.
+"""Work out from a mail server's answer why the server rejected an email.
 
 The status code (RFC 3463) is not enough: servers send 5.1.0 for a blocked sender, and 5.7.1 or 5.0.0 for an
-unknown user. The address is blamed only if the answer clearly says so, because that can pause it.
+unknown user. The address is blamed only if the answer clearly says so, since emails to it may then be paused.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import Literal
 _Cause = Literal["authentication", "full_mailbox", "address", "other"]
 
 _NAMES = re.compile(r"@|\w\.[a-z]{2}")
-"""Addresses, hosts and links. They are ignored, because "dmarc@sender.example" is no reason."""
+"""Matches addresses, hosts and links, which are ignored: "dmarc@sender.example" is not a DMARC failure."""
 _RULES: tuple[tuple[_Cause, str], ...] = (
     ("authentication", r"\b[45]\.7\.(2[0-6]|509|515)\b|\b(spf|dkim|dmarc|ptr|rdns)\b"),
     ("authentication", r"unauthenticated email|reverse dns"),
@@ -26,7 +26,7 @@ _RULES: tuple[tuple[_Cause, str], ...] = (
     ("address", r"(user|recipient|mailbox|host) unknown|domain name not found|unroute?able address"),
     ("address", r"(user|recipient|mailbox|account)[a-z ]{1,35}(not exist|not found|disabled)"),
 )
-"""The first rule that matches decides."""
+"""Causes of a rejection, each with a pattern for the server's answer. The first match decides."""
 
 
 def find_cause(reason: str) -> _Cause:

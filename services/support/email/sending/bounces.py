@@ -1,8 +1,8 @@
-"""Recognise bounces: delivery reports (RFC 3464), and what mail servers write instead of them.
+"""Recognise bounces: delivery reports (RFC 3464), and the free-text notices that some mail servers send.
 
-Anybody can write a bounce, so what it quotes proves nothing. But each email that we send has a return address
-of its own, known only to the mail servers that handled it: what comes back there is about that email, in
-whatever form.
+Anybody can forge a bounce, so the text that it quotes proves nothing. But each email that we send has its own
+return address, known only to the mail servers that handled it. Any bounce to that address is about that
+email, whatever its format.
 """
 
 from __future__ import annotations
@@ -39,11 +39,11 @@ _QUOTED_MOST = 262_144
 
 
 class Bounce(Struct, frozen=True):
-    """What a bounce says.
+    """A parsed bounce.
 
-    `message_id` is that of our email as the bounce quotes it, in angle brackets. `status` is as in RFC 3463.
-    `permanent` is False for a delay: the email may still arrive. `tokens` are those of the return addresses
-    to which the bounce came. `addresses` are those that the report names, in lower case.
+    `message_id` is our email's Message-ID as the bounce quotes it, in angle brackets. `status` is an RFC 3463
+    code. `permanent` is False for a delay: the email may still arrive. `tokens` come from the return
+    addresses that received the bounce. `addresses` are the addresses that the report names, in lower case.
     """
 
     message_id: str | None
@@ -55,13 +55,13 @@ class Bounce(Struct, frozen=True):
 
 
 def new_return_token() -> str:
-    """Make the part that distinguishes one email's return address: nobody can guess it, and mail servers
-    leave it as it is."""
+    """Make the random token that makes one email's return address unique. Nobody can guess the token, and
+    mail servers do not alter it."""
     return "r" + secrets.token_hex(10)
 
 
 def parse_bounce(raw: bytes) -> Bounce | None:
-    """Parse any email. Returns None if it is no bounce, or does not say which email it is about."""
+    """Parse an email as a bounce. Return None if it is not a bounce, or does not say which email bounced."""
     headers, body = parse_headers(raw)
     machine = detect_automatic_email(headers, parse_sender(headers)[1], parse_return_path(headers))
     tokens = _find_tokens(headers)
@@ -85,15 +85,15 @@ def parse_bounce(raw: bytes) -> Bounce | None:
 
 
 def _find_tokens(headers: Headers) -> tuple[str, ...]:
-    """The tokens in the addresses to which the email was sent, by its To and the servers on its way."""
+    """The return tokens in the email's recipient addresses, from To and from the headers that servers add."""
     addresses = [value for name in _ARRIVED_AT for value in headers.all(name)]
     addresses += [found for value in headers.all("received") for found in _RECEIVED_FOR.findall(value)]
     return tuple(dict.fromkeys(_TOKEN.findall(" ".join(addresses).lower())))[:_TOKENS_MOST]
 
 
 def _parse_delivery_status(report: bytes, about: Bounce) -> list[Bounce]:
-    """Parse a report with a block for each recipient (RFC 3464). The status begins with 2 if that one got the
-    email."""
+    """Parse a delivery report (RFC 3464) into one Bounce for each recipient. A status that begins with 2
+    means that the recipient got the email."""
     bounces = []
     for block in re.split(rb"\r?\n[ \t]*\r?\n", report)[:200]:
         fields, _ = parse_headers(block.strip() + b"\n\n")
@@ -134,9 +134,9 @@ def _find_message_id(text: bytes) -> str | None:
 def _parse_free_text(
     raw: bytes, headers: Headers, about: Bounce, machine: tuple[str, str] | None
 ) -> list[Bounce]:
-    """Parse a bounce that follows no standard. Automatic replies come to the same address, and so do replies
-    of people whose mail program ignores Reply-To: a mail system must have written it, or it must say that
-    something failed."""
+    """Parse a bounce that follows no standard. The email counts as a bounce only if a mail system wrote it or
+    it reports a failure, because the return address also gets automatic replies, and replies from people
+    whose mail program ignores Reply-To."""
     kind, because = machine or ("", "")
     is_from_exim = headers.first("x-failed-recipients") is not None
     if kind in ("auto-reply", "report") and not is_from_exim:

@@ -15,12 +15,12 @@ from zstandard import DICT_TYPE_RAWCONTENT, ZstdCompressionDict, ZstdCompressor,
 
 _LEVEL = 19
 _BASE64_LINES = re.compile(rb"^((?:[A-Za-z0-9+/]{76}\r\n)++)", re.MULTILINE)
-"""Only full lines: whatever they hold, they encode back to the same characters."""
+"""Matches runs of full base64 lines. Only full lines always encode back to the same characters."""
 
 
 def compress_email(email: bytes, base: bytes | None = None) -> bytes:
-    """Any bytes, compressed. `base` is an email that was compressed without one; the result holds nothing of
-    it that `email` does not hold, too."""
+    """Compresses an email, or any bytes, against `base`: an earlier result of this function that has no base
+    itself. The result reveals nothing of `base` that is not also in `email`."""
     parts = _BASE64_LINES.split(email)
     parts[1::2] = map(b64decode, parts[1::2])
     compressor = ZstdCompressor(_LEVEL, _make_dictionary(base), write_checksum=True)
@@ -28,7 +28,7 @@ def compress_email(email: bytes, base: bytes | None = None) -> bytes:
 
 
 def decompress_email(compressed: bytes, base: bytes | None = None) -> bytes:
-    """Undoes `compress_email`. Raises ZstdError if the bytes are damaged, or `base` is another one."""
+    """Undoes `compress_email`. Raises ZstdError if the bytes are damaged or `base` is the wrong base."""
     parts = msgpack.decode(ZstdDecompressor(_make_dictionary(base)).decompress(compressed), type=list[bytes])
     parts[1::2] = (encodebytes(one).replace(b"\n", b"\r\n") for one in parts[1::2])
     return b"".join(parts)

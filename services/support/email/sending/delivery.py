@@ -1,7 +1,7 @@
 """Deliver the emails in the outbox: each at least once, and always with the same Message-ID.
 
 An email stays `waiting` until the relay's answer is stored. If this process dies in between, the email is
-sent again: its recipient may get it twice, but never not at all.
+sent again. Its recipient may then get it twice, but it is never lost.
 """
 
 from __future__ import annotations
@@ -31,16 +31,16 @@ from shared.runtime.failpoints import failpoint
 log = structlog.get_logger()
 
 _GRACE_S = 8.0
-"""How long answers of the relay are waited for when the service stops."""
+"""How long the service waits for the relay's outstanding answers when it stops, in seconds."""
 _SHORTEST_PAUSE_S = 1.0
 _LONGEST_PAUSE_S = 60.0
 _SENDER = re.compile(r"\b5\.7\.\d|send ?as(\b|Denied)|sender", re.IGNORECASE)
-"""How relays name the sender as the reason; Microsoft 365 does so only after it has the whole email."""
+"""Matches a refusal that blames the sender. Microsoft 365 sends one only after it has the whole email."""
 
 SentEmail = tuple[DueEmail, SmtpResult]
 """An email as it was sent, and what the relay answered."""
 Sending = dict[asyncio.Task[SentEmail], tuple[str, SmtpConnection]]
-"""The ids of the emails that are on their way to the relay, and the connections that they use."""
+"""The running send tasks, each with the id of its email and the connection that it uses."""
 
 
 async def deliver_emails(
@@ -51,13 +51,13 @@ async def deliver_emails(
     progress: Callable[[], None] = lambda: None,
     restores: RestoreWatch | None = None,
 ) -> None:
-    """Deliver emails until cancelled; of several instances on one PostgreSQL database one does.
+    """Deliver the outbox's emails until cancelled. If instances share a PostgreSQL database, only one sends.
 
-    `progress` is called in each round, for the liveness check. Raises what the database raises.
+    `progress` is called in each round, for the liveness check. Database errors are raised.
 
-    A restored database may hold emails to people who have left since. So nothing is sent before `restores`
-    has tried to find that out. While Kafka is away, only new bulk emails go out, and after a known
-    restore none.
+    A restored database may hold emails to people who have left since the backup. So nothing is sent until
+    `restores` has tried to compare the database with Kafka. While Kafka is unreachable, bulk emails go out
+    only if they were written after the start, and not at all if a restore is already known.
     """
     started_at = clock()
     if restores is not None:
@@ -81,7 +81,8 @@ async def deliver_emails(
                 pause_s = retry_at = 0.0
             if loop.time() < retry_at or (pause_s and sending) or not idle:
                 return
-            limit = 1 if pause_s else len(idle)  # after a pause, one email tries whether the relay is back
+            # After a pause, a single email tests whether the relay is back.
+            limit = 1 if pause_s else len(idle)
             in_progress = [email for email, _ in sending.values()]
             # One connection stays free of bulk email, which a relay may take minutes to accept.
             bulk_limit = max(1, len(connections) - 1) - len(sending)
@@ -100,7 +101,7 @@ async def deliver_emails(
         finally:
             if sending:
                 await asyncio.wait(sending, timeout=_GRACE_S)
-            with contextlib.suppress(Exception):  # the reason for the end is on its way already
+            with contextlib.suppress(Exception):  # do not hide the exception that ended the loop
                 await _record_results(leader, sending, idle, clock)
             for task in sending:
                 task.cancel()
@@ -110,10 +111,11 @@ async def deliver_emails(
 async def _record_results(
     leader: Leadership, sending: Sending, idle: list[SmtpConnection], clock: Clock
 ) -> list[SmtpResult]:
-    """Store and return the answers that the relay has given, and make their connections `idle`.
+    """Store and return the relay's answers to the finished sends, and move their connections to `idle`.
 
-    Each answer has a transaction of its own: one that changed several emails could wait for a transaction
-    that erases or cancels the same ones, and that one for it."""
+    Each answer is stored in its own transaction. A transaction that changed several emails could deadlock
+    with another that erases or cancels the same emails.
+    """
     ended = take_results(sending)
     for (_, connection), (email, result) in ended:
         idle.append(connection)
@@ -139,8 +141,7 @@ def _record_message_id(connection: Connection, email: str, message_id: str) -> N
 
 
 async def _send(connection: SmtpConnection, email: DueEmail, options: DeliveryOptions) -> SentEmail:
-    """Send an email with its own return address or, if the relay refuses that, with the one that all
-    share."""
+    """Send an email with its own return address. If the relay refuses that, use the shared return address."""
     if options.own_return_address and email.return_token is not None:
         return_address = options.own_return_address.replace("*", email.return_token)
         result = await connection.send(return_address, email.recipient, email.data)
@@ -156,7 +157,7 @@ def _is_relay_unavailable(result: SmtpResult) -> bool:
 
 
 def _is_sender_refused(result: SmtpResult) -> bool:
-    """Whether the relay refused the email for its return address, and would accept it from our plain one."""
+    """Whether the relay refused the email's return address, so that the shared address is worth a try."""
     if isinstance(result, Deferred):
         return result.sender_refused
     return isinstance(result, Refused) and bool(_SENDER.search(result.text))

@@ -6,9 +6,9 @@ import re
 import secrets
 
 PURPOSE = "sign-in"
-"""The purpose of the emails with a link. Their text is shown to nobody, and kept only until it is sent."""
+"""The `purpose` of sign-in emails. Their text is shown to nobody, and erased once they are sent."""
 LINK_SECRET = re.compile(r"signin[0-9a-f]{40}")
-"""Letters and digits only, so that it stays recognisable where a mail filter rewrites the link."""
+"""Matches a link's secret. It has only letters and digits, so it survives mail filters that rewrite links."""
 
 
 def new_link_secret() -> str:
@@ -16,5 +16,5 @@ def new_link_secret() -> str:
 
 
 def hide_link_secrets(text: str) -> str:
-    """What a mail server reported, without the link that it may quote."""
+    """Replace the secrets of sign-in links with "[hidden]". A mail server's report may quote such a link."""
     return LINK_SECRET.sub("[hidden]", text)

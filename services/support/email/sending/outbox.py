@@ -1,7 +1,7 @@
 """The outbox: every email that we send, from the transaction that causes it until its recipient has it.
 
-Whoever writes an email queues it here; `delivery.py` gives it to our mail relay. A bounce is recognised by
-the return address that each email has for itself (VERP): only its recipient's mail server has seen it.
+All emails are queued here, and `delivery.py` hands them to our mail relay. A bounce is matched to its email
+by the email's unique return address (VERP), which only the recipient's mail server has seen.
 """
 
 from __future__ import annotations
@@ -46,13 +46,14 @@ UNDELIVERED: tuple[DeliveryState, ...] = ("refused", "bounced")
 """The states of emails that staff have to look at."""
 
 TEXT_BYTES = 1_500_000
-"""The beginning of an email of ours that has all of its text, before its attachments."""
+"""This many bytes at the start of an outgoing email hold all of its text, before any attachments."""
 
 GIVE_UP_MS = 5 * 24 * HOUR
-"""An email that the relay does not accept for so long counts as refused."""
+"""How long the relay may keep deferring an email before the email counts as refused."""
 
 _HEAD_START_MS = {SIGN_IN: 24 * HOUR, "alert": 24 * HOUR}
-"""By purpose. These are needed in an outage, when many acknowledgements may be in the queue."""
+"""How far (ms) emails with these purposes jump the queue. They are needed in an outage, when many
+acknowledgements may be queued."""
 
 
 class DueEmail(Struct, frozen=True):
@@ -71,11 +72,12 @@ _columns, _earlier = outgoing_emails.c, outgoing_emails.alias().c
 _WOULD_OVERTAKE = _columns.purpose.in_(AUTOMATIC) & exists().where(
     _earlier.recipient == _columns.recipient,
     _earlier.created_at.between(_columns.created_at - GIVE_UP_MS, _columns.created_at - 1),
-    _earlier.created_at > LAST_RESTORE,  # one that is held is dropped if it is overtaken
+    _earlier.created_at > LAST_RESTORE,  # a held email is dropped if a later one overtakes it
     # With the plain columns, the database would search all waiting emails instead of the recipient's.
     (_earlier.state + _earlier.purpose) == "waiting" + _columns.purpose,
 )
-"""Whether an earlier up or down still waits for this subscriber. Only in order is the last email true."""
+"""An SQL condition: an earlier email about a status change still waits for the same subscriber. These emails
+must go out in order, so that the last one gives the current status."""
 
 
 def queue_email(
@@ -92,7 +94,7 @@ def queue_email(
     quotes: int | None = None,
     shared: Email | None = None,
 ) -> bool:
-    """Queue an email in the caller's transaction. Returns False, and changes nothing, if its id is there.
+    """Queue an email in the caller's transaction. Returns False, and changes nothing, if `id` exists already.
 
     `id` names what the email is about and is always the same for the same thing
     ("ticket/T-000017/reply/..."). `contact` is the person whose data it holds, and `notification` the
@@ -153,9 +155,9 @@ def select_due_emails(
     bulk_limit: int | None = None,
     held_until: int = 0,
 ) -> list[DueEmail]:
-    """The next emails to give to the relay, without those that are `in_progress`. Bulk emails come last: as
-    far as `limits` allow, and only until `bulk_limit` emails are chosen in all. Those from before a
-    restore that awaits review stay, and so do those that were written up to `held_until` (ms)."""
+    """Return the next emails to send, except those `in_progress`. Bulk emails come last, within `limits`, and
+    only until `bulk_limit` emails are chosen in all. Bulk emails are held back if they were written before a
+    restore that awaits review, or up to `held_until` (ms)."""
     due = sorted(_find_first_of_each_purpose(connection, now, limit, in_progress, held_until))
     chosen = [row.id for row in due if row.purpose not in BULK][:limit]
     most = limit if bulk_limit is None else min(limit, bulk_limit)
@@ -171,8 +173,8 @@ def select_due_emails(
 def _find_first_of_each_purpose(
     connection: Connection, now: Instant, limit: int, in_progress: Collection[str], held_until: int
 ) -> Iterator[Row[Any, Any, Any]]:
-    """Time, id and purpose of the first due emails of each purpose. It steps through the index from one
-    purpose to the next, so that a long queue takes no longer than a short one."""
+    """Yield the due time, id and purpose of the first `limit` due emails of each purpose. The query steps
+    through the index from one purpose to the next, so that a long queue takes no longer than a short one."""
     due = (
         select(_columns.next_attempt_at, _columns.id, _columns.purpose)
         .where(_columns.state == "waiting", is_due(outgoing_emails, now), _columns.id.not_in(in_progress))
@@ -230,10 +232,10 @@ def is_own_message(connection: Connection, message_id: str) -> bool:
 
 
 def record_bounce(connection: Connection, bounce: Bounce, clock: Clock) -> str | None:
-    """Store that an email came back, and return its id; None if the bounce is about none of ours.
+    """Record a bounce and return the id of the email that bounced, or None if that email is not ours.
 
-    The email's own return address proves which one it is. Only an email that went out without one is found by
-    the Message-ID that the bounce quotes: anybody could do that. A delay changes no state.
+    The email is identified by its unique return address. The Message-ID that the bounce quotes is easy to
+    forge, so it is used only for emails sent without such an address. A delay does not change the state.
     """
     by_address = _columns.return_token.in_(bounce.tokens)
     by_message_id = _columns.return_token.is_(None) & (_columns.message_id == bounce.message_id)
@@ -249,7 +251,8 @@ def record_bounce(connection: Connection, bounce: Bounce, clock: Clock) -> str |
         if named := next((one for one in bounce.addresses if one in by_recipient), None):
             row = by_recipient[named]
         elif None in by_recipient:
-            row = by_recipient[None]  # it may be about the erased recipient, so it must not be kept
+            # The report may be about the erased recipient, so its text must not be stored.
+            row = by_recipient[None]
         elif copies and b"\r\nCc: " in get_email(connection, row.id).data.partition(b"\r\n\r\n")[0]:
             return str(row.id)  # the ticket shows the bounce, but no recipient's state is guessed
     report = hide_link_secrets(f"{bounce.status} {bounce.diagnostic}".strip())
@@ -265,19 +268,19 @@ def record_bounce(connection: Connection, bounce: Bounce, clock: Clock) -> str |
 
 
 def cancel_emails(connection: Connection, notification: str, reason: str) -> None:
-    """Do not send the notification's emails that our relay does not have yet."""
+    """Cancel the notification's emails that the relay has not accepted yet."""
     cancel_waiting(connection, _columns.notification == notification, reason=reason)
 
 
 def cancel_waiting(connection: Connection, *conditions: ColumnElement[bool], **values: object) -> None:
-    """Do not send the waiting emails that meet the conditions, and store `values` in their rows."""
+    """Cancel the waiting emails that meet the conditions, and store `values` in their rows."""
     waiting = update(outgoing_emails).where(*conditions, _columns.state == "waiting")
     connection.execute(waiting.values(state="cancelled", next_attempt_at=None, **values))
 
 
 def erase_recipient(connection: Connection, contact: str) -> int:
-    """Erase address and text of every email to the contact, and what was reported about it; return how many
-    there were. Those that wait are not sent."""
+    """Erase the address, text and delivery report of every email to the contact, and cancel the waiting
+    emails. Return the number of erased emails."""
     theirs = (_columns.contact == contact) & (_columns.data.is_not(None) | _columns.recipient.is_not(None))
     unpack_dependants(connection, theirs)
     cancel_waiting(connection, theirs)
@@ -286,8 +289,8 @@ def erase_recipient(connection: Connection, contact: str) -> int:
 
 
 def erase_statements(connection: Connection, accounts: Collection[str]) -> None:
-    """Erase the text of the emails with statements to the accounts, whoever got them: a statement has the
-    customer's address, and the subjects of everybody's tickets. Those that wait are not sent."""
+    """Erase the text of these accounts' statement emails, whoever received them, and cancel the waiting ones.
+    A statement contains the customer's address and the subjects of all the account's tickets."""
     theirs = _columns.account.in_(accounts), _columns.purpose == "statement", _columns.data.is_not(None)
     unpack_dependants(connection, *theirs)
     cancel_waiting(connection, *theirs, reason=ERASED)
@@ -295,8 +298,8 @@ def erase_statements(connection: Connection, accounts: Collection[str]) -> None:
 
 
 def resend_email(connection: Connection, email: str, clock: Clock) -> None:
-    """Send a refused or bounced email again, because staff say so. Raises NotFound, and InvalidRequest if it
-    is in another state, or if its text was erased."""
+    """Queue a refused or bounced email again at the request of staff. Raises NotFound, or InvalidRequest if
+    the email is in another state or its text was erased."""
     row = get_email(connection, email)
     if row.state not in UNDELIVERED or row.data is None:
         raise InvalidRequest(
@@ -311,9 +314,10 @@ def resend_email(connection: Connection, email: str, clock: Clock) -> None:
         "deferred_at": None,
         "bounced_at": None,
         "resumed_at": None,
-        "return_token": new_return_token(),  # a late report about the first one says nothing about this one
+        # A late bounce of the first attempt must not count against this attempt.
+        "return_token": new_return_token(),
     }
-    unchanged = (_columns.id == email) & (_columns.state == row.state)  # somebody may do the same just now
+    unchanged = (_columns.id == email) & (_columns.state == row.state)  # another request may resend it too
     connection.execute(update(outgoing_emails).where(unchanged).values(**changes))
 
 
@@ -331,7 +335,7 @@ def list_emails(
     account: str | None = None,
     limit: int = 100,
 ) -> list[ListedEmail]:
-    """Emails in one of `states` and to one account, the newest first."""
+    """List the outgoing emails, newest first, optionally only those in `states` or for `account`."""
     query = select(*(_columns[name] for name in ListedEmail.model_fields))
     if states is not None:
         query = query.where(_columns.state.in_(states))

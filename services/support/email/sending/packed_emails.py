@@ -1,9 +1,9 @@
-"""Packs the emails that were sent or cancelled, and reads them back byte for byte (ADR 35).
+"""Packs (compresses) the emails that were sent or cancelled, and reads them back byte for byte (ADR 35).
 
-Emails with the same purpose and language are a series. One of them is compressed by itself and is the base of
-the next ones, its dependants, which keep only how they differ from it. Before a base is erased or changed,
-they are unpacked; later they are packed again. Whoever packs or unpacks holds one lock, so that no email gets
-a base that is being erased.
+Emails with the same purpose and language form a series. One email, the base, is compressed by itself. The
+following emails, its dependants, store only their difference from the base. Dependants are unpacked before
+their base is erased or changed, and are packed again later. Packing and unpacking share one lock, so that no
+email gets a base that is being erased.
 """
 
 from __future__ import annotations
@@ -26,20 +26,20 @@ from shared.database import lock_name, read_transaction, write_transaction
 log = structlog.get_logger()
 
 MOST_DEPENDANTS = 99
-"""Of one base. With more, bases take less room, and erasing one unpacks more."""
+"""The most emails compressed against one base. More would save space, but slow down erasing a base."""
 NO_DATA = dict.fromkeys(("data", "packed", "base", "series"))
 """The columns of an email whose text is erased."""
 _MOST_GROWTH = 15
-"""A base is also full once its dependants take so many times its size: soon, if the logo or layout is new."""
+"""A base is also full once its dependants total this many times its size, as after a new logo or layout."""
 _ROLLOUT_S = 600.0
-"""On PostgreSQL, instances of an earlier release may still run for a while, and cannot read packed emails."""
+"""The wait before packing starts on PostgreSQL. An older release that cannot unpack may still run."""
 _CHECK_EVERY_S = 10.0
 _LOCK = "packed emails"
 _LANGUAGE = re.compile(rb'<html lang=3D"([a-z]{2})')
 
 _c, _bases = outgoing_emails.c, outgoing_emails.alias("bases")
 _WITH_BASE = select(outgoing_emails, select(_bases.c.packed).where(_bases.c.id == _c.base).scalar_subquery())
-"""One statement, so that it sees an email and its base at the same instant."""
+"""Selects an email with its base. A single statement sees both rows at the same instant."""
 _make_row = result_tuple(_c.keys())
 _NEXT = (
     select(_c.id, _c.purpose, _c.data).where(text(TO_BE_PACKED)).order_by(_c.state, _c.purpose, _c.created_at)
@@ -49,7 +49,7 @@ _NEXT = (
 def read_emails(connection: Connection, *which: ColumnElement[bool]) -> Iterator[Row[Any]]:
     """Rows of `outgoing_emails`, the oldest first, with the whole email in `data` even if it is packed."""
     query = _WITH_BASE.where(*which).order_by(_c.created_at, _c.id)
-    # Each may hold large files: never all of them in memory.
+    # Emails may hold large files, so never load all of them into memory.
     with connection.execute(query.execution_options(yield_per=2)) as rows:
         for row in rows:
             data = row.data if row.packed is None else decompress_email(row.packed, row[-1])
@@ -57,7 +57,7 @@ def read_emails(connection: Connection, *which: ColumnElement[bool]) -> Iterator
 
 
 async def pack_emails(engine: Engine) -> None:
-    """Runs until it is cancelled, and works half of the time at most."""
+    """Packs sent and cancelled emails until the task is cancelled. It is busy at most half of the time."""
     if engine.dialect.name != "sqlite":
         await asyncio.sleep(_ROLLOUT_S)
     loop = asyncio.get_running_loop()
@@ -72,8 +72,8 @@ async def pack_emails(engine: Engine) -> None:
 
 
 def pack_next_email(engine: Engine) -> bool:
-    """Packs one email. Returns False if there is none, or if somebody else changed it or its base meanwhile:
-    it is compressed outside any transaction, so that nobody waits for that."""
+    """Packs one email. Returns False if no email needs packing, or if the email or its base changed
+    meanwhile. That can happen because compression runs outside any transaction, so that it blocks nobody."""
     with read_transaction(engine) as connection:
         if (email := connection.execute(_NEXT.limit(1)).first()) is None:
             return False
@@ -93,7 +93,8 @@ def pack_next_email(engine: Engine) -> bool:
         as_read.append(and_(_c.id == last.id, _c.packed == last.packed, _c.series == series))
     with write_transaction(engine) as connection:
         lock_name(connection, _LOCK)
-        for row in as_read:  # without waiting: whoever has locked a row may be waiting for our lock
+        # Skip locked rows: the transaction that locked a row may be waiting for our lock.
+        for row in as_read:
             if not connection.scalar(select(_c.id).where(row).with_for_update(skip_locked=True)):
                 return False
         if last and not base:
@@ -109,16 +110,17 @@ def _has_room(connection: Connection, base: str, packed: bytes) -> bool:
 
 
 def unpack_emails(connection: Connection, *which: ColumnElement[bool]) -> None:
-    """Puts the emails back into `data`, where they can be changed and sent."""
+    """Decompresses the selected emails back into the `data` column, so that they can be changed and sent."""
     lock_name(connection, _LOCK)
-    for id in _list_packed(connection, *which):  # once: a bounce may add to them meanwhile
+    # List them only once: a bounce may make more emails match meanwhile.
+    for id in _list_packed(connection, *which):
         unpack_dependants(connection, _c.id == id)
         _unpack(connection, id)
 
 
 def unpack_dependants(connection: Connection, *which: ColumnElement[bool]) -> None:
-    """Unpacks the emails that need one of these as their base, so that these can be erased in the same
-    transaction. Call it before changing any of their rows."""
+    """Unpacks the emails that are compressed against the selected emails, so that the selected emails can be
+    erased in the same transaction. Call this before changing any of the selected rows."""
     lock_name(connection, _LOCK)
     for id in _list_packed(connection, _c.base.in_(select(_c.id).where(*which).correlate(None))):
         _unpack(connection, id)

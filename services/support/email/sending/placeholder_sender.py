@@ -1,4 +1,4 @@
-"""Emails that were written before support had an address get it, before they go out."""
+"""Put the real support address into unsent emails that were written before that address was configured."""
 
 from __future__ import annotations
 
@@ -19,12 +19,13 @@ _SENDER = re.compile(
 _SENDER_WITHIN_BYTES = 2_000
 _SOFT_BREAK = b"=\r\n"
 _IN_TEXT = re.compile(rb"(?:=\r\n)?".join(re.escape(one.encode()) for one in _PLACEHOLDER))
-"""Quoted-printable may break a line anywhere. Attachments are base64, which has no @."""
+"""Matches the placeholder address in quoted-printable text, which may break a line anywhere. It cannot match
+in an attachment, because base64 has no @."""
 
 
 def replace_placeholder_sender(connection: Connection, address: str) -> None:
-    """Put `address` in the place of the default one, as sender and in the text of emails that may still be
-    sent. Their Message-IDs stay: answers are found by them."""
+    """Replace the default support address with `address`, in the From header and the text of emails that may
+    still be sent. Their Message-IDs stay, because replies are matched by them."""
     if address == _PLACEHOLDER:
         return
     c = outgoing_emails.c

@@ -1,7 +1,7 @@
 """Which emails go out first, and how much of the relay's limits bulk email may use.
 
-Bulk email is what many get at once, or what anybody can ask for. Everything else, such as replies, sign-in
-links and alerts, has a person waiting for it: it goes first and is never held back.
+Bulk email goes to many people at once, or can be triggered by anybody. All other email, such as replies,
+sign-in links and alerts, has a person waiting for it, so it goes first and is never held back.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ BULK_ORDER = (_DOCUMENTS, _BY_STAFF, _REPORTS, AUTOMATIC, CONFIRMATIONS)
 """The purposes of bulk email, in the order in which they are sent."""
 BULK = TO_CUSTOMERS + TO_SUBSCRIBERS + CONFIRMATIONS
 _WRITTEN_AGAIN = ("terms", *_REPORTS)
-"""These follow from events, so they are written a second time if our database has lost them."""
+"""The purposes of emails that events cause. Such emails are written again if our database has lost them."""
 
 _c = outgoing_emails.c
 LAST_RESTORE = func.coalesce(select(counters.c.last).filter_by(name=HELD_UNTIL).scalar_subquery(), 0)
-"""The time of the restore that awaits review in SQL, or 0."""
+"""An SQL expression for the time of the restore that awaits review, or 0 if there is none."""
 
 _BULK_PERCENT = 75
-_AUTOMATIC_PERCENT = 25  # a part of the bulk share, so the rest is left however much components flap
+_AUTOMATIC_PERCENT = 25  # part of the bulk share, so that flapping components cannot use all of it
 _CONFIRMATION_PERCENT = 5
 
 
@@ -45,10 +45,10 @@ def is_held(also_until: int = 0) -> ColumnElement[bool]:
 
 
 def compute_budget(limit: int, confirmations: int, others: int, *, for_confirmations: bool) -> int:
-    """How many more bulk emails may go out under `limit`, after so many `confirmations` and `others`.
+    """How many more bulk emails may go out under `limit`, given the counts of emails already sent.
 
-    Confirmations of sign-ups have a share of their own, since anybody can cause them. The rest of the limit
-    is kept for replies, and for what people send from the mailbox themselves.
+    Sign-up `confirmations` have their own share of the limit, because anybody can trigger them. The rest of
+    the limit is reserved for replies, and for emails that people send from the mailbox themselves.
     """
     share, small_share = (
         max(1, limit * percent // 100) for percent in (_BULK_PERCENT, _CONFIRMATION_PERCENT)

@@ -19,20 +19,20 @@ from shared.web.oauth import AccessToken, TokenError
 _ADDRESS = re.compile(r"[^\s<>\"'(),;:]+@[^\s<>\"'(),;:]+")
 _CONNECTION_ERRORS = (aiosmtplib.SMTPException, OSError, EOFError)
 _LOGIN_NEEDED = (530, 534, 535, 538)
-"""Answers that mean that the relay wants another login; no email is at fault."""
+"""The SMTP codes with which the relay rejects or demands a login. They are not the fault of an email."""
 _SENDING_LIMIT = re.compile(
     r"5\.4\.5 Daily|SubmissionQuotaExceeded|STOREDRV\.Submission\S*QuotaExceeded|Sender throttled",
     re.IGNORECASE,
 )
-"""How Google and Microsoft say that our mailbox may send nothing for now, with codes that mean "never"."""
+"""Matches Google's and Microsoft's answers about a sending limit, which is temporary despite its 5xx code."""
 _EXCHANGE_ID = re.compile(r"2\.0\.0 OK (<[!-;=?-~]{3,250}>) \[Hostname=")
 SESSION_ERRORS = (*_CONNECTION_ERRORS, ValueError, TokenError, NotEncrypted)
-"""What opening a session raises."""
+"""The exceptions that `open_session` raises."""
 
 
 class Accepted(Struct, frozen=True):
-    """The relay has the email and will deliver it. Exchange names the `message_id` that it goes out with,
-    which may not be ours."""
+    """The relay has accepted the email and will deliver it. Exchange also reports the `message_id` under
+    which it sends the email, which may differ from ours."""
 
     text: str
     message_id: str | None = None
@@ -48,8 +48,8 @@ class Refused(Struct, frozen=True):
 class Deferred(Struct, frozen=True):
     """The email has to be sent again later.
 
-    `code` is None where the connection failed; the relay may have the email then. `relay_available` is False
-    where no email would have got through. `sender_refused`: the relay does not accept this return address.
+    `code` is None if the connection failed, in which case the relay may have the email. `relay_available` is
+    False if no email would have got through. `sender_refused` is True if the return address was refused.
     """
 
     code: int | None
@@ -59,7 +59,7 @@ class Deferred(Struct, frozen=True):
 
 
 SmtpResult = Accepted | Refused | Deferred
-"""Each `text` is one short line for people, without addresses."""
+"""The outcome of sending an email. Its `text` is one short, readable line without email addresses."""
 
 
 class SmtpConnection:
@@ -72,7 +72,8 @@ class SmtpConnection:
         self._token: AccessToken | None = None
 
     async def send(self, mail_from: str, recipient: str, data: bytes) -> SmtpResult:
-        """Send one email. Raises only when it is cancelled, and what a refresh token's database raises."""
+        """Send one email and return the relay's answer. Raises only on cancellation, or if the database that
+        stores the refresh token fails."""
         try:
             smtp = await self._start(mail_from)
         except aiosmtplib.SMTPSenderRefused as refusal:
@@ -103,7 +104,7 @@ class SmtpConnection:
         """Return a connection on which the relay has accepted our return address."""
         tokens = self._relay.tokens
         if tokens and self._token and (await asyncio.to_thread(tokens.get)).value != self._token.value:
-            await self.close()  # a session ends with its token, maybe in the middle of an email
+            await self.close()  # A session ends when its token expires, maybe in the middle of an email.
         if self._smtp is not None and self._smtp.is_connected:
             with contextlib.suppress(*_CONNECTION_ERRORS):
                 await self._smtp.mail(mail_from)
@@ -138,7 +139,7 @@ class SmtpConnection:
 
 
 def explain_failure(error: Exception, relay: SmtpRelay) -> str:
-    """Why there is no session with the relay, for the person who can correct it."""
+    """Explain why a session with the relay could not be opened, in words for the operator."""
     if isinstance(error, TokenError):
         return f"there is no token for the relay: {error}"
     if isinstance(error, NotEncrypted):

@@ -1,8 +1,8 @@
 """Connect to the mail relay, encrypt, and log in.
 
-With `tls` set to `auto`, port 465 has TLS from the start, and any other STARTTLS where it is offered. A
-secret goes to another machine only over TLS with a trusted certificate. Where no secret leaves this machine
-and no `ca_file` asks for more, TLS is opportunistic as between mail servers (RFC 7435): many relays have a
+With `tls` set to `auto`, port 465 uses TLS from the start, and other ports use STARTTLS if it is offered. A
+secret goes to another machine only over TLS with a trusted certificate. If no secret leaves this machine and
+no `ca_file` is set, TLS is opportunistic, as between mail servers (RFC 7435), because many relays have a
 self-signed certificate.
 """
 
@@ -24,7 +24,7 @@ _CONTINUE, _LOGGED_IN = 334, 235
 
 
 async def open_session(relay: SmtpRelay) -> tuple[aiosmtplib.SMTP, AccessToken | None]:
-    """A session that is ready for an email, and the token that it lives on.
+    """Open a session that is ready for an email. Return it with the OAuth token of its login, if any.
 
     Raises SMTPException, OSError, ValueError, NotEncrypted, TokenError.
     """
@@ -69,7 +69,8 @@ async def _encrypt_as_offered(smtp: aiosmtplib.SMTP, relay: SmtpRelay) -> None:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         try:
             await smtp.starttls(tls_context=context)
-        except (aiosmtplib.SMTPException, OSError):  # it offers what it cannot do, or only with old ciphers
+        # The relay's STARTTLS is broken or has only old ciphers: reconnect without TLS.
+        except (aiosmtplib.SMTPException, OSError):
             smtp.close()
             await smtp.connect()
 
