@@ -20,7 +20,6 @@ from shared.web.paging import PAGED, CutPage, PageById
 
 
 def help_desk_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
-    """The routes."""
     routes = APIRouter(tags=["help desks"])
 
     @routes.get("/help-desks")
@@ -42,8 +41,8 @@ def help_desk_routes(engine: Engine, settings: SupportSettings, clock: Clock) ->
 
     @routes.put("/organizations/{organization}", status_code=204, response_class=Response)
     def match(organization: AnyId, body: OrganizationMatch) -> None:
-        """Match an organization to an account. Its tickets move there, except those of contacts and those
-        that staff have moved."""
+        """Match an organization to an account, and move its tickets to that account. Tickets of known
+        contacts and tickets that staff have moved stay where they are."""
         with write_transaction(engine) as connection:
             match_organization(connection, settings, organization, body.account, clock)
 

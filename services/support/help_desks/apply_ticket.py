@@ -1,5 +1,5 @@
-"""Applies a help desk's report of a ticket. However often and in whatever order reports come, each event is
-recorded once. The desk writes to the customer, so no email goes out from here."""
+"""Applies a help desk's report of a ticket. Each event is recorded once, even if reports are repeated or come
+out of order. The help desk writes to the customer, so Garant sends no email."""
 
 from __future__ import annotations
 
@@ -40,8 +40,8 @@ _Value = TypeVar("_Value")
 def apply_ticket(
     connection: Connection, settings: SupportSettings, ticket: DeskTicket, clock: Clock
 ) -> tuple[str | None, list[str]]:
-    """Returns the ticket's id in Garant (None until a customer asks), and the names of the new events.
-    Raises InvalidRequest, Conflict."""
+    """Records the events that follow from a help desk's report. Returns the ticket's id in Garant (None until
+    a customer has written) and the names of the new events. Raises InvalidRequest, Conflict."""
     organization = ticket.organization
     matched = store_organization(connection, organization) if organization else None
     contact = find_by_sender(connection, ticket.email) if ticket.email else None
@@ -91,8 +91,8 @@ def apply_ticket(
 
 
 def _lock_id(connection: Connection, ticket: DeskTicket) -> tuple[str, str | None]:
-    """The id under which the ticket is opened, and its origin if it has been. A desk's sandbox may have used
-    the same number for another ticket."""
+    """Locks the ticket's id in Garant. Returns the id and its stored origin, which is None for a new ticket.
+    The id gets a suffix if the number is taken, for example by a ticket from the help desk's sandbox."""
     name, origin = f"{ticket.desk}-{ticket.number}", select(tickets.c.origin)
     lock_name(connection, name)
     if (owner := connection.scalar(origin.filter_by(ticket=name))) and not owner.startswith(
@@ -106,7 +106,8 @@ def _lock_id(connection: Connection, ticket: DeskTicket) -> tuple[str, str | Non
 
 
 def _find_restored_report(connection: Connection, own_id: str) -> int:
-    """The time of the last report whose events were restored from Kafka. A desk's events have no author."""
+    """The time of the ticket's last event that was restored from Kafka and came from the help desk, or 0.
+    Such events have no author."""
     c, until = ticket_events.c, read_counter(connection, counters, LAST_RESTORED_AT)
     query = select(c.event).filter_by(ticket=follow_move(connection, own_id), author=None)
     restored = (
@@ -116,8 +117,9 @@ def _find_restored_report(connection: Connection, own_id: str) -> int:
 
 
 def _start_history(ticket: DeskTicket, received_at: int, default: events.Severity) -> DeskTicket:
-    """A new ticket, with severities and kinds that begin at its receipt. Its first deadline may have passed
-    by now, and no later severity would move it, so it gets the severities that a moved ticket gets."""
+    """Returns a new ticket with histories of severity and kind that begin at its receipt. Its first deadline
+    may have passed, and a later severity would not move it, so severities are chosen as for a moved
+    ticket."""
     responded_at = min((at for at in ticket.responses if at >= received_at), default=None)
     first, *later = _begin_at(received_at, ticket.severities or [(0, default)])
     before = [one for one in later if responded_at is None or one[0] < responded_at]
@@ -129,19 +131,20 @@ def _start_history(ticket: DeskTicket, received_at: int, default: events.Severit
 
 
 def _begin_at(start: int, history: list[tuple[int, _Value]]) -> list[tuple[int, _Value]]:
-    """The value at `start`, or else the earliest known one, and the changes after it."""
+    """Cuts a history to begin at `start`, with the value at that time or else the earliest known value."""
     first = sum(at <= start for at, _ in history[1:])
     return [(start, history[first][1]), *history[first + 1 :]]
 
 
 def _unseen(row: Row[Any], history: list[tuple[int, _Value]], seen_at: int) -> list[tuple[Instant, _Value]]:
-    """The changes after the last report, and always the present value: it replaces what staff have set."""
+    """The changes in `history` after `seen_at`, and always the current value, which overrides staff's."""
     changes = [one for one in history[:-1] if one[0] > max(seen_at, row.received_at)] + history[-1:]
     return [(Instant(max(at, row.received_at)), value) for at, value in changes]
 
 
 def _response_events(row: Row[Any], ticket: DeskTicket, seen_at: int) -> list[events.FirstResponseSent]:
-    """The earliest new response. If it is not the first, it only makes the ticket wait for the customer."""
+    """An event for the earliest new response, if any. After the first response, such an event only makes the
+    ticket wait for the customer."""
     new = [
         at
         for at in ticket.responses
@@ -161,7 +164,7 @@ def _classification_events(
 
 
 def _state_events(row: Row[Any], ticket: DeskTicket, seen_at: int) -> list[events.TicketEvent]:
-    """Closing and reopening. A ticket that is deleted without a response is withdrawn, as spam is."""
+    """The events that close or reopen the ticket. A ticket deleted unanswered is withdrawn, like spam."""
     if row.status == "withdrawn":
         return []
     if ticket.is_deleted:

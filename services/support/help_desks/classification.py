@@ -9,7 +9,7 @@ from garant.events import TicketKind
 from shared.user_input.words import fold_text
 
 RANKED_KINDS: tuple[TicketKind, ...] = ("bug", "global", "account", "unclassified")
-"""Of several, as of several severities, the first counts: it is the best for the customer."""
+"""The ticket kinds, the best for the customer first. If a ticket has several kinds, the first one wins."""
 
 _Value = TypeVar("_Value", bound=str)
 
@@ -21,7 +21,7 @@ def read_tags(tags: Iterable[str], name: str) -> list[str]:
 
 
 def choose_value(given: list[str], known: Sequence[_Value]) -> tuple[_Value | None, bool]:
-    """The first known value that is given, and whether nothing else is."""
+    """Returns the first of `known` that is in `given` (or None), and whether `given` has no other value."""
     words = set(map(fold_text, given))
     chosen = next((one for one in known if one in words), None)
     return chosen, words <= {chosen}

@@ -9,7 +9,7 @@ from garant.events import Severity, TicketKind
 
 class DeskOrganization(Struct, frozen=True):
     """A company in a help desk. `id` begins with the desk's name. `preset` is the account that the settings
-    give it."""
+    assign to the company, if any."""
 
     id: str
     name: str
@@ -26,12 +26,12 @@ class DeskWork(Struct, frozen=True):
 
 
 class DeskTicket(Struct, frozen=True, kw_only=True):
-    """Lists hold as much of the ticket's history as the desk tells, the oldest first."""
+    """A ticket as a help desk reports it. The lists hold the known part of its history, oldest first."""
 
     desk: str
     id: str
     number: str
-    """What people call the ticket."""
+    """The ticket number that people see in the help desk."""
     updated_at: int
     received_at: int | None = None
     """When the customer first asked; None if that has not happened."""
@@ -39,23 +39,23 @@ class DeskTicket(Struct, frozen=True, kw_only=True):
     email: str | None = None
     organization: DeskOrganization | None = None
     responses: list[int] = []
-    """When a person wrote or spoke to the customer."""
+    """The times at which an agent wrote or spoke to the customer."""
     unanswered_at: int | None = None
     """When the customer last wrote, unless a response has followed."""
     severities: list[tuple[int, Severity]] = []
     kinds: list[tuple[int, TicketKind]] = []
     closings: list[tuple[int, bool]] = []
-    """Whether the ticket was closed at each of these instants."""
+    """The history of the ticket's state, as pairs of an instant and whether the ticket was closed then."""
     work: list[DeskWork] = []
     total_minutes: int | None = None
-    """All logged time, where `work` may lack some of it."""
+    """The total logged time on the ticket, if known. It can be more than the sum of `work`."""
     is_deleted: bool = False
     problems: list[str] = []
-    """What was not understood, for `note_outcomes`."""
+    """The names of the problems found while reading the ticket, which `note_outcomes` records."""
     is_uncertain: bool = False
     """Whether the time of receipt or of the first response rests on a guess about who wrote."""
 
     @property
     def origin(self) -> str:
-        """The `origin` of the ticket's row."""
+        """The help desk's name and its id for the ticket, as stored in the `origin` column: "zammad/17"."""
         return f"{self.desk}/{self.id}"

@@ -1,9 +1,9 @@
-"""A help desk's logged time as work entries.
+"""Turns the time logged in a help desk into work entries.
 
-Each piece of work is the entry `DESK-ID`. A ticket's total may also have time whose reports were lost, and
-fractions that the desk cuts off. That rest gets entries of its own, which shrink if a report comes after all.
-
-What staff took off in Garant stays off, and what they logged there may be the very time that was lost.
+Each piece of work becomes the entry `DESK-ID`. A ticket's total may also include time whose reports were
+lost, and fractions that the desk cuts off. This remainder gets its own entries, which shrink if a missing
+report arrives. Time that staff removed in Garant stays removed. Time that they logged in Garant may be the
+lost time, so it counts towards the total.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ from services.support.tickets.ticket_commands import list_work
 def reconcile_work(
     connection: Connection, row: Row[Any], ticket: DeskTicket, is_latest: bool
 ) -> list[events.TicketEvent]:
-    """What makes the work on the ticket `row` agree with the desk's report. One that is not the latest only
-    adds work that is not known yet."""
+    """Returns the events that make the work on the ticket `row` agree with the help desk's report. A report
+    that is not the latest only adds work that is not known yet."""
     prefix = f"{ticket.desk}-"
     work = list_work(connection, row.ticket)
     logged = {name: one for name, one in work.items() if name.startswith(prefix)}
@@ -60,7 +60,7 @@ def reconcile_work(
             dates.setdefault(entry, ticket.updated_at)
         else:
             _take(minutes, [*rests, *sorted(minutes, key=dates.__getitem__, reverse=True)], -missing)
-    # Corrections first: work that moves to another entry must not count twice for a moment, and warn.
+    # Corrections come first, or work that changes entry would briefly count twice and cause a warning.
     changes: list[events.TicketEvent] = [
         events.WorkCorrected(row.account, row.ticket, name, minutes[name], Instant(one.at))
         for name, one in sorted(logged.items(), key=lambda one: minutes[one[0]] - one[1].minutes)
@@ -74,19 +74,19 @@ def reconcile_work(
 
 
 def _find_difference(in_desk: int, here: int, by_staff: list[int]) -> int:
-    """By how much the minutes `here` must change. Staff may have made each of their changes in the desk, too,
-    so whatever lies between the minutes with and without them is no news."""
+    """The minutes to add to Garant's total (`here`) to match the help desk's. Staff may have repeated their
+    changes in the desk, so any desk total between the totals with and without those changes gives 0."""
     least = here - sum(max(one, 0) for one in by_staff)
     return max(in_desk - _most(here, by_staff), 0) + min(in_desk - least, 0)
 
 
 def _most(here: int, by_staff: list[int]) -> int:
-    """The minutes `here` with those that staff took off."""
+    """Garant's minutes (`here`) plus the minutes that staff removed."""
     return here - sum(min(one, 0) for one in by_staff)
 
 
 def _take(minutes: dict[str, int], entries: list[str], amount: int) -> int:
-    """Lowers the entries, one after the other, by `amount` in all. Returns what they did not have."""
+    """Takes `amount` minutes off the entries, in their order. Returns the minutes that could not be taken."""
     amount = max(amount, 0)
     for entry in entries:
         taken = min(minutes[entry], amount)

@@ -1,4 +1,4 @@
-"""Matches the organizations of help desks to accounts. Until then, their tickets have the unknown account."""
+"""Matches the organizations of help desks to accounts. Unmatched organizations use the unknown account."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _WAITING = (
 
 
 def store_organization(connection: Connection, organization: DeskOrganization) -> str | None:
-    """Returns its account, if it has one. Nobody changes the match until the transaction ends."""
+    """Stores an organization and returns its account, if any. The match is locked until the commit."""
     texts = {"name": organization.name, "external_id": organization.external_id}
     row = {name: text.replace("\0", "")[:300] for name, text in texts.items()}
     upsert(connection, organizations, row | {"organization": organization.id, "preset": organization.preset})
@@ -46,7 +46,7 @@ def store_organization(connection: Connection, organization: DeskOrganization) -
 
 
 def list_organizations(connection: Connection, after: str, limit: int) -> list[Organization]:
-    """The organizations after an id."""
+    """Returns up to `limit` organizations in order of id, starting after the id `after`."""
     c = organizations.c
     of_contacts = (
         select(func.min(tickets.c.account))
@@ -72,8 +72,8 @@ def count_unmatched(connection: Connection) -> int:
 def match_organization(
     connection: Connection, settings: SupportSettings, organization: str, account: str, clock: Clock
 ) -> None:
-    """Gives an organization and its tickets to an account; the unknown account means that it has no SLA.
-    Raises NotFound, InvalidRequest."""
+    """Assigns an organization and its tickets to an account. The unknown account means that the organization
+    has no SLA. Raises NotFound, InvalidRequest."""
     match = update(organizations).filter_by(organization=organization).values(account=account)
     if not connection.execute(match).rowcount:
         raise NotFound(f"no organization {organization}; GET /organizations lists them")
@@ -82,7 +82,7 @@ def match_organization(
     its_tickets = sorted(
         connection.scalars(select(desk_tickets.c.ticket).filter_by(organization=organization))
     )
-    for ticket in its_tickets:  # all before the first event, which locks the outbox
+    for ticket in its_tickets:  # lock them all before the first event, which locks the outbox
         lock_name(connection, ticket)
         lock_current_ticket(connection, ticket)
     for ticket in its_tickets:
@@ -97,8 +97,8 @@ def move_to_account(
     contact: Contact | None,
     clock: Clock,
 ) -> bool:
-    """Moves a desk's ticket, unless staff or a contact's address gave it its account. Returns whether it
-    did."""
+    """Moves a help desk's ticket to `account`, unless staff or a contact's address determined its current
+    account. Returns whether the ticket was moved."""
     row = lock_current_ticket(connection, own_id)
     matched = connection.scalar(select(desk_tickets.c.matched_account).filter_by(ticket=own_id))
     if row.account == account or row.account not in (UNKNOWN_ACCOUNT, matched):
@@ -116,8 +116,8 @@ def move_to_account(
 
 
 def find_ticket_id(connection: Connection, name: str, origin: str | None = None) -> str:
-    """The first of `name`, `name.2`, `name.3`... that is free, or is a ticket with this `origin`. A ticket
-    that was restored from Kafka fits too, if it is of the same help desk."""
+    """Returns the first of the ids `name`, `name.2`, `name.3`... that is unused or belongs to a ticket with
+    this `origin`. A ticket of the same help desk that was restored from Kafka also matches."""
     wanted = (None, origin, origin and origin[: origin.index("/") + 1])
     ids, origins = chain([name], (f"{name}.{number}" for number in count(2))), select(tickets.c.origin)
     return next(one for one in ids if connection.scalar(origins.filter_by(ticket=one)) in wanted)

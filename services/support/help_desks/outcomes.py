@@ -1,4 +1,4 @@
-"""When a help desk was last heard, and when each problem was last seen, for `garant platform check`."""
+"""Records each help desk's last delivery and last problems, for `garant platform check`."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ RECENT_MS = 7 * DAY
 
 
 def note_outcomes(connection: Connection, outcomes: Iterable[str], now: int, desk: str = "zammad") -> None:
-    """Notes that these were seen `now` (ms): "accepted", or the names of problems."""
+    """Records `now` (ms) as the last time of each outcome. An outcome is "accepted" or a problem's name."""
     for outcome in sorted(outcomes):  # always the same order of locks
         upsert(connection, counters, {"name": f"{desk}.{outcome}", "last": now})
 
@@ -28,7 +28,7 @@ def read_outcomes(connection: Connection, desk: str = "zammad") -> dict[str, int
 
 
 def warn_of_problems(seen: dict[str, int], advice: Iterable[tuple[str, str]], now: int) -> list[Diagnosis]:
-    """The advice for each recent problem. Its cause may be gone, so it is no error."""
+    """Returns a warning with advice for each recent problem. It is not an error: the cause may be gone."""
     return [
         Diagnosis("warning", f"last at {format_instant(seen[problem])}, {text}")
         for problem, text in advice
@@ -37,7 +37,7 @@ def warn_of_problems(seen: dict[str, int], advice: Iterable[tuple[str, str]], no
 
 
 def check_database(url: str, what: str, check: Callable[[Connection], list[Diagnosis]]) -> list[Diagnosis]:
-    """Runs `check` on support's database, or warns that `what` cannot be looked at."""
+    """Runs `check` on support's database. If the database fails, warns that `what` cannot be checked."""
     try:
         engine = open_read_only(url, SUPPORT_DATABASE)
         try:

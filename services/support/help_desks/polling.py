@@ -1,4 +1,4 @@
-"""Polls help desks for the tickets that have changed. Of several instances, one does so at a time.
+"""Polls help desks for the tickets that have changed. Only one instance of the service polls at a time.
 
 A page's cursor is stored after its tickets. After a crash the page is read again, which changes nothing.
 """
@@ -38,7 +38,7 @@ _POLL_EVERY_S = 60.0
 _STANDBY_S = 5.0
 _FAILING_AFTER_MS = 10 * MINUTE
 _UNCERTAIN = "uncertain."
-"""Followed by a ticket's number, the outcome that asks staff to check that ticket."""
+"""The prefix of the outcome that asks staff to check a ticket. The ticket's number follows the prefix."""
 
 
 class DeskError(OperatorError):
@@ -50,19 +50,19 @@ class DeskUnavailable(DeskError):
 
 
 class TicketSource(Protocol):
-    """A help desk's API. It is made from the settings and a function that waits for some seconds. Its methods
-    raise DeskError."""
+    """The API of a help desk that is polled. Its constructor takes the settings and a function that sleeps
+    for a number of seconds. Its methods raise DeskError."""
 
     url: str
     first_day: date | None
-    """From when tickets count, if that is before the first poll."""
+    """The day from which tickets are imported. If it is None or later, the time of the first poll is used."""
 
     def list_changes(self, cursor: str | None, since: int) -> tuple[list[str], str | None, bool]:
         """A page of the changed tickets that were created from `since` (ms) on: their numbers, the next
         cursor, and whether more pages follow."""
 
     def read_ticket(self, number: str) -> DeskTicket | None:
-        """The ticket as it is now; None if nothing is left of it."""
+        """Reads the ticket's current state. Returns None if the help desk has no trace of the ticket."""
 
     def list_organizations(self) -> Iterator[DeskOrganization]:
         """All organizations, so that staff can match them before their first ticket."""
@@ -71,7 +71,7 @@ class TicketSource(Protocol):
 async def poll_help_desks(
     engine: Engine, settings: SupportSettings, clock: Clock, may_ingest: asyncio.Event
 ) -> None:
-    """Polls until cancelled, once `may_ingest` is set. Raises what the database raises."""
+    """Polls the help desks from when `may_ingest` is set until cancelled. Database errors are raised."""
     stopped = threading.Event()
 
     def wait(seconds: float) -> None:
@@ -80,7 +80,7 @@ async def poll_help_desks(
 
     polled = [desk for desk in desks_in_use(settings) if desk.is_polled]
     sources = {desk.name: desk.load("source").Source(settings, wait) for desk in polled}
-    for desk, source in sources.items():  # tickets count from now on, however long Kafka is away
+    for desk, source in sources.items():  # tickets count from now, even if Kafka stays unreachable
         await asyncio.to_thread(_read_position, engine, settings, desk, source, clock())
     await may_ingest.wait()
     async with leadership(engine, POLLING_HELP_DESKS, _STANDBY_S, lambda: None):
@@ -96,7 +96,7 @@ async def poll_help_desks(
 def poll_desk(
     engine: Engine, settings: SupportSettings, desk: str, source: TicketSource, clock: Clock
 ) -> None:
-    """Applies all that has changed. A ticket that fails holds up no other, and the next poll retries it."""
+    """Applies all changed tickets of one help desk. A ticket that fails is retried by the next poll."""
 
     def store(**values: object) -> None:
         with write_transaction(engine) as connection:
@@ -140,8 +140,8 @@ def poll_desk(
 
 
 def _is_uncertain(connection: Connection, id: str | None, ticket: DeskTicket) -> bool:
-    """Whether staff should check the ticket, which is `id` in Garant. A recorded time of receipt never
-    changes, so they also have to hear when the desk's history now gives another one."""
+    """Whether staff should check the ticket, whose id in Garant is `id`. This includes a ticket for which the
+    help desk gives another time of receipt than the recorded one, because the recorded time never changes."""
     if id is None or ticket.is_deleted:
         return ticket.is_uncertain
     row = get_ticket(connection, id)
@@ -152,7 +152,7 @@ def _is_uncertain(connection: Connection, id: str | None, ticket: DeskTicket) ->
 def _read_position(
     engine: Engine, settings: SupportSettings, desk: str, source: TicketSource, now: int
 ) -> Row[Any]:
-    """The desk's row of `desk_polls`. Polling starts anew at another address, or from an earlier day."""
+    """Returns the desk's row of `desk_polls`. A new URL or an earlier first day restarts polling."""
     query = select(desk_polls).filter_by(desk=desk)
     with write_transaction(engine) as connection:
         row, day = connection.execute(query).one_or_none(), source.first_day
@@ -170,7 +170,8 @@ def _read_position(
 
 
 def list_polls(connection: Connection, settings: SupportSettings, now: int) -> list[PollStatus]:
-    """How polling goes for each desk in use. One that has never worked counts as failing at once."""
+    """The polling status of each help desk in use. A desk that has never worked fails at its first
+    problem."""
     return [
         PollStatus(
             desk=desk.name,

@@ -12,7 +12,7 @@ from services.support.settings import SupportSettings
 
 
 class HelpDesk(Struct, frozen=True):
-    """The folder `name` has `diagnosis.diagnose`, and `source.Source` if the desk is polled."""
+    """A supported help desk. Its package `name` has `diagnosis.diagnose` and, if polled, `source.Source`."""
 
     name: str
     title: str
@@ -20,7 +20,7 @@ class HelpDesk(Struct, frozen=True):
     is_polled: bool = False
 
     def load(self, module: str) -> ModuleType:
-        """A module of the desk's folder."""
+        """Imports a module from this help desk's package."""
         return import_module(f"{__package__}.{self.name}.{module}")
 
 

@@ -1,4 +1,4 @@
-"""Tells what staff did to a ticket's work in Garant from what a help desk's reports did."""
+"""Distinguishes staff's changes to a ticket's work in Garant from changes that a help desk reported."""
 
 from __future__ import annotations
 
@@ -15,15 +15,16 @@ from services.support.tickets.ticket_events import DESK_KEY
 
 
 def delivery_key(event: events.TicketEvent) -> str | None:
-    """The idempotency key that marks a correction as a desk's. One without it counts as a person's."""
+    """Returns an idempotency key that marks a work correction as the help desk's, or None for other events. A
+    correction without such a key counts as made by staff."""
     return f"{DESK_KEY}{uuid4()}" if isinstance(event, events.WorkCorrected) else None
 
 
 def read_staff_changes(
     connection: Connection, tickets: Iterable[str], prefix: str = "zammad-"
 ) -> Counter[str]:
-    """By how many minutes staff have raised each entry that begins with `prefix`, or lowered it (below
-    zero). `tickets` are a ticket and those that were moved to it."""
+    """Returns the minutes that staff added to each work entry whose name begins with `prefix`, negative if
+    they removed time. `tickets` are a ticket and the tickets that were moved to it."""
     c = ticket_events.c
     query = select(c.event, c.idempotency_key).where(c.ticket.in_(tickets)).order_by(c.sequence)
     changes = Counter[str]()

@@ -20,7 +20,7 @@ _BUTTON = '<td bgcolor="#0b5fa5"'
 
 
 def read_brand(connection: Connection) -> Brand:
-    """The brand, whose country also sets the format of numbers in emails."""
+    """Reads the vendor's brand. As a side effect, sets the number format of emails to the brand's country."""
     rows = connection.execute(select(profile).where(profile.c.field.in_(Brand.__match_args__)))
     brand = Brand(**{row.field: row.value for row in rows})
     format_for_country(brand.country)
@@ -28,8 +28,8 @@ def read_brand(connection: Connection) -> Brand:
 
 
 def brand_email(email: Email, brand: Brand) -> Email:
-    """The email with the logo, or else the company's name, above its HTML. The logo travels inside the email,
-    because mail programs block remote images."""
+    """Returns the email with the vendor's logo, or else the company's name, at the top of its HTML. The logo
+    is embedded in the email, because mail programs block remote images."""
     if email.html is None or not (brand.company or brand.png or brand.colour):
         return email
     html, logo, name = email.html, b64decode(brand.png), escape(brand.company)

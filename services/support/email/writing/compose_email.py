@@ -30,7 +30,7 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 class HeaderInjection(ValueError):
-    """A value would add a header, or cannot be part of one. The message names the header, not the value."""
+    """Raised for a value that would inject a header or is invalid in one. The message omits the value."""
 
 
 class AttachedFile(Struct, frozen=True):
@@ -61,7 +61,7 @@ class Email(Struct, frozen=True):
     headers: tuple[tuple[str, str], ...] = ()
     attachments: tuple[AttachedFile, ...] = ()
     logo: bytes = b""
-    """A PNG that `html` shows under its `logo_id`."""
+    """The logo as a PNG, which `html` refers to by its Content-ID (see `logo_id`)."""
     cc: tuple[str, ...] = ()
 
 
@@ -91,7 +91,7 @@ def compose_email(email: Email) -> bytes:
 
 
 def _body(email: Email, headers: list[tuple[str, list[str]]]) -> bytes:
-    """The body, whose type and encoding are added to `headers`."""
+    """Return the encoded body, and append its content type and transfer encoding to `headers`."""
     if not email.attachments:
         return _body_with_logo(email, headers)
     of_text: list[tuple[str, list[str]]] = []
@@ -219,13 +219,13 @@ def _folded(name: str, tokens: list[str]) -> bytes:
 
 
 def find_message_ids(text: str) -> list[str]:
-    """The Message-IDs in any text, with their brackets, if a header of ours may repeat them."""
+    """Find the Message-IDs in a text that are safe to repeat in our headers. They keep their brackets."""
     return [found for found in _ID.findall(text) if "=?" not in found or not contains_control(found)]
 
 
 def make_message_id(kind: str, key: str, domain: str) -> str:
-    """`<kind.key@domain>`, always the same for the same key, which is hashed if it is long or has unsafe
-    characters; `kind` is a lower-case word ("reply")."""
+    """Return `<kind.key@domain>`, which is always the same for the same key. `kind` is a lower-case word such
+    as "reply". A key that is long or has unsafe characters is hashed."""
     if not (len(key) <= 60 and _KEY.fullmatch(key)):
         key = "_" + sha256(key.encode("utf-8", "surrogatepass")).hexdigest()[:40]
     return f"<{kind}.{key}@{domain.lower()}>"

@@ -1,12 +1,12 @@
 """Render an email's template and values to a subject, plain text and HTML with the same words.
 
-A template consists of blocks with blank lines between them: first the subject, then paragraphs, headings
-(`|= title`, or `|- title` below one), rows of a table (`| label | value`), links, and links with a label
+A template consists of blocks with blank lines between them: first the subject, then paragraphs, headings (`|=
+title`, or `|- title` for a subheading), rows of a table (`| label | value`), links, and links with a label
 (`|: label: | link`). Values are one line each and never markup: they cannot add a block, a header or a tag.
 The block `|*` stands for a text that staff wrote in Markdown.
 
-In HTML, a label is the text of its link. The first link that has `|>` for `|:` is a button, and an email that
-has one begins with a heading: its subject, unless the template begins with another.
+In HTML, a label is the text of its link. The first link written with `|>` instead of `|:` becomes a button.
+An email with a button begins with its subject as a heading, unless the template begins with a heading.
 
 A template has the logic and no words. `t("quota.used")` is the text `used` in the table `[quota]` of the
 language's catalogue, `templates/LANGUAGE.toml`. The email's values and the keyword arguments of `t` fill in
@@ -34,11 +34,11 @@ _LONGEST_SUBJECT = 200
 _LONGEST_VALUE = 300
 _LINK = re.compile(r"https?://\S+")
 FOOTER_MARK = "\n\n--\n"
-"""What stands between a reply and its footer. A quote follows the footer after a blank line."""
+"""The separator between a reply and its footer. A quote follows the footer after a blank line."""
 
 
 class RenderedEmail(Struct, frozen=True):
-    """What a person reads."""
+    """The readable parts of an email: its subject, and its body as plain text and as HTML."""
 
     subject: str
     text: str
@@ -105,7 +105,8 @@ def render_email(
 
 
 def render_reply(text: str, language: Language, ticket: str, sender: str) -> RenderedEmail:
-    """Render what staff wrote, line by line, and below it who it is from. The subject is the ticket's."""
+    """Render a staff reply with its line breaks and a footer that names the sender. `ticket` is the
+    subject."""
     footer = _fill_template("reply", language, {"ticket": ticket, "sender": sender}).strip()
     text = text.strip("\n") + f"{FOOTER_MARK}{footer}\n"
     blocks = [Block(lines=part.split("\n")) for part in text.strip("\n").split("\n\n")]
@@ -144,7 +145,7 @@ def _fill_template(template: str, language: Language, values: Mapping[str, Any])
 
 
 def _sanitize(value: Any, longest: int) -> Any:
-    """The same values, each text on one line and without control characters."""
+    """Return a copy of `value` in which every string is a single line without control characters."""
     if isinstance(value, str):
         parts = (sanitize_header(part, longest) for part in value.split("\u00a0"))
         return "\u00a0".join(parts).replace("|", "¦")

@@ -1,8 +1,8 @@
 """How emails write severities, support hours, amounts and instants in each language.
 
-The words are in `email/templates/*.toml` and `shared/terms/wording/`. Dates and lists are as on pages, see
-`shared/locales/locale.py`. A blank at which a line must not break is U+00A0; the plain text of an email has
-an ordinary blank there.
+The words are in `email/templates/*.toml` and `shared/terms/wording/`. Dates and lists are formatted as on web
+pages, see `shared/locales/locale.py`. A non-breaking space is U+00A0, which becomes an ordinary space in the
+plain text of an email.
 """
 
 from __future__ import annotations
@@ -23,17 +23,17 @@ _HARD_BLANK = "\u00a0"
 
 @cache
 def email_locale(language: Language) -> Locale:
-    """The language, with the words that only emails have."""
+    """The locale for `language`, including the translations that only emails use."""
     return Locale(language, read_translations("services.support", "email/templates", language))
 
 
 def severity_names(language: Language) -> dict[str, str]:
-    """What each severity is called in emails: as on the published page."""
+    """The name of each severity in emails, which is the same as on the published SLA page."""
     return terms_locale(language).severity_names
 
 
 def severity_keywords(language: Language, own_names: Mapping[str, str] | None = None) -> dict[str, str]:
-    """What customers write in the subject to set each severity."""
+    """The keyword for each severity, which customers put in brackets in a subject to set that severity."""
     keywords: dict[str, str] = email_locale(language).translations["severity_keywords"]
     usable = {one: name for one, name in (own_names or {}).items() if "[" not in name and "]" not in name}
     return keywords | usable
@@ -46,7 +46,7 @@ def format_instant(ms: int, zone_name: str, language: Language) -> str:
 
 
 def format_number(value: Decimal | int, language: Language) -> str:
-    """A number without zeros at its end: "1’000", "99,5"."""
+    """Format a number without trailing zeros: "1’000", "99,5"."""
     return email_locale(language).number(value)
 
 
@@ -61,13 +61,13 @@ def format_money(value: Decimal, language: Language) -> str:
 
 
 def format_allowance(value: Allowance, language: Language) -> str:
-    """An allowance of the terms: "4 h", "2 jours ouvrés"."""
+    """Format a time that the terms allow, such as a response time: "4 h", "2 jours ouvrés"."""
     if value.endswith("bd"):
         return terms_locale(language).allowance(value)
     return format_minutes_nowrap(int(value[:-1]) * (60 if value.endswith("h") else 1))
 
 
 def format_support_hours(week: Week, language: Language) -> str:
-    """Support hours: "du lundi au vendredi, 08:00–17:00"; days with the same hours together."""
+    """Format support hours, grouping days with the same hours: "du lundi au vendredi, 08:00–17:00"."""
     parts = [f"{days}, {hours}" for days, hours in terms_locale(language).week(week)]
     return "; ".join(parts) or email_locale(language).text("none")

@@ -9,7 +9,7 @@ from services.support.settings import SupportSettings
 from shared.user_input.encoded_words import sanitize_header
 
 AUTOMATIC_HEADERS = (("Auto-Submitted", "auto-generated"), ("X-Auto-Response-Suppress", "All"))
-"""Tell mail servers that no machine may answer."""
+"""The headers that mark an email as automatic, so that mail servers send no automatic reply."""
 
 
 def write_email(
@@ -25,8 +25,8 @@ def write_email(
     headers: tuple[tuple[str, str], ...] = AUTOMATIC_HEADERS,
     attachments: tuple[AttachedFile, ...] = (),
 ) -> Email:
-    """The email as it goes out at `now` (ms). Its Message-ID follows from `purpose` and `key`. It comes from
-    `sender_name`, by default the name of our support."""
+    """Build an email from our support address, dated `now` (ms). Its Message-ID is derived from `purpose` and
+    `key`. `sender_name` defaults to the sender name in the settings."""
     return Email(
         message_id=make_message_id(purpose, key, settings.id_domain()),
         sender_name=sanitize_header(sender_name or settings.sender_name),
@@ -44,6 +44,6 @@ def write_email(
 
 
 def vendor_values(settings: SupportSettings) -> dict[str, str]:
-    """What templates say of the vendor."""
+    """The template values that describe the vendor: its name, product, URLs and support address."""
     values = settings.model_dump(include={"vendor", "product", "terms_url", "portal_url"})
     return values | {"support_address": settings.address}

@@ -1,4 +1,4 @@
-"""The route that Zammad posts its webhooks to. It wants no token: each delivery is signed with a shared
+"""The route that Zammad posts its webhooks to. It needs no token: deliveries are signed with a shared
 secret."""
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ log = structlog.get_logger()
 
 PATH = "/zammad"
 BODY_BYTES = 5_000_000
-"""The largest delivery: a ticket and an article, without its attachments."""
+"""The size limit of a webhook delivery, which holds a ticket and an article without attachments."""
 _UNCHECKED_BYTES = 20_000_000
-"""Of all deliveries together whose signature has not been checked yet: anybody can send such."""
+"""The total size limit of deliveries whose signature is not checked yet. Anybody can send those."""
 _REQUEST_BODY = {
     "requestBody": {
         "required": True,
@@ -43,14 +43,14 @@ _ERRORS: dict[int | str, dict[str, Any]] = {
 
 
 def webhook_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
-    """The route; without a secret it answers 404."""
+    """Build the route for Zammad's webhook. The route answers 404 if no secret is configured."""
     routes = APIRouter(tags=["zammad"])
     secret = settings.zammad_secret.get_secret_value()
     unchecked = 0
     noted_at: dict[DeliveryProblem, int] = {}
 
     def note_refusal(problem: DeliveryProblem) -> None:
-        """Once a minute at most: anybody can send a wrong signature."""
+        """Record a refused delivery, at most once a minute, since anybody can send a bad signature."""
         if problem not in noted_at or abs(clock() - noted_at[problem]) >= MINUTE:
             noted_at[problem] = clock()
             log.warning("support.zammad.refused", reason=ADVICE[problem])
@@ -90,8 +90,8 @@ def webhook_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> A
         request: Request,
         signature: Annotated[str | None, Header(alias="X-Hub-Signature", max_length=100)] = None,
     ) -> DeliveryResult:
-        """Accept a ticket and an article as Zammad's triggers post them. The same delivery again changes
-        nothing."""
+        """Accept a ticket and an article as Zammad's triggers post them. A repeated delivery has no
+        effect."""
         if not secret:
             raise HTTPException(404, "set GARANT_SUPPORT_ZAMMAD_SECRET to accept Zammad's webhooks")
         body = await read_body(request)

@@ -1,10 +1,9 @@
-"""Apply what Zammad's webhook says of a ticket: however often and in whatever order, each event is recorded
-once.
+"""Apply Zammad's webhook deliveries. Each event is recorded once, even if deliveries repeat or are reordered.
 
-Zammad sends a whole ticket and one article (https://admin-docs.zammad.org, "Webhook Payload"), tries again
-when it gets no answer, and keeps no order. Articles are known by their ids; what a ticket says counts where
-its `updated_at` is the latest that came. It gives up after five attempts, so each delivery also makes good
-what the ticket tells of earlier ones: first response, closing and accounted time.
+Zammad sends a whole ticket and one article (https://admin-docs.zammad.org, "Webhook Payload"), retries if it
+gets no answer, and keeps no order. Articles are identified by their ids. The ticket's fields count only if
+its `updated_at` is the latest so far. Zammad gives up after five attempts, so the ticket's first response,
+closing and accounted time are also used to recover what lost deliveries would have reported.
 """
 
 from __future__ import annotations
@@ -37,8 +36,8 @@ _REACHES_CUSTOMER = {
     "facebook",
     "twitter",
 }
-"""The first words of the types of articles that reach the customer. A note does not, not even a public one:
-nobody is told of it. Zammad counts the same as a first response."""
+"""The article types that reach the customer, by their first word. Notes do not, not even public ones, because
+nobody is notified of them. Zammad uses the same rule for its first response."""
 _SAME_CHANGE_MS = 1_000
 """How far apart two times may be that Zammad has set in one change of a ticket."""
 
@@ -54,9 +53,9 @@ def apply_delivery(
 ) -> DeliveryResult:
     """Record the events that follow from the delivery. Raises InvalidRequest, Conflict.
 
-    An agent's public article that reaches the customer is a response, at the instant it was written; Zammad
-    sends its own emails, so none goes out from here. A merged ticket is closed, which is no response:
-    merging does not get around a deadline.
+    An agent's public article that reaches the customer counts as a response at the time it was written.
+    Zammad sends its own emails, so Garant sends none. A merged ticket is closed, but that does not count as a
+    response, so merging cannot get around a deadline.
     """
     classification = classify(settings, delivery.ticket)
     ticket, recorded = apply_ticket(
@@ -76,7 +75,7 @@ def apply_delivery(
 
 
 def translate_work(delivery: ZammadDelivery, minutes_per_unit: float) -> DeskTicket:
-    """The ticket with nothing but its accounted time."""
+    """Convert a delivery to a DeskTicket that has only the ticket's ids and its logged time."""
     ticket, article = delivery.ticket, delivery.article
 
     def to_minutes(units: float) -> int:
@@ -104,7 +103,8 @@ def _translate(settings: SupportSettings, delivery: ZammadDelivery, found: Class
     if ticket.last_close_at and not _is_closed_unnoticed(settings, ticket):
         closings.insert(0, (min(ticket.last_close_at, at), True))
         if (wrote_at := ticket.last_contact_customer_at) and wrote_at < closings[0][0]:
-            closings.insert(0, (wrote_at, False))  # if that reopened it, the delivery may be lost or late
+            # The customer's message may have reopened the ticket in a lost or late delivery.
+            closings.insert(0, (wrote_at, False))
     return replace(
         translate_work(delivery, settings.zammad_minutes_per_unit),
         received_at=_received_at(ticket, article),
@@ -120,8 +120,8 @@ def _translate(settings: SupportSettings, delivery: ZammadDelivery, found: Class
 
 
 def _received_at(ticket: ZammadTicket, article: ZammadArticle | None) -> int | None:
-    """When the customer first asked: when the ticket was created if a customer did so, else the earliest of
-    the customer's articles that the delivery tells of."""
+    """When the customer first asked: the ticket's creation if a customer created it, and otherwise the
+    earliest message from the customer that the delivery mentions. None if there is no such message."""
     if ticket.create_article_sender == "Customer":
         return ticket.created_at
     known = [ticket.last_contact_customer_at]
@@ -131,10 +131,10 @@ def _received_at(ticket: ZammadTicket, article: ZammadArticle | None) -> int | N
 
 
 def _list_responses(ticket: ZammadTicket, article: ZammadArticle | None) -> list[int]:
-    """The responses that the delivery tells of.
+    """The times of the agents' responses that the delivery mentions, oldest first.
 
-    In a ticket that an agent began, Zammad's first response is that beginning, before the customer asked. The
-    agent's last contact is the nearest that it knows then.
+    If an agent opened the ticket, Zammad reports that opening as the first response, although the customer
+    had not asked yet. The agent's last contact is then the best available time.
     """
     known = [at for at in (ticket.first_response_at, ticket.last_contact_agent_at) if at is not None]
     if article is not None and article.sender == "Agent" and not article.internal:
@@ -157,8 +157,8 @@ def _is_closed(settings: SupportSettings, ticket: ZammadTicket) -> bool:
 
 
 def _is_closed_unnoticed(settings: SupportSettings, ticket: ZammadTicket) -> bool:
-    """Whether Zammad has just closed the ticket with a state of the installation's own. The payload does not
-    have the type of a state."""
+    """Whether Zammad has just closed the ticket with a custom state that the settings do not list as closed.
+    The payload does not say whether a state is open or closed."""
     if ticket.last_close_at is None or ticket.state == "open" or _is_closed(settings, ticket):
         return False
     return abs(ticket.updated_at - ticket.last_close_at) <= _SAME_CHANGE_MS

@@ -1,4 +1,4 @@
-"""The severity and the kind that a ticket of Zammad's has here, and what in it could not be understood."""
+"""Works out a Zammad ticket's severity and kind, and reports the values that it cannot understand."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from services.support.settings import SupportSettings
 
 
 class Classification(Struct, frozen=True):
-    """None where the ticket does not say."""
+    """A Zammad ticket's severity and kind (None if not given), and the problems found in reading them."""
 
     severity: Severity | None
     kind: TicketKind | None
@@ -21,7 +21,8 @@ class Classification(Struct, frozen=True):
 
 
 def classify(settings: SupportSettings, ticket: ZammadTicket) -> Classification:
-    """A tag such as `severity:down` comes first, then the ticket's own field, then the priority."""
+    """Reads the ticket's severity and kind. A tag such as `severity:down` takes precedence over a custom
+    field, and a custom field over the priority."""
     tagged_severity, severity_tags_are_clear = choose_value(read_tags(ticket.tags, "severity"), SEVERITIES)
     tagged_kind, kind_tags_are_clear = choose_value(read_tags(ticket.tags, "kind"), RANKED_KINDS)
     severity, severity_is_clear = choose_value(_field(ticket, settings.zammad_severity_field), SEVERITIES)
@@ -39,6 +40,6 @@ def classify(settings: SupportSettings, ticket: ZammadTicket) -> Classification:
 
 
 def _field(ticket: ZammadTicket, name: str) -> list[str]:
-    """A field for several choices is a list."""
+    """The values of a custom field of the ticket. A multiple-choice field can have several."""
     given = (ticket.model_extra or {}).get(name)
     return [str(one) for one in (given if isinstance(given, list) else [given]) if one not in (None, "")]

@@ -1,5 +1,5 @@
-"""What can be wrong with Zammad's deliveries. Nobody reads the answers that Zammad gets, so `garant platform
-check` gives the advice."""
+"""The problems that Zammad's deliveries can have, with advice for each. `garant platform check` shows the
+advice, because nobody reads the HTTP responses that Zammad gets."""
 
 from __future__ import annotations
 

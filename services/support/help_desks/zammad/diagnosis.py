@@ -1,5 +1,5 @@
-"""Checks the connection with Zammad for `garant platform check`. Zammad calls us, so what can be tried is the
-settings, and what its deliveries have left in the database."""
+"""Checks the connection with Zammad for `garant platform check`. Garant never calls Zammad, so it can check
+only the settings and the outcomes of past deliveries in the database."""
 
 from __future__ import annotations
 
@@ -19,7 +19,8 @@ _SHORTEST_SECRET = 16
 
 
 def diagnose(settings: SupportSettings, database_url: str = "", clock: Clock = wall_clock) -> list[Diagnosis]:
-    """Nothing where Zammad is not set up. `database_url` is support's, if it can be reached from here."""
+    """Checks the Zammad settings and, given support's `database_url`, the recent deliveries. Returns an empty
+    list if Zammad is not set up."""
     secret = settings.zammad_secret.get_secret_value()
     if not secret:
         text = "Zammad's webhooks are refused: set GARANT_SUPPORT_ZAMMAD_SECRET"

@@ -1,4 +1,4 @@
-"""What Zammad posts: those of its many fields that mean something here."""
+"""Models of the payload of Zammad's webhook, with only the fields that Garant uses."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ Number = Annotated[str, StringConstraints(pattern=r"^[A-Za-z0-9][A-Za-z0-9._-]{0
 
 
 def _instant(given: Any) -> int:
-    """Zammad writes 2020-11-13T14:34:35.282Z; in a custom payload, 2020-11-13 14:34:35 UTC."""
+    """Parse a time into ms: 2020-11-13T14:34:35.282Z, or 2020-11-13 14:34:35 UTC in a custom payload."""
     if not isinstance(given, str) or len(given) > 40:
         raise ValueError("an instant is text such as 2020-11-13T14:34:35.282Z")
     try:
@@ -36,12 +36,12 @@ def _instant(given: Any) -> int:
 
 
 def _name(given: Any) -> Any:
-    """Associations come as an object, or as their name alone."""
+    """Return the name of an associated record, which Zammad sends either as an object or as a plain name."""
     return given.get("name") if isinstance(given, dict) else given
 
 
 def _tags(given: Any) -> Any:
-    """A list, or one text with commas, as a customised payload has it."""
+    """Return the tags as a list. A custom payload sends them as one comma-separated string."""
     if isinstance(given, str):
         return [one.strip() for one in given.split(",")]
     return given
@@ -52,17 +52,17 @@ def _line(given: Any) -> Any:
 
 
 def is_unrendered(given: Any) -> bool:
-    """Whether it is what a custom payload has for a variable that Zammad does not know."""
+    """Whether `given` is a `#{...}` placeholder, which a custom payload has for an unknown variable."""
     return isinstance(given, str) and given.startswith("#{")
 
 
 def _optional(given: Any) -> Any:
-    """A custom payload has an empty text for null."""
+    """Convert an empty string or an unrendered variable to None. A custom payload sends these for null."""
     return None if given == "" or is_unrendered(given) else given
 
 
 def _article(given: Any) -> Any:
-    """Where there is none, a custom payload has one of variables that are not known."""
+    """Return None for a missing article, which a custom payload fills with unrendered variables."""
     return None if not given or (isinstance(given, dict) and is_unrendered(given.get("id"))) else given
 
 
@@ -80,7 +80,7 @@ _MAKING_GOOD = {
 
 
 class _PayloadPart(BaseModel):
-    """A field that is null counts as missing. An installation's own fields stay, to show that they exist."""
+    """The base of the payload's models. A null field counts as missing, but null custom fields are kept."""
 
     @model_validator(mode="before")
     @classmethod
@@ -93,13 +93,13 @@ class _PayloadPart(BaseModel):
 
 
 class ZammadCustomer(_PayloadPart):
-    """Who asks. Zammad knows people without an address."""
+    """The customer of a Zammad ticket. Zammad allows customers without an email address."""
 
     email: str | None = None
 
 
 class ZammadTicket(_PayloadPart):
-    """Zammad's ticket now. `model_extra` has its other fields, also those that the installation added."""
+    """A Zammad ticket's current state. `model_extra` holds its other fields, including custom fields."""
 
     model_config = ConfigDict(extra="allow")
 
@@ -123,13 +123,14 @@ class ZammadTicket(_PayloadPart):
 
     @property
     def has_unreadable_field(self) -> bool:
-        """Whether one of the fields that make good lost deliveries was passed over."""
+        """Whether an unreadable field was ignored, so that lost deliveries cannot be recovered from it."""
         return self._has_unreadable_field
 
     @model_validator(mode="wrap")
     @classmethod
     def _pass_over_unreadable(cls, given: Any, read: ModelWrapValidatorHandler[Self]) -> Self:
-        """The rest of the delivery counts without them, and Zammad would soon give up a refused one."""
+        """Validate a ticket, ignoring unreadable fields that only serve to recover lost deliveries. Refusing
+        the whole delivery would lose it, because Zammad soon gives up."""
         try:
             return read(given)
         except ValidationError as error:
@@ -142,7 +143,7 @@ class ZammadTicket(_PayloadPart):
 
 
 class ZammadArticle(_PayloadPart):
-    """One article. `accounted_time` is in whole units: Zammad cuts what is behind the point."""
+    """A message or note in a Zammad ticket. Zammad truncates `accounted_time` to whole units."""
 
     id: Annotated[int, Field(ge=1, le=2**53)]
     sender: Name = None
@@ -153,7 +154,7 @@ class ZammadArticle(_PayloadPart):
 
 
 class ZammadDelivery(_PayloadPart):
-    """One webhook. A trigger without an article sends none, or an empty one."""
+    """The payload of one webhook call. `article` is None if the trigger sent no article or an empty one."""
 
     ticket: ZammadTicket
     article: Annotated[ZammadArticle | None, BeforeValidator(_article)] = None

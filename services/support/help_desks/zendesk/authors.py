@@ -12,7 +12,7 @@ from services.support.help_desks.zendesk.payload import Audit, AuditEvent, Zende
 
 
 class TicketAuthors:
-    """What a ticket's audits, the oldest first, prove about the people who wrote in it."""
+    """Tells agents from customers among a ticket's authors, using the ticket's audits (oldest first)."""
 
     def __init__(
         self, ticket: ZendeskTicket, audits: list[Audit], users: Mapping[int | None, ZendeskUser]
@@ -33,8 +33,8 @@ class TicketAuthors:
             self._assigned_until[str(ticket.assignee_id)] = ticket.updated_at
 
     def judge(self, id: int | None, at: datetime, comment: AuditEvent | None = None) -> tuple[str, bool]:
-        """The author's side at that time, "agent" or "user", and whether that is certain. Without a
-        `comment`, it is about a message that the conversation log attributes to an end user."""
+        """Returns the author's role at the time `at` ("agent" or "user"), and whether the role is certain.
+        Omit `comment` for a message that the conversation log attributes to an end user."""
         user, until = self._users.get(id), self._assigned_until.get(str(id))
         if (comment and user and user.role != "end-user") or (until and at <= until):
             return "agent", True
