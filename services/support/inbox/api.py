@@ -34,13 +34,12 @@ MessageNumber = Annotated[int, Path(ge=1, le=2**53)]
 
 
 def message_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
-    """The routes about every email."""
     routes = APIRouter(prefix="/messages", tags=["emails"])
 
     @routes.get("", response_model=list[Message])
     def list_all(wanted: Annotated[MessageFilter, Query()]) -> list[Row[Any]]:
-        """Every email that ever came in and matches everything given, the latest first, with what became of
-        it. For the next page give the number of the last one as `before`."""
+        """List the received emails that match all given filters, newest first, with what became of each. For
+        the next page, pass the number of the last email as `before`."""
         with read_transaction(engine) as connection:
             return list_messages(connection, wanted)
 
@@ -55,14 +54,14 @@ def message_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> A
 
     @routes.get("/{message}/attachments/{number}", response_class=Response)
     def download(message: MessageNumber, number: Annotated[int, Path(ge=1, le=1_000)]) -> Response:
-        """One of these files. Nobody has checked it: don't let a browser show it as a page."""
+        """Download an attachment of an email. It is not scanned, so don't let a browser show it as a page."""
         with read_transaction(engine) as connection:
             return download_attachment(read_raw_message(connection, message), number)
 
     @routes.post("/{message}/split", status_code=201)
     def split(message: MessageNumber, body: SplitEmail, response: Response) -> Ticket:
-        """An email that joined a ticket asks for something else, or was added to the wrong one: it gets a
-        ticket of its own, received when the email was."""
+        """Move an email out of its ticket into a new ticket, because it asks for something else or was added
+        to the wrong ticket. The new ticket counts as received when the email was."""
         with write_transaction(engine) as connection:
             ticket, is_new = email_commands.split_email(connection, settings, message, body.severity, clock)
             response.status_code = 201 if is_new else 200
@@ -70,32 +69,31 @@ def message_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> A
 
     @routes.delete("/{message}")
     def erase(message: MessageNumber) -> ErasedMessage:
-        """Erase what an email says and who wrote it; that there was one stays."""
+        """Erase an email's content and sender. The record that an email was received is kept."""
         return ErasedMessage(message=message, left_on_disk=not erase_message(engine, message, clock))
 
     return routes
 
 
 def quarantine_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
-    """The routes about emails that wait for a person."""
     routes = APIRouter(prefix="/quarantine", tags=["quarantine"])
 
     @routes.get("", response_model=list[MessageWithText])
     def list_all(automatic: bool | None = None) -> list[Row[Any]]:
-        """Emails that need a decision by staff, at most 500: first those that people wrote, then automatic
-        ones, each the oldest first. `automatic` asks for one of the two."""
+        """List up to 500 emails that need a decision by staff: first those that people wrote, then automatic
+        ones, each oldest first. Set `automatic` to list only one of these groups."""
         with read_transaction(engine) as connection:
             return list_quarantine(connection, automatic=automatic)
 
     @routes.get("/accounts")
     def list_accounts() -> list[QuarantinedAccount]:
-        """The customers for whom an email of the last 24 hours waits, going by its unverified sender."""
+        """List the customers with a quarantined email from the last 24 hours, by its unverified sender."""
         with read_transaction(engine) as connection:
             return list_quarantined_accounts(connection, clock() - DAY)
 
     @routes.post("/discard")
     def discard_sender(body: DiscardSender) -> DiscardedEmails:
-        """Discard everything in quarantine from this address, and say why. It is kept, and can be released
+        """Discard all quarantined emails from an address, with a reason. They are kept, and can be released
         later."""
         with write_transaction(engine) as connection:
             count = email_commands.discard_sender(connection, body.sender, body.reason, clock)
@@ -103,9 +101,9 @@ def quarantine_routes(engine: Engine, settings: SupportSettings, clock: Clock) -
 
     @routes.post("/{message}/release", status_code=201, response_model=MessageWithText)
     def release(message: MessageNumber, body: ReleaseEmail, response: Response) -> Row[Any]:
-        """Vouch for an email: it opens a ticket, or joins the one that it is about. The time for the first
-        response runs from when our server received the email, not from now. Automatic and discarded emails
-        can be released, too."""
+        """Release an email from quarantine, so that it opens a ticket or joins the ticket that it is about.
+        The time for the first response runs from when our server received the email, not from now. Automatic
+        and discarded emails can be released, too."""
         with write_transaction(engine) as connection:
             _, is_new = email_commands.release_email(
                 connection, settings, message, clock, **body.model_dump()
@@ -115,7 +113,7 @@ def quarantine_routes(engine: Engine, settings: SupportSettings, clock: Clock) -
 
     @routes.post("/{message}/discard", response_model=MessageWithText)
     def discard(message: MessageNumber, body: DiscardEmail) -> Row[Any]:
-        """Say why nobody answers this email. It is kept, not deleted."""
+        """Discard a quarantined email, with a reason. The email is kept, not deleted."""
         with write_transaction(engine) as connection:
             email_commands.discard_email(connection, message, body.reason, clock)
             return get_message(connection, message)

@@ -22,11 +22,11 @@ REACTION = "an emoji reaction"
 
 
 class Decision(Struct, frozen=True):
-    """What becomes of an email: its state, and the reason in words for staff.
+    """What to do with a received email: its state, and the reason in words for staff.
 
-    `ticket` is the one it belongs to (an email with the state "opened" opens its own), `event` what it
-    changes there. `forward`: its text and attachments are sent on to the person who asked. `is_note`: it is
-    internal. `is_repeated`: it was handled before a restore, so staff know it.
+    `ticket` is the existing ticket that the email belongs to, and `event` the change to that ticket.
+    `forward` sends the text and attachments on to the requester. `is_note` marks an internal email.
+    `is_repeated` marks an email that was already handled before a restore, so staff have seen it.
     """
 
     state: MessageState
@@ -41,9 +41,8 @@ class Decision(Struct, frozen=True):
 def classify_email(email: ReceivedEmail, context: EmailContext, settings: SupportSettings) -> Decision:
     """Decide what becomes of the email. Only an authenticated sender can open, join or answer a ticket.
 
-    A machine that is a contact or in a customer's domain can do so, too: monitoring, a customer's own ticket
-    system or a mailing list may report a problem. Bounces, reports and automatic replies never ask for
-    anything.
+    So can a program that is a contact or sends from a customer's domain, because monitoring, a customer's
+    ticket system or a mailing list may report a problem. Bounces, reports and automatic replies never do.
     """
     parsed, authenticated = email.parsed, email.authenticated_domain is not None
     joinable = _joinable_tickets(email, context, settings)
@@ -53,7 +52,7 @@ def classify_email(email: ReceivedEmail, context: EmailContext, settings: Suppor
             "automatic", _kind_of_machine(email), ticket.ticket if ticket and authenticated else None
         )
     if (earlier := context.earlier) is not None:
-        # A forged copy that came first must not swallow the true email. The same bytes are the same copy.
+        # A forged copy that came first must not make the true email a repeat, unless the bytes are identical.
         may_be_forged = earlier.state in ("quarantined", "discarded")
         if not (may_be_forged and authenticated and email.raw_digest != earlier.raw_digest):
             return Decision("repeat", f"a copy of email {earlier.message}", earlier.ticket)
@@ -92,7 +91,7 @@ def classify_email(email: ReceivedEmail, context: EmailContext, settings: Suppor
 
 
 def is_for_outsider(email: ReceivedEmail, settings: SupportSettings) -> bool:
-    """Whether one of our addresses sent it on behalf of somebody outside, as a web form does."""
+    """Whether one of our addresses sent the email on behalf of an outsider, as a web form does."""
     is_ours = is_colleague(email.sender, settings) and email.sender not in settings.staff
     return is_ours and any(
         not is_colleague(one, settings) and not is_our_mailbox(one, settings) for one in email.parsed.reply_to
@@ -100,12 +99,12 @@ def is_for_outsider(email: ReceivedEmail, settings: SupportSettings) -> bool:
 
 
 def _asks_for_nothing(email: ReceivedEmail, context: EmailContext, settings: SupportSettings) -> bool:
-    """Whether it is a bounce, a report, an automatic reply, or written by one of our own services."""
+    """Whether the email is a bounce, a report, an automatic reply, or from one of our own services."""
     parsed, domain = email.parsed, email.authenticated_domain
     if parsed.automatic is None:
         return False
     if parsed.automatic_because == "Return-Path" and parsed.return_path == "":
-        # Bounces have no return path, but neither has what many ticket systems write when something happened.
+        # Bounces have an empty return path, but so do the notifications of many ticket systems.
         return not context.is_from_customer or domain is None
     if parsed.own and domain == domain_of(settings.address):
         return True
@@ -119,8 +118,8 @@ def _kind_of_machine(email: ReceivedEmail) -> str:
 def _joinable_tickets(
     email: ReceivedEmail, context: EmailContext, settings: SupportSettings
 ) -> list[ReferencedTicket]:
-    """The referenced tickets of the sender's account, those that the sender is in, and those that the sender
-    opened without being a contact. A customer's domain gives no access to other people's tickets."""
+    """The referenced tickets that the sender may join: their account's, those they take part in, and those
+    they opened without being a contact. A customer's domain gives no access to other people's tickets."""
 
     def is_joinable(ticket: ReferencedTicket) -> bool:
         if _is_of_account(context, ticket):
@@ -142,8 +141,8 @@ def _is_of_account(context: EmailContext, ticket: ReferencedTicket) -> bool:
 def _find_internal_discussion(
     email: ReceivedEmail, context: EmailContext, settings: SupportSettings
 ) -> ReferencedTicket | None:
-    """The ticket about which somebody who is not the customer writes to our staff: a colleague, or a supplier
-    to whom it was forwarded."""
+    """The ticket that the email discusses internally, or None. An email is internal if it comes from a
+    colleague, or from a supplier to whom the ticket was forwarded, and not from the customer."""
 
     def is_internal(ticket: ReferencedTicket) -> bool:
         if _is_of_account(context, ticket) or (ticket.requester or "").lower() == email.sender:
@@ -181,8 +180,8 @@ def _note(why: str, ticket: ReferencedTicket) -> Decision:
 
 
 def _classify_reaction(email: ReceivedEmail, context: EmailContext, settings: SupportSettings) -> Decision:
-    """A reaction is kept with its ticket, but opens, reopens and answers none. A customer's joins like any
-    email: it may be the "yes" that staff wait for."""
+    """Classify an emoji reaction, which never opens, reopens or answers a ticket. A customer's reaction joins
+    its ticket like any email, because it may be the "yes" that staff are waiting for."""
     if is_staff(email.sender, settings):
         ticket = _first(context.tickets)
     elif (ticket := _find_internal_discussion(email, context, settings)) is None and (
@@ -193,8 +192,8 @@ def _classify_reaction(email: ReceivedEmail, context: EmailContext, settings: Su
 
 
 def _classify_staff_email(email: ReceivedEmail, context: EmailContext, settings: SupportSettings) -> Decision:
-    """An email of our staff is an answer or a note. An answer is forwarded to the requester unless it went to
-    the customer."""
+    """Classify an email from our staff as an answer or an internal note. An answer is forwarded to the
+    requester unless the customer was already a recipient."""
     ticket = _first(context.tickets)
     if ticket is None:
         return Decision("quarantined", "an email by staff that belongs to no ticket")

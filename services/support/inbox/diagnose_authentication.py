@@ -1,4 +1,4 @@
-"""Tells from emails in the mailbox whether the settings find what our mail server verified."""
+"""Checks on emails in the mailbox whether the settings locate our mail server's authentication results."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _SERVER = re.compile(r"\s*([A-Za-z0-9][A-Za-z0-9._-]{0,252})(?:\s+\d+)?\s*;")
 
 
 def diagnose_headers(emails: Sequence[Headers], settings: SupportSettings) -> list[Diagnosis]:
-    """`emails` are the headers of the newest emails in the mailbox."""
+    """Checks whether senders can be verified, given the headers of the newest `emails` in the mailbox."""
     is_microsoft = provider_to_read(settings) == "microsoft"
     found = sum(
         bool(trusted_results(headers, settings)) or (is_microsoft and is_from_own_microsoft_tenant(headers))

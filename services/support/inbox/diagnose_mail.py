@@ -44,9 +44,9 @@ _Check = Callable[[], Iterator[Diagnosis]]
 
 
 def diagnose(settings: SupportSettings) -> list[Diagnosis]:
-    """What the mailbox and the relay say to these settings; nothing where neither is set.
+    """Try the mailbox and the relay with these settings. The result is empty if neither is configured.
 
-    A refresh token is shared with the service through its database, for a provider may replace it.
+    A refresh token is shared with the service through its database, because a provider may replace the token.
     """
     try:
         mailbox, relay = settings.mailbox(), settings.relay()
@@ -67,7 +67,7 @@ def diagnose(settings: SupportSettings) -> list[Diagnosis]:
 
 
 def _run_side_by_side(checks: dict[str, _Check]) -> list[Diagnosis]:
-    """Each check's lines, as far as it gets in time."""
+    """Run the checks in parallel, and return the diagnoses that they produce within the time limit."""
     lines: dict[str, list[Diagnosis]] = {protocol: [] for protocol in checks}
 
     def run(protocol: str) -> None:
@@ -94,7 +94,8 @@ def _check_address(protocol: str) -> str:
 
 @contextlib.contextmanager
 def _service_tokens(tokens: AccessTokens | None, settings: SupportSettings) -> Iterator[AccessTokens | None]:
-    """The tokens as the service gets them. Raises TokenError where trying would do harm or prove nothing."""
+    """Yield the OAuth tokens as the service gets them. Raises TokenError if a refresh token may be single-use
+    and its successor cannot be stored."""
     if tokens is None or not isinstance(tokens.grant, RefreshToken):
         yield tokens
         return
@@ -106,7 +107,8 @@ def _service_tokens(tokens: AccessTokens | None, settings: SupportSettings) -> I
     try:
         if engine is not None and has_table:
             yield keep_refresh_token(tokens, engine)
-        elif settings.mail_provider:  # both keep a refresh token valid when they give a new one
+        # Microsoft and Google keep a refresh token valid when they issue a new one.
+        elif settings.mail_provider:
             yield tokens
         else:
             raise TokenError(
@@ -194,7 +196,8 @@ async def _try_senders(relay: SmtpRelay, settings: SupportSettings) -> list[Diag
 
 
 async def _try_sender(smtp: aiosmtplib.SMTP, sender: str, recipient: str) -> int | None:
-    """The code with which the relay refuses. Postfix judges a sender only once it has a recipient."""
+    """Return the SMTP code with which the relay refuses the sender, or None if it accepts. A recipient is
+    given too, because Postfix checks the sender only then."""
     refusal = None
     try:
         await smtp.mail(sender)
@@ -207,7 +210,7 @@ async def _try_sender(smtp: aiosmtplib.SMTP, sender: str, recipient: str) -> int
 
 
 def _is_mistake(error: Exception, text: str) -> bool:
-    """Whether waiting will not help."""
+    """Whether the error is a configuration mistake, which will not go away by waiting."""
     return isinstance(error, TokenRefused | NotEncrypted) or "is not trusted" in text or "no TLS with" in text
 
 

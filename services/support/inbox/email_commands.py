@@ -73,12 +73,12 @@ def release_email(
     severity: Severity | None = None,
     ticket: str | None = None,
 ) -> tuple[str | None, bool]:
-    """Vouch for an email that opened nothing; returns its ticket and whether that is new.
+    """Release a quarantined, automatic or discarded email. Returns its ticket and whether the ticket is new.
 
-    It joins `ticket`, or else the one that it answers, or else opens one, whose time runs since our server
-    received the email. The other arguments say whose email it is; what is left out is found by the sender's
-    address; for a customer's email that staff forwarded, by the one that it names. Raises NotFound, and
-    InvalidRequest for an email that was handled already or from which nothing follows.
+    The email joins `ticket`, or else the ticket that it answers, or else opens a ticket whose deadlines run
+    from when our server received the email. A missing `contact`, `account` or `subscription` is looked up by
+    the sender's address, or by the original sender's if staff forwarded the email. Raises NotFound, or
+    InvalidRequest if the email was handled already or releasing it would have no effect.
     """
     lock_inbox(connection)
     row = get_message(connection, message)
@@ -122,7 +122,7 @@ def release_email(
 
 
 def _find_automated_thread(connection: Connection, row: Row[Any], account: str) -> Row[Any] | None:
-    """The account's open ticket with the other emails of a machine's thread; `row` is one of `messages`."""
+    """The account's open ticket for the thread of an automated email (a row of `messages`), if any."""
     if row.sender is None:  # it was erased
         return None
     digest = automated_thread_digest(parse_email(read_raw_message(connection, row.message)))
@@ -132,8 +132,8 @@ def _find_automated_thread(connection: Connection, row: Row[Any], account: str) 
 
 
 def discard_email(connection: Connection, message: int, reason: str, clock: Clock) -> None:
-    """Note why nobody answers this email; it is kept. Raises NotFound, and InvalidRequest where it does not
-    wait in quarantine."""
+    """Discard a quarantined email, which is kept with the `reason`. Raises NotFound, or InvalidRequest if the
+    email is not in quarantine."""
     lock_inbox(connection)
     row = get_message(connection, message)
     if row.state == "discarded":
@@ -156,7 +156,7 @@ def discard_sender(connection: Connection, sender: str, reason: str, clock: Cloc
 def _record_decision(
     connection: Connection, which: ColumnElement[bool], clock: Clock, **values: object
 ) -> int:
-    """Store what staff decided about the emails `which`, with when and who; returns how many there are."""
+    """Store a staff decision, its time and its author on the selected emails. Returns their number."""
     decided = update(messages).where(which).values(decided_at=clock(), decided_by=current_author(), **values)
     return connection.execute(decided).rowcount
 
@@ -164,9 +164,9 @@ def _record_decision(
 def split_email(
     connection: Connection, settings: SupportSettings, message: int, severity: Severity | None, clock: Clock
 ) -> tuple[str, bool]:
-    """Make an email that joined a ticket a ticket of its own, received when the email was; returns its id and
-    whether it is new. It is its sender's: staff may have added the email to another customer's ticket. Raises
-    NotFound, and InvalidRequest for an email that joined none."""
+    """Move an email that joined a ticket to a ticket of its own, received when the email was. Returns the
+    ticket's id and whether it is new. The ticket belongs to the sender, since staff may have added the email
+    to another customer's ticket. Raises NotFound, or InvalidRequest if the email has not joined a ticket."""
     lock_inbox(connection)
     row = get_message(connection, message)
     if row.state == "opened" and row.reason == _SPLIT:
@@ -224,8 +224,8 @@ def _open_ticket(
     severity: Severity | None,
     clock: Clock,
 ) -> tuple[str, bool]:
-    """Open a ticket for an email (a row of `messages`); without a severity it is the one that its subject
-    or our address names. If the email had opened one before a restore, it returns there."""
+    """Open a ticket for an email (a row of `messages`), or reuse the one that it opened before a restore.
+    Returns the id and whether the ticket is new. `severity` defaults to the one that the email names."""
     origin = email_origin(row.message)
     if restored := find_restored_ticket(connection, requester.account, row.received_at):
         return complete_ticket(connection, restored, origin, row.subject, requester), False
@@ -255,8 +255,8 @@ def _release_as_authenticated(
     clock: Clock,
     is_by_staff: bool,
 ) -> tuple[str | None, bool]:
-    """Handle the email as if our mail server had vouched for its sender and a person had written it. A
-    customer's domain counts only if the server really did."""
+    """Handle the email as if its sender were authenticated and a person had written it. The sender's domain
+    identifies a customer only if our mail server really did authenticate the sender."""
     email = received = _parse_again(connection, settings, row, clock)
     sender = email.parsed.sender
     if contact is not None:
@@ -266,7 +266,7 @@ def _release_as_authenticated(
         sender = person.addresses[0]
     # Whoever releases a reaction that was already filed as one wants it to count as an email.
     is_reaction = email.parsed.is_reaction and row.state != "automatic"
-    # `reply_unwanted` stays: it may have been a machine all the same, which must not get an automatic answer.
+    # `reply_unwanted` stays: the sender may still be a machine, which must not get an automatic answer.
     email = replace(
         email,
         parsed=replace(email.parsed, sender=sender, automatic=None, is_reaction=is_reaction),
@@ -317,7 +317,8 @@ def _join_ticket(
     if not is_note:
         note_customer_message(connection, ticket.ticket)
     sender = find_by_sender(connection, row.sender or "")
-    contact = sender.contact if sender else None  # not the ticket's: who is erased takes their emails along
+    # Store the sender, not the ticket's contact: erasing a contact also erases their emails.
+    contact = sender.contact if sender else None
     _mark_released(connection, row, row.reason, ticket.ticket, contact, clock, is_note=is_note)
     return str(ticket.ticket)
 

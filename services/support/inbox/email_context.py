@@ -33,17 +33,18 @@ from services.support.tickets.ticket_events import follow_move, get_ticket, lock
 from shared.database import lock_name
 
 _TO_CUSTOMER = re.compile(r"<(?:acknowledgement|uncovered|reply|copy)\.(T-\d+)[.@]")
-"""How the Message-ID of an email to a customer names its ticket. A restored database may lack the email."""
+"""Finds the ticket id in the Message-ID of an email to a customer, which a restored database may lack."""
 
 
 class ReferencedTicket(Struct, frozen=True):
-    """A ticket that an email refers to. `requester` is the address of the person who asked, if known;
-    `customers` are those of all who wrote in it and of the account's contacts, in lower case; `closed_at`
-    (ms) is when it was last closed.
+    """A ticket that a received email refers to.
 
-    `members` and `insiders` are those of `Participants`. The email refers to a note or to a warning of ours
-    (`in_internal_thread`), answers one directly (`answers_note`), or answers an email that is not in it.
-    `answered_subject` is that of the customer's email which it answers directly.
+    `requester` is the address of the person who asked, if known. `customers` are the lower-case addresses of
+    the ticket's writers on the customer's side and of the account's contacts. `closed_at` (ms) is the last
+    closing. For `members` and `insiders`, see `Participants`. `in_internal_thread` is true if the email
+    refers to a note or a warning to staff, and `answers_note` if it answers one directly.
+    `answers_unknown_email` is true if it answers an email outside the ticket. `answered_subject` is the
+    subject of the customer's email that it answers.
     """
 
     ticket: str
@@ -60,14 +61,16 @@ class ReferencedTicket(Struct, frozen=True):
     answers_unknown_email: bool = False
     answered_subject: str = ""
     predates_outage: bool = False
-    """Whether the ticket was closed before an outage of its subscription that lasted when the email came."""
+    """Whether the email came during an outage of the subscription, and the ticket was closed before it."""
 
 
 class EmailContext(Struct, frozen=True):
-    """What an email is classified by. `tickets` are those it refers to, the likeliest first; `earlier` is a
-    copy of it that came in before (a row of `messages`); `opened_lately` is how many tickets the sender's
-    emails opened in the hour before this one was received. `domain_accounts` are the customers that have the
-    domain of an authenticated sender who is not a contact."""
+    """The stored facts that are needed to classify a received email.
+
+    `tickets` are the tickets that it refers to, likeliest first. `earlier` is an earlier copy (a row of
+    `messages`). `opened_lately` counts the tickets that the sender's emails opened in the hour before.
+    `domain_accounts` are the customers with the domain of an authenticated sender who is not a contact.
+    """
 
     contact: Contact | None = None
     tickets: tuple[ReferencedTicket, ...] = ()
@@ -86,7 +89,7 @@ class EmailContext(Struct, frozen=True):
 def read_context(
     connection: Connection, email: ReceivedEmail, settings: SupportSettings | None = None
 ) -> EmailContext:
-    """Look up what is known. The tickets that the email may join stay locked until the transaction ends."""
+    """Look up the facts for classifying an email. Its referenced tickets stay locked until the commit."""
     return EmailContext(
         find_by_sender(connection, email.sender),
         tuple(
@@ -109,8 +112,8 @@ def find_domain_accounts(connection: Connection, email: ReceivedEmail) -> tuple[
 def read_referenced_tickets(
     connection: Connection, parsed: ParsedEmail, settings: SupportSettings | None = None
 ) -> tuple[ReferencedTicket, ...]:
-    """The existing tickets that the email refers to, the likeliest first. They are locked. Without `settings`
-    those of the environment hold."""
+    """Lock and return the existing tickets that the email refers to, likeliest first. `settings` default to
+    the environment's."""
     if repeated := find_repeated_subject(connection, parsed.subject):  # some mail programs drop In-Reply-To
         parsed = replace(parsed, references=(repeated, *parsed.references))
     internal = _find_internal_emails(connection, parsed.references)
@@ -157,7 +160,8 @@ def _predates_outage(connection: Connection, ticket: ReferencedTicket, at: int) 
 
 
 def _find_received_email(connection: Connection, ticket: str, message_id: str) -> Row[Any] | None:
-    """The sender, in lower case, and the subject of an email in the ticket that is no note or answer."""
+    """The lower-case sender and the subject of the ticket's email with this Message-ID, unless it is a note
+    or an answer by staff."""
     c = messages.c
     query: Select[Any] = select(func.lower(c.sender).label("sender"), c.subject).order_by(c.message)
     is_it = (c.ticket == ticket) & (c.message_id == message_id) & c.state.in_(BY_CUSTOMER) & ~c.is_note
@@ -165,7 +169,7 @@ def _find_received_email(connection: Connection, ticket: str, message_id: str) -
 
 
 def _find_internal_emails(connection: Connection, message_ids: tuple[str, ...]) -> dict[str, str]:
-    """Those of the Message-IDs that are of a note or of a warning to staff, each with its ticket."""
+    """Map each Message-ID that belongs to a note or to a warning to staff to its ticket."""
     if not message_ids:
         return {}
     c = messages.c
@@ -201,7 +205,7 @@ def _referenced_ticket(
 
 
 def _earlier_copy(connection: Connection, content_digest: str) -> Row[Any] | None:
-    """The earlier email with this content; of several the one that became something, else the first."""
+    """The first stored email with this content, preferring one that was not quarantined or discarded."""
     c = messages.c
     rows = connection.execute(
         select(messages)

@@ -1,9 +1,8 @@
-"""Ingest an email: one transaction stores it with everything that follows from it, and moves the position
-of its mailbox.
+"""Ingest an email: one transaction stores it with all its effects, and advances its mailbox's position.
 
-It may be a copy of ours or a bounce, or it opens or joins a ticket, or waits for a person. One that comes
-again is recognised by its place in the mailbox and by its content. One that cannot be handled goes into
-quarantine as it is and holds up nobody.
+An email may be a copy of one of ours or a bounce, open or join a ticket, or go into quarantine. A duplicate
+is recognised by its position in the mailbox and by its content. An email that cannot be handled goes into
+quarantine unchanged, so that it does not block other emails.
 """
 
 from __future__ import annotations
@@ -52,7 +51,7 @@ NO_UID = 0
 """The UID of an email that came by SMTP or LMTP and so from no mailbox."""
 _ATTEMPTS = 5
 _CONFLICTS = ("40P01", "40001")
-"""SQLSTATEs of a deadlock or conflict that another transaction won: trying again helps."""
+"""The SQLSTATEs of a deadlock and of a serialization failure, after which a transaction is retried."""
 
 
 def ingest_email(
@@ -60,7 +59,7 @@ def ingest_email(
 ) -> HandledEmail | None:
     """Ingest the email and return what became of it; None if it was ingested before.
 
-    Raises what the database raises where the database itself is in trouble: then nothing was changed.
+    If the database itself fails, its error is raised and nothing has been changed.
     """
     email = parse_received_email(fetched, settings, clock)
     problem = ""
@@ -96,7 +95,7 @@ def _ingest(
     problem: str,
     clock: Clock,
 ) -> tuple[int, HandledEmail] | None:
-    """Returns the number that the email gets, and what became of it."""
+    """Handle and store the email. Returns its number and outcome, or None if it was ingested before."""
     lock_inbox(connection)
     if email.fetched.uid != NO_UID and not advance_position(connection, mailbox, email):
         return None
@@ -116,8 +115,8 @@ def _ingest(
 def _protect_sign_in_links(
     connection: Connection, email: ReceivedEmail, handled: HandledEmail, now: int
 ) -> HandledEmail:
-    """Staff read what comes in, so a sign-in link that it quotes is revoked. A copy or an automatic answer is
-    stored without its content instead: it would come again with every link, and nobody could sign in."""
+    """Revoke the sign-in links that an email quotes, because staff can read it. A copy of our own email or an
+    automatic reply is stored without content instead: it comes with every link, so nobody could sign in."""
     if not (quoted := find_quoted_links(connection, email.fetched.raw, email.parsed.text, now)):
         return handled
     if handled.state in ("sent-by-us", "automatic"):
@@ -131,7 +130,7 @@ def _handle_email(
 ) -> HandledEmail:
     """Decide what becomes of email `number`, and do it, in the caller's transaction."""
     names = email.sender, email.content_digest, *email.parsed.recipients
-    # Only after a restore, which has us read the mailbox again, is an email much older than an erasure.
+    # An email can be much older than an erasure only after a restore, when the mailbox is read again.
     erased = {name for name, at in ERASURES.find(connection, names).items() if at > email.received_at}
     if not erased.isdisjoint(names[:2]):
         return HandledEmail("discarded", ERASED, erased=True)
@@ -226,7 +225,7 @@ def _open_ticket(
 def _handle_bounce(
     connection: Connection, email: ReceivedEmail, bounce: Bounce, clock: Clock
 ) -> HandledEmail | None:
-    """Note that an email of ours did not arrive; None if it is about none of ours and may be anything."""
+    """Record that an email of ours bounced. Returns None if this email is not a bounce after all."""
     bounced = record_bounce(connection, bounce, clock)
     if bounced is not None:
         row = get_email(connection, bounced)

@@ -40,8 +40,9 @@ _MOST_PER_HOUR = 10
 
 
 def can_open_tickets(settings: SupportSettings, profile: Profile, account: str) -> bool:
-    """Whether the portal offers its form. Without a mailbox or with a help desk, staff work in another tool.
-    An installation that was never asked for its time zone is older than the form, and must opt in."""
+    """Whether the portal offers the account its ticket form. By default it needs a mailbox and no help desk,
+    or staff work in another tool. An installation whose profile has no time zone predates the form, and must
+    opt in."""
     is_help_desk = settings.receives_email() and not desks_in_use(settings)
     is_on = (
         (is_help_desk and bool(profile.zone)) if settings.portal_tickets is None else settings.portal_tickets
@@ -62,8 +63,8 @@ def read_active_plans(
 def open_portal_ticket(
     connection: Connection, settings: SupportSettings, account: str, form: OpenOwnTicket, clock: Clock
 ) -> tuple[str, bool]:
-    """Returns the ticket and whether it is new. Raises NotFound without a session of this contact and
-    account, InvalidRequest for a wrong subscription, and Conflict for too many tickets."""
+    """Opens a ticket, and returns its id and whether it is new. Raises NotFound without a session of this
+    contact and account, InvalidRequest for a wrong subscription, and Conflict for too many tickets."""
     lock_inbox(connection)
     c, now = messages.c, clock()
     contact = get_contact(connection, check_session(connection, form.secret, now).contact)

@@ -24,13 +24,13 @@ _LARGE = 4_000_000
 
 
 class ReceivedEmail(Struct, frozen=True):
-    """An email and what is known from its bytes alone.
+    """A received email, with everything that is known from its bytes alone.
 
     `received_at` (ms) is when our own server received it, never what the sender says. `authenticated_domain`
-    is the sender's domain if our server verified it. `addressed_to_us`: our address is in To, not only in Cc.
-    `raw_digest` is that of all bytes, the headers of our server included; `content_digest` is equal for two
-    copies. `compressed` is the email as it was received (zlib). `unreadable` says why nothing can be made of
-    it. `names_severity` is false if `severity` is only the default.
+    is the sender's domain if our server verified it. `addressed_to_us` means that our address is in To, not
+    only in Cc. `raw_digest` covers all bytes, including our server's headers, while `content_digest` is equal
+    for two copies. `compressed` is the raw email (zlib). `unreadable` says why the email cannot be parsed.
+    `names_severity` is false if `severity` is only the default.
     """
 
     fetched: FetchedEmail
@@ -47,7 +47,7 @@ class ReceivedEmail(Struct, frozen=True):
 
     @property
     def sender(self) -> str:
-        """The address in From in lower case, empty where there is not exactly one."""
+        """The From address in lower case, or "" unless there is exactly one."""
         return (self.parsed.sender or "").lower()
 
 

@@ -1,8 +1,8 @@
-"""Decide about an email that a lost database may have handled already.
+"""Decide what to do with an email that may have been handled before the database was lost and restored.
 
-After a restore, the mailbox is read again from the dump's position. What those emails did to tickets has come
-back from Kafka, so they only return to their tickets. If Kafka has no trace of what an email would do now,
-staff decide.
+After a restore, the mailbox is read again from the position in the backup. The effects of those emails on
+tickets have been restored from Kafka, so the emails are only attached to their tickets again. If an email
+would now cause something that Kafka has no trace of, it goes into quarantine for staff to decide.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ _IN_DOUBT = Decision("quarantined", "it was read again after a restore, and may 
 def revise_decision(
     connection: Connection, email: ReceivedEmail, context: EmailContext, decision: Decision
 ) -> Decision:
-    """Returns `decision` without what has happened already."""
+    """Returns `decision` without the effects that the email already had before a restore."""
     at, opens = email.received_at, decision.state == "opened"
     if decision.state in ("opened", "joined", "quarantined", "automatic"):  # staff can split and release
         account = choose_account(context.contact, context.domain_accounts)
-        # Had it reopened a ticket that was closed before it came, Kafka would say so.
+        # If the email had reopened a ticket that was already closed, Kafka would have that event.
         is_in_doubt = not (opens or (isinstance(decision.event, TicketReopened) and decision.event.at == at))
         if ticket := find_restored_ticket(connection, account, at, is_in_doubt=is_in_doubt):
             return Decision("opened", "it returned to its ticket after a restore", ticket, is_repeated=True)
@@ -41,7 +41,8 @@ def revise_decision(
     ):
         return decision
     if at > read_counter(connection, counters, LAST_RESTORED_AT):
-        # These two cause no event. A follow-up's ticket may have been merged, or its sender added, since.
+        # Follow-ups and second answers leave no event in Kafka. And a follow-up's ticket may since have been
+        # merged, or its sender added.
         is_follow_up = opens and any(one.status != "closed" for one in context.tickets)
         is_second_answer = decision.forward and get_ticket(connection, decision.ticket or "").responded_at
         return _IN_DOUBT if is_follow_up or is_second_answer else decision

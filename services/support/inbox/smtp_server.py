@@ -1,7 +1,7 @@
-"""Accept emails from our own mail server by SMTP or LMTP: 250 once an email is committed, 451 while it
-cannot be.
+"""Accept emails from our own mail server by SMTP or LMTP. The answer is 250 once an email is committed, and
+451 while it cannot be stored.
 
-Whoever reaches the port is believed, Authentication-Results and all: it is for our own server only.
+Every client is trusted, including its Authentication-Results, so only our own server may reach the port.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class _Lmtp(LMTP):
 
 
 class _Handler:
-    """Answers the protocol's commands; `mailbox` is the name under which the emails are stored."""
+    """Answers SMTP or LMTP commands. `mailbox` is the name under which the emails are stored."""
 
     def __init__(
         self, engine: Engine, settings: SupportSettings, mailbox: str, clock: Clock, may_ingest: asyncio.Event
@@ -86,8 +86,8 @@ class _Handler:
 
 
 def _received_at(raw: bytes, hops: int, now: int) -> Instant:
-    """When the first of our own servers received the email, by its Received field if that is plausible: the
-    email may have waited in its queue."""
+    """When the first of our servers received the email, according to its Received header, or `now` if that
+    time is implausible. The email may have waited in that server's queue."""
     fields = parse_headers(raw)[0].all("received")
     if len(fields) >= hops:
         try:
@@ -103,8 +103,8 @@ def _received_at(raw: bytes, hops: int, now: int) -> Instant:
 async def start_smtp_servers(
     engine: Engine, settings: SupportSettings, clock: Clock, may_ingest: asyncio.Event
 ) -> list[asyncio.Server]:
-    """Start the servers that the settings ask for, SMTP and LMTP; the caller closes them. Until `may_ingest`
-    is set every email is asked to come later."""
+    """Start the SMTP and LMTP servers that the settings enable. The caller must close them. Until
+    `may_ingest` is set, they answer every email with a temporary failure."""
     loop = asyncio.get_running_loop()
     servers = []
     for kind, name, port in (

@@ -1,7 +1,7 @@
-"""Tell whether an email of our staff is meant for the customer.
+"""Tell whether an email from our staff is meant for the customer.
 
-Passing on an internal remark cannot be undone, and a note can still be sent from the console. So whatever is
-in doubt is a note.
+Forwarding an internal remark cannot be undone, whereas a note can still be sent from the console. So a
+doubtful email is treated as a note.
 """
 
 from __future__ import annotations
@@ -22,18 +22,18 @@ _BY_MAIL_PROGRAM = re.compile(
     r"|respuesta automática|(recall|rückruf|read|gelesen|lu|letto)(?=\s*:))\b",
     re.IGNORECASE,
 )
-"""How the subjects of absence notices, recalls and receipts begin, where no header says what they are."""
+"""Matches the subjects of absence notices, recalls and read receipts that no header identifies."""
 
 
 def went_to_customer(email: ReceivedEmail, ticket: ReferencedTicket) -> bool:
-    """Whether the customer has got the email from its sender."""
+    """Whether the customer was a direct recipient (To, Cc or Bcc) of this email from staff."""
     headers, _ = parse_headers(email.fetched.raw)
     recipients = (*email.parsed.recipients, *parse_addresses(headers, "bcc"))
     return any(one.lower() in ticket.customers for one in recipients)
 
 
 def is_written_by_program(email: ReceivedEmail, ticket: ReferencedTicket) -> bool:
-    """Whether no person wrote it. The headers of a list don't count: our address may be one."""
+    """Whether a program wrote the email. Mailing list headers don't count: our address may be a list."""
     parsed = email.parsed
     if parsed.automatic in ("auto-generated", "bulk") and parsed.automatic_because != "X-Loop":
         return True
@@ -42,7 +42,7 @@ def is_written_by_program(email: ReceivedEmail, ticket: ReferencedTicket) -> boo
 
 
 def find_why_internal(email: ReceivedEmail, ticket: ReferencedTicket, settings: SupportSettings) -> str:
-    """Why an email that did not go to the customer must not be passed on; empty for an answer."""
+    """Why a staff email that did not go to the customer is internal, or "" if it is an answer to forward."""
     parsed = email.parsed
     if is_forward(email.fetched.raw, parsed.subject, parsed.text, ticket.answered_subject or ticket.subject):
         return "it is a forward"

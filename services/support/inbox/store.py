@@ -31,9 +31,9 @@ _TEXT_LENGTH = 200_000
 
 
 class HandledEmail(Struct, frozen=True):
-    """What became of an email, and why; the ticket it belongs to now, and the contact who wrote it. `erased`:
-    it is about somebody who was erased, and its content is not stored. `is_note`: it is internal.
-    `is_repeated`: staff knew it before a restore."""
+    """The outcome of a received email: its state and the reason, its ticket, and the contact who wrote it.
+    `erased` means that the email is about an erased person, so its content is not stored. `is_note` marks an
+    internal email, and `is_repeated` an email that staff had seen before a restore."""
 
     state: MessageState
     reason: str
@@ -76,7 +76,7 @@ def store_message(
         "automatic": parsed.automatic,
         "size": place.size,
         "is_note": handled.is_note,
-        "adds_copies": not handled.is_repeated,  # whom staff had left out is lost
+        "adds_copies": not handled.is_repeated,  # the restore lost whom staff had taken off the copies
         "is_news": not handled.is_repeated,
     }
     if handled.erased:
@@ -89,15 +89,15 @@ def store_message(
 
 
 def read_position(connection: Connection, mailbox: str, uidvalidity: int) -> int:
-    """The highest UID that was read of the mailbox, 0 if none."""
+    """The highest UID that has been read from the mailbox, or 0."""
     c = mailbox_positions.c
     query = select(c.uid).where(c.mailbox == mailbox, c.uidvalidity == uidvalidity)
     return connection.execute(query).scalar_one_or_none() or 0
 
 
 def advance_position(connection: Connection, mailbox: str, email: ReceivedEmail) -> bool:
-    """Note that the mailbox was read up to this email, or that it has left the backlog. Returns False if it
-    was ingested before."""
+    """Move the mailbox's position to this email, or take the email off the backlog. Returns False if the
+    email was ingested before."""
     place = email.fetched
     row = {"mailbox": mailbox, "uidvalidity": place.uidvalidity, "uid": place.uid}
     is_new = upsert(connection, mailbox_positions, row, only_if=mailbox_positions.c.uid < place.uid)
@@ -105,7 +105,7 @@ def advance_position(connection: Connection, mailbox: str, email: ReceivedEmail)
 
 
 def remove_waiting(connection: Connection, mailbox: str, uidvalidity: int, uid: int) -> bool:
-    """Take an email off the backlog. Returns False if it did not wait there."""
+    """Take an email off the backlog. Returns False if it was not waiting there."""
     c = mailbox_backlog.c
     this = (c.mailbox == mailbox) & (c.uidvalidity == uidvalidity) & (c.uid == uid)
     return bool(connection.execute(delete(mailbox_backlog).where(this, c.state == WAITING)).rowcount)
@@ -132,8 +132,8 @@ def list_messages(connection: Connection, wanted: MessageFilter) -> list[Row[Any
 
 
 def list_quarantine(connection: Connection, *, automatic: bool | None = None) -> list[Row[Any]]:
-    """The emails in quarantine, at most 500: what people wrote before what machines did, the oldest first.
-    `automatic` asks for one of the two."""
+    """Up to 500 quarantined emails: first those that people wrote, then automatic ones, each oldest first.
+    `automatic` selects only one of these groups."""
     c = messages.c
     from_machine = c.automatic.is_not(None)
     query = select(messages).where(c.state == "quarantined")

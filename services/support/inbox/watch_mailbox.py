@@ -1,5 +1,4 @@
-"""Watch the support mailbox and ingest every email that arrives. Of several instances one does so at a
-time."""
+"""Watch the support mailbox and ingest every email that arrives. Only one instance watches at a time."""
 
 from __future__ import annotations
 
@@ -31,8 +30,8 @@ async def watch_mailbox(
     state: MailboxState,
     may_ingest: asyncio.Event,
 ) -> None:
-    """Ingest what comes to the mailbox until cancelled, once `may_ingest` is set and this instance is the
-    leader. The mail server may be away. Raises what the database raises."""
+    """Ingest the mailbox's emails until cancelled, once `may_ingest` is set and this instance is the leader.
+    An unreachable mail server is retried. Database errors are raised."""
     mailbox = settings.mailbox()
     if mailbox is None:
         return
@@ -60,11 +59,10 @@ async def watch_mailbox(
 
 
 def mailbox_problems(settings: SupportSettings, state: MailboxState, *, watched: bool) -> list[str]:
-    """What keeps emails from being ingested or believed, for /ready and the log. `watched`: this instance
-    should read the mailbox by now.
+    """List the problems that keep emails from being ingested or authenticated, for /ready and the log.
 
-    While another instance reads it that is no problem: a new one has to be ready before the old one is
-    stopped.
+    `watched` says that this instance should be reading the mailbox by now. It is no problem if another
+    instance reads it instead, because a new instance has to be ready before the old one is stopped.
     """
     problems = []
     if settings.imap_host and watched and not (state.connected or state.elsewhere):

@@ -1,1 +1,1 @@
-"""What is about the installation rather than about support: sign-in, staff, profile, backups and setup."""
+"""Installation-wide features in the support service: sign-in, staff, profile, backups and setup."""

@@ -19,7 +19,7 @@ _T = TypeVar("_T")
 
 PREFIX = "GARANT_SUPPORT_ZENDESK_"
 _PAUSE_S = 0.6
-"""At most 100 requests a minute: the vendor's other programs share the account's limit."""
+"""The pause between requests, which allows 100 a minute. The vendor's other programs share the rate limit."""
 _ATTEMPTS = 3
 _TIMEOUT_S = (5.0, 20.0)
 
@@ -29,7 +29,7 @@ class RecordNotFound(DeskError):
 
 
 class ZendeskClient:
-    """Logs in with OAuth client credentials. Its methods raise DeskError."""
+    """A client of Zendesk's API that logs in with OAuth client credentials. Its methods raise DeskError."""
 
     def __init__(self, settings: SupportSettings, wait: Callable[[float], None]) -> None:
         self._url, self._wait, self._pause_s = settings.zendesk_url, wait, 0.0
@@ -39,12 +39,12 @@ class ZendeskClient:
         )
 
     def read(self, path: str, kind: type[_T], key: str = "", **query: str | int) -> _T:
-        """The answer of a path below /api/v2, or its field `key`."""
+        """Fetches a path below /api/v2, and converts the JSON response, or its field `key`, to `kind`."""
         answer = self._request(path, query)
         return _convert(path, answer.get(key) if key else answer, kind)
 
     def read_pages(self, path: str, kind: type[list[_T]], key: str) -> Iterator[_T]:
-        """All items of a list. The audits of an archived ticket come at once, without `meta`."""
+        """Yields all items of a paged list. An archived ticket's audits come in one page, without `meta`."""
         query: dict[str, str | int] = {"page[size]": 100}
         while True:
             answer = self._request(path, query)

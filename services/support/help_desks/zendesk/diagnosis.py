@@ -20,7 +20,8 @@ _ADVICE = {
 
 
 def diagnose(settings: SupportSettings, database_url: str = "", clock: Clock = wall_clock) -> list[Diagnosis]:
-    """Nothing where Zendesk is not set up. `database_url` is support's, if it can be reached from here."""
+    """Checks the connection with Zendesk and, given support's `database_url`, the last polls. Returns an
+    empty list if Zendesk is not set up."""
 
     def check_polls(connection: Connection) -> list[Diagnosis]:
         return [

@@ -1,4 +1,4 @@
-"""What Zendesk's API answers: those of its many fields that mean something here."""
+"""Models of the responses of Zendesk's API, with only the fields that Garant uses."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ class Via(Struct):
 
     @property
     def relation(self) -> object:
-        """Such as "merge" or "follow_up"."""
+        """How the ticket or change relates to its source, such as "merge" or "follow_up"."""
         return (self.source or {}).get("rel")
 
 
 class ZendeskTicket(Struct):
-    """A ticket now. In the export its status may also be "deleted"."""
+    """A Zendesk ticket's current state. In the incremental export, its status can also be "deleted"."""
 
     id: int
     created_at: ZendeskTime
@@ -51,7 +51,7 @@ class ExportPage(Struct):
 
 
 class AuditEvent(Struct):
-    """A comment or a change of a field. It has a `via` only if that differs from its audit's."""
+    """A comment or a field change within an audit. `via` is set only if it differs from the audit's."""
 
     type: str
     field_name: str | int | None = None
@@ -72,7 +72,7 @@ class Audit(Struct):
 
 
 class ConversationEvent(Struct):
-    """An entry of the conversation log. Audits have messaging only as a transcript."""
+    """An entry of a ticket's conversation log. Audits contain chat messages only as a transcript."""
 
     type: str
     created_at: ZendeskTime
@@ -86,7 +86,7 @@ class ConversationEvent(Struct):
 
 
 class ZendeskUser(Struct):
-    """An end user, an agent or an admin, as of today. `has_assigned_tickets` takes a request of its own."""
+    """A Zendesk end user, agent or admin, as of today. `has_assigned_tickets` needs a separate request."""
 
     id: int
     role: str
@@ -97,8 +97,6 @@ class ZendeskUser(Struct):
 
 
 class ZendeskOrganization(Struct):
-    """A company."""
-
     id: int
     name: str
     external_id: str | None = None

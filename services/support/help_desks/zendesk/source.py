@@ -25,9 +25,10 @@ from services.support.help_desks.zendesk.translation import COMMENTS, identify_t
 from services.support.settings import SupportSettings
 
 _EXPORT_PAUSE_S = 12.0
-"""Half of the ten requests a minute that an account may send to all exports."""
+"""The pause between pages of the export. It uses half of an account's ten export requests a minute."""
 _HEAD_START_S = 300
-"""The export refuses a start within the last minute, and our clock may be ahead."""
+"""How much earlier than needed the export starts. Zendesk refuses a start within the last minute, and our
+clock may be ahead."""
 _USERS_AT_ONCE = 100
 
 
@@ -43,7 +44,7 @@ class Source:
         self._deleted: dict[str, DeskTicket] = {}
 
     def list_changes(self, cursor: str | None, since: int) -> tuple[list[str], str | None, bool]:
-        """See `TicketSource`. Zendesk withholds the last minute, which the cursor brings later."""
+        """Implements `TicketSource.list_changes`. Zendesk holds back the last minute for a later poll."""
         if self._has_more:
             self._wait(_EXPORT_PAUSE_S)
         path = "incremental/tickets/cursor"
@@ -60,7 +61,7 @@ class Source:
         return numbers, page.after_cursor or cursor, self._has_more
 
     def read_ticket(self, number: str) -> DeskTicket | None:
-        """See `TicketSource`. Only the export still knows a deleted ticket."""
+        """Reads a ticket and its history, or returns None. Only the export has deleted tickets."""
         if number in self._deleted:
             return self._deleted[number]
         api, path = self._api, f"tickets/{number}"
@@ -83,7 +84,6 @@ class Source:
         return replace(result, organization=next(map(_translate_organization, found), None))
 
     def list_organizations(self) -> Iterator[DeskOrganization]:
-        """See `TicketSource`."""
         found = self._api.read_pages("organizations", list[ZendeskOrganization], "organizations")
         return map(_translate_organization, found)
 
@@ -105,7 +105,8 @@ class Source:
         }
 
     def _has_assigned_tickets(self, user: int, _updated_at: datetime | None) -> bool:
-        """Agents who leave stay the assignees of their closed tickets. `_updated_at` is for the cache."""
+        """Whether the user is the assignee of any ticket. Agents who leave remain the assignees of their
+        closed tickets. `_updated_at` is only part of the cache key."""
         try:
             related = self._api.read(f"users/{user}/related", dict[str, object], "user_related")
         except RecordNotFound:

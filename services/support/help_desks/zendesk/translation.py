@@ -29,8 +29,8 @@ _SECONDS = re.compile(r"[0-9]{1,7}")
 
 
 class _Message(Struct, frozen=True):
-    """`side` is "user", "agent", or "note" for what an agent wrote without responding. `other_side` is what
-    it could be instead, and is empty if there is no doubt."""
+    """A message in a ticket. `side` is "user", "agent", or "note" for an agent's text that is not a response.
+    `other_side` is the alternative if the side is uncertain, and otherwise empty."""
 
     at: int
     author: str
@@ -39,12 +39,13 @@ class _Message(Struct, frozen=True):
 
 
 def to_ms(moment: datetime) -> int:
-    """Zendesk's time as an instant."""
+    """Converts a datetime to milliseconds since the epoch."""
     return int(moment.timestamp() * 1_000)
 
 
 def identify_ticket(ticket: ZendeskTicket) -> DeskTicket:
-    """The ticket without its history. Each Zendesk account counts from 1, so the id has its time, too."""
+    """Returns a DeskTicket without history. Its id includes the creation time, since every Zendesk account
+    numbers its tickets from 1."""
     return DeskTicket(
         desk="zendesk",
         id=f"{ticket.id}-{to_ms(ticket.created_at)}",
@@ -63,7 +64,7 @@ def translate_ticket(
     users: Mapping[int | None, ZendeskUser],
     time_field: int | None,
 ) -> DeskTicket:
-    """The ticket without its organization. `time_field` is the field with the total time in seconds."""
+    """Builds a DeskTicket, except its organization. `time_field` is the field with the total time (s)."""
     audits = sorted({one.id: one for one in audits}.values(), key=lambda one: (one.created_at, one.id))
     result, created_at = identify_ticket(ticket), to_ms(ticket.created_at)
     handed_over_at, ai_agents = _find_handover(audits)
@@ -103,8 +104,8 @@ def translate_ticket(
 
 
 def _find_handover(audits: list[Audit]) -> tuple[int, set[str]]:
-    """When (ms) an AI agent passed the ticket to people, or else 0, and the AI agent's user ids. Nothing but
-    a hand-over sets a ticket's status back from open to new."""
+    """Returns when (ms) an AI agent handed the ticket over to people (0 if never), and the AI agent's user
+    ids. A handover is recognised by a change of status from open back to new, which nothing else causes."""
     for audit in audits:
         if any((one.previous_value, one.value) == ("open", "new") for one in _changes(audit, "status")):
             before = [one.previous_value for one in _changes(audit, "assignee_id")]
@@ -113,8 +114,8 @@ def _find_handover(audits: list[Audit]) -> tuple[int, set[str]]:
 
 
 def _split_messages(messages: list[_Message], start: int) -> tuple[list[int], list[int]]:
-    """When the customer wrote, and when agents responded after that, the oldest first (ms). What the
-    customer wrote to a bot before `start` counts as written at `start`."""
+    """Returns two sorted lists of times (ms): the customer's messages, and the agents' responses since the
+    first of them. A message that the customer wrote to a bot before `start` counts as written at `start`."""
     asked = sorted(max(one.at, start) for one in messages if one.side == "user")
     return asked, sorted(one.at for one in messages if one.side == "agent" and asked and one.at >= asked[0])
 
@@ -145,14 +146,15 @@ def _list_messages(
         if one.type != "Messaging::ConversationMessage" or kind in ("bot", "system", "business"):
             continue
         side, is_certain = "agent" if kind == "agent" else "user", kind == "agent"
-        if kind in ("user", "end-user"):  # the first is documented, the second reported from real accounts
+        # Zendesk documents "user", but real accounts are reported to send "end-user".
+        if kind in ("user", "end-user"):
             side, is_certain = authors.judge(one.author_id, one.created_at)
         other = "user" if side == "agent" else "agent"
         yield _Message(to_ms(one.created_at), str(one.author_id), side, "" if is_certain else other)
 
 
 def _list_states(ticket: ZendeskTicket, audits: list[Audit]) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Status, priority and tags after each update, and now if the ticket is newer than its audits."""
+    """Yields the time (ms) and the status, priority and tags after each audit, then any newer state."""
     now = {"status": ticket.status, "priority": ticket.priority, "tags": ticket.tags}
     changes = [(audit, name, event) for audit in audits for name in now for event in _changes(audit, name)]
     fields = now | {name: event.previous_value for _, name, event in reversed(changes)}

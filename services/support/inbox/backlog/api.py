@@ -18,7 +18,6 @@ from shared.requests.support.inbox import ImportEmails
 
 
 def backlog_routes(engine: Engine, settings: SupportSettings) -> APIRouter:
-    """The routes."""
     routes, c = APIRouter(prefix="/skipped-emails", tags=["emails"]), mailbox_backlog.c
     skipped = (c.mailbox == mailbox_name(settings)) & (c.state != WAITING)
 

@@ -1,5 +1,5 @@
-"""Choose the emails of a folder that are ingested: all that came since it was connected, and of the earlier
-ones those that still wait for an answer, or that staff ask for. Nothing in the folder is changed."""
+"""Choose which emails of an IMAP folder are ingested: all that arrived after it was connected, and earlier
+ones that still wait for an answer or that staff ask for. Nothing in the folder is changed."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ _LAST_EMAILS = 50
 
 
 def mailbox_name(settings: SupportSettings) -> str:
-    """What the database calls the folder that is read."""
+    """The name under which the database stores the configured IMAP folder: "user@host/folder"."""
     return f"{settings.imap_user or settings.address}@{settings.imap_host}/{settings.imap_folder}"[:300]
 
 
 def find_skip_reason(entry: FolderEntry, connected_at: int, settings: SupportSettings) -> SkipReason | None:
-    """Why an email that came before `connected_at` (ms) opens nothing; None if it is ingested."""
+    """Why an email that came before `connected_at` (ms) is skipped, or None if it is ingested."""
     if not settings.imap_skip_backlog:
         return None
     if entry.is_answered:
@@ -47,9 +47,9 @@ def find_skip_reason(entry: FolderEntry, connected_at: int, settings: SupportSet
 def choose_emails(
     engine: Engine, settings: SupportSettings, clock: Clock, folder: ImapFolder, uidvalidity: int
 ) -> Iterator[FolderEntry]:
-    """The emails to ingest now, the backlog first. Each must be ingested before the next is asked for.
+    """Yield the emails to ingest now, the backlog first. Ingest each email before asking for the next.
 
-    Raises what the session and the database raise.
+    Errors of the IMAP session and of the database are raised.
     """
     name = mailbox_name(settings)
     with read_transaction(engine) as connection:
@@ -90,8 +90,8 @@ def _waiting_emails(engine: Engine, name: str, folder: ImapFolder, uidvalidity: 
 def _record_connection(
     engine: Engine, settings: SupportSettings, clock: Clock, folder: ImapFolder, uidvalidity: int
 ) -> Row[Any]:
-    """Decide about every email of a folder that is opened for the first time, or has new UIDs. It is one
-    transaction: neither a crash nor somebody who reads an email meanwhile changes what was decided."""
+    """Decide which emails to skip in a folder that is new or has new UIDs, and return its row. It is one
+    transaction, so neither a crash nor somebody who reads an email meanwhile changes the decision."""
     name, now = mailbox_name(settings), clock()
     with read_transaction(engine) as connection:
         position = read_position(connection, name, uidvalidity)
@@ -108,7 +108,7 @@ def _record_connection(
         upsert(connection, mailbox_connections, row | {"last_uid": entries[-1].uid if entries else position})
         c = mailbox_backlog.c
         connection.execute(delete(mailbox_backlog).where(c.mailbox == name, c.uidvalidity != uidvalidity))
-        if not position:  # else it was read before connections were recorded, and we simply go on
+        if not position:  # otherwise a release that recorded no connections has read it: just continue
             states: list[tuple[FolderEntry, str]] = []
             for entry in entries:
                 # IMAP has whole seconds.
@@ -127,7 +127,8 @@ def _read_connection(connection: Connection, name: str) -> Row[Any] | None:
 
 
 def _find_connected_at(connection: Connection, name: str) -> int | None:
-    """When the folder was first read, also by a version that did not record it."""
+    """When the folder was first read (ms), or None. For a release that did not record this, it is the time at
+    which the first email was ingested."""
     if (known := _read_connection(connection, name)) is not None:
         return int(known.connected_at)
     c = messages.c
@@ -136,8 +137,8 @@ def _find_connected_at(connection: Connection, name: str) -> int | None:
 
 
 def _find_under_other_name(connection: Connection, entries: Sequence[FolderEntry]) -> int | None:
-    """When a folder was first read that now has another host, user or name. It is recognised by one of the
-    last emails that were ingested from it."""
+    """When the folder was first read under another host, user or name, or None. The folder is recognised by
+    one of the last emails that were ingested from it."""
     c, present = messages.c, {(entry.received_at, entry.size) for entry in entries}
     from_a_folder = c.mailbox.in_(select(mailbox_positions.c.mailbox))
     last = select(c.mailbox, c.received_at, c.size).where(from_a_folder).order_by(c.message.desc())
@@ -150,18 +151,20 @@ def _find_under_other_name(connection: Connection, entries: Sequence[FolderEntry
 def _find_before_upgrade(
     connection: Connection, settings: SupportSettings, entries: Sequence[FolderEntry], now: int
 ) -> int | None:
-    """When the first email came to a folder that an earlier version may have read while it was empty: it
-    holds nothing old, and nothing from before that version's first start. Only one folder can be that."""
+    """When the folder's first email arrived, if an earlier release may have watched the folder while it was
+    empty, and otherwise None. Such a folder has no old emails, and none from before that release first ran.
+    Only one folder can qualify."""
     c = mailbox_connections.c
     started = connection.scalar(delete(mailbox_connections).where(c.mailbox == "").returning(c.connected_at))
-    if started is None or not entries or settings.imap_login() != "password":  # it knew no other login
+    # That release could log in only with a password.
+    if started is None or not entries or settings.imap_login() != "password":
         return None
     first = min(entry.received_at for entry in entries)
     return first if first >= max(started - 1_000, now - settings.imap_backlog_days * DAY) else None
 
 
 def _read_waiting_times(connection: Connection, name: str) -> set[int]:
-    """When the waiting emails were received: that is what they keep when they get new UIDs."""
+    """The times of receipt of the waiting emails. These times identify the emails when their UIDs change."""
     c = mailbox_backlog.c
     times = select(c.received_at).where(c.mailbox == name)
     return set(connection.scalars(times.where(c.state == WAITING).except_(times.where(c.state != WAITING))))
@@ -170,7 +173,7 @@ def _read_waiting_times(connection: Connection, name: str) -> set[int]:
 def _add_to_backlog(
     connection: Connection, name: str, uidvalidity: int, states: Sequence[tuple[FolderEntry, str]]
 ) -> None:
-    """Store what becomes of these emails, which are in order of UID, and move the position past them."""
+    """Store the backlog state of the emails (in order of UID), and move the position past them."""
     folder, position = (
         {"mailbox": name, "uidvalidity": uidvalidity},
         read_position(connection, name, uidvalidity),

@@ -1,7 +1,7 @@
-"""The one review after a restore, of whichever database. Its state is in the counters "restore.*".
+"""The review by staff after any service's database was restored. Its state is in the counters "restore.*".
 
-While it is open, the bulk emails from before the restore wait. If support's own database was restored, people
-who were removed since the dump are back, so sign-in links wait too.
+While the review is open, bulk emails from before the restore are held back. If support's own database was
+restored, people who were removed since the backup are back, so sign-in links are paused too.
 """
 
 from __future__ import annotations
@@ -35,9 +35,10 @@ from shared.restore.notes import note_restored
 
 BACKED_UP_AT, _CHANGED_AT = "backed_up_at", "restore.changed_at"
 DUMPED_AT = "restore.dumped_at"
-"""Counters that hold instants. Only `garant restore` sets the last one, which pauses customers' links."""
+"""The counter that holds the time of the restored backup. Only `garant restore` sets it. While it is set,
+customers get no sign-in links."""
 _DATABASE = "restore.database."
-"""Followed by the service of a restored database. The counter is 1 if Kafka is known to be intact, else 0."""
+"""The prefix of each restored database's counter, which is 1 if Kafka is known to be intact, else 0."""
 
 
 def start_review(connection: Connection, now: int) -> None:
@@ -66,8 +67,8 @@ def add_to_review(connection: Connection, report: RestoreReport) -> None:
 
 
 def end_review(connection: Connection, *, discard_news: bool) -> None:
-    """Lets the waiting emails go, except news that their recipient has had a later email about. With
-    `discard_news`, no email about incidents and maintenance goes."""
+    """Ends the review and releases the held emails, except status news that a later email has superseded.
+    With `discard_news`, all held emails about incidents and maintenance are cancelled."""
     c, later = outgoing_emails.c, outgoing_emails.alias().c
     is_same = (later.incident == c.incident) | (later.purpose.in_(AUTOMATIC) & c.purpose.in_(AUTOMATIC))
     is_later = later.recipient == c.recipient, is_same, later.created_at > c.created_at
@@ -81,7 +82,8 @@ def end_review(connection: Connection, *, discard_news: bool) -> None:
 
 
 def are_links_paused(connection: Connection, *, for_staff: bool = False) -> bool:
-    """Staff wait after every restore of support, or a removed admin could return and confirm the review."""
+    """Whether sign-in links are paused until a restore is reviewed. Staff links pause after every restore of
+    support's database, or a removed admin could return and confirm the review."""
     return bool(read_counter(connection, counters, RESTORED_AT if for_staff else DUMPED_AT))
 
 
@@ -96,14 +98,13 @@ def is_review_open(connection: Connection) -> bool:
 
 
 def note_for_review(connection: Connection, action: str, now: int, **ids: str) -> None:
-    """Adds to the activity log while support's database is under review, once for each object."""
+    """Logs `action` in the activity log, once for each object, if support's database is under review."""
     if restored_at := read_counter(connection, counters, RESTORED_AT):
         row = activity_row(f"{restored_at} {action} {ids}", 0, max(now, restored_at), action, ids)
         insert_missing(connection, activity, [row])
 
 
 def read_review(connection: Connection) -> RestoreReview | None:
-    """The open review, if any."""
     if not is_review_open(connection):
         return None
     rows = connection.execute(select(counters).where(counters.c.name.startswith("restore.")))

@@ -28,7 +28,7 @@ def profile_routes(engine: Engine, clock: Clock = wall_clock) -> APIRouter:
 
     @routes.get("/brand")
     def show_brand() -> Brand:
-        """What pages, emails and PDFs show of it, with the logo itself."""
+        """Your company's brand as pages, emails and PDFs show it, including the logo's image."""
         with read_transaction(engine) as connection:
             return read_brand(connection)
 
@@ -40,7 +40,7 @@ def profile_routes(engine: Engine, clock: Clock = wall_clock) -> APIRouter:
 
     @routes.patch("")
     def update(body: ProfileChange) -> Profile:
-        """Change some fields. The other services follow without a restart."""
+        """Change some fields of the profile. The other services pick up the change without a restart."""
         changes = body.model_dump(exclude_unset=True, exclude={"logo_file"})
         if "logo_file" in body.model_fields_set:
             from services.support.installation.profile.logo import encode_logo  # Pillow takes memory

@@ -13,14 +13,14 @@ from services.support.installation.profile.svg_drawing import draw_svg
 
 _SIZE = (640, 144)
 _BEFORE_XML = b"\xef\xbb\xbf\xfe\xff\0 \t\r\n"
-"""Byte order marks and white space."""
+"""The bytes that may precede an SVG's first "<": byte order marks and white space."""
 _LIMITS = f"{MAX_LOGO_BYTES // 10**6} MB and {MAX_LOGO_PIXELS // 10**6} megapixels"
 _ADVICE = f"use a PNG, JPEG, WebP or SVG of at most {_LIMITS}"
 
 
 def encode_logo(upload: bytes) -> bytes:
-    """The logo on a background of its own, so that it shows on light and dark pages alike. Raises
-    InvalidRequest."""
+    """Converts an uploaded logo to a PNG with an opaque background, so that it is visible on light and dark
+    pages. Raises InvalidRequest."""
     if len(upload) <= MAX_LOGO_BYTES and upload.lstrip(_BEFORE_XML).startswith(b"<"):
         upload = draw_svg(upload)
     try:

@@ -24,7 +24,7 @@ def update_profile(connection: Connection, changes: Mapping[str, str]) -> None:
 
 
 def apply_profile(connection: Connection, settings: SupportSettings) -> SupportSettings:
-    """The settings with the profile's names and language in place of the variables'."""
+    """Returns the settings with the names and languages overridden by the vendor's profile."""
     brand = read_brand(connection)
     is_unnamed = "sender_name" not in settings.model_fields_set
     values = {

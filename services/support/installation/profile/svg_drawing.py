@@ -31,7 +31,7 @@ _OUTLINES = "has text that cannot be drawn; convert the text to outlines, or exp
 
 
 def draw_svg(svg: bytes) -> bytes:
-    """The picture on a transparent background. Raises InvalidRequest."""
+    """Renders an SVG as a PNG with a transparent background. Raises InvalidRequest."""
     command = [sys.executable, "-P", "-m", __name__]
     environment = os.environ | {
         "RAYON_NUM_THREADS": "1"
@@ -48,8 +48,8 @@ def draw_svg(svg: bytes) -> bytes:
 
 
 def _draw(svg: bytes) -> bytes | str:
-    """The picture, or the reason why there is none. Typst's root is the folder of the fonts, so that
-    it could read nothing else."""
+    """Returns the PNG, or a string that says why the SVG cannot be drawn. Typst's root is the font folder, so
+    that Typst can read no other file."""
     import typst
 
     fonts = typst.Fonts(include_system_fonts=False, font_paths=[_FONTS])
@@ -72,7 +72,7 @@ def _draw(svg: bytes) -> bytes | str:
 
 
 def _find_omission(root: ElementTree.Element) -> str:
-    """What Typst would leave out of the picture without an error; "" if nothing."""
+    """Why the SVG must be refused because Typst would silently omit a part of it, or "" if it would not."""
     for element in root.iter():
         tag = element.tag.rpartition("}")[2]
         if tag in ("foreignObject", "flowRoot") and "".join(element.itertext()).strip():

@@ -16,7 +16,6 @@ from shared.web.paging import PAGED, CutPage
 
 
 def rejection_routes(engine: Engine, clock: Clock) -> APIRouter:
-    """The routes."""
     routes = APIRouter(tags=["rejections"])
 
     @routes.get("/rejections", responses=PAGED)
@@ -29,8 +28,8 @@ def rejection_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.post("/rejections/resolve")
     def resolve(body: RejectionNumbers) -> list[Rejection]:
-        """Note that these were dealt with: they leave the console's Today and no longer alert. The events
-        stay without effect. Repeating it changes nothing."""
+        """Mark rejections as resolved, so that they leave the console's Today page and stop alerting. The
+        events still have no effect. Repeating the request changes nothing."""
         with write_transaction(engine) as connection:
             return resolve_rejections(connection, body.rejections, clock())
 

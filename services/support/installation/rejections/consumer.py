@@ -1,7 +1,7 @@
 """Follows `sla.rejected` and `dead.letters`, and stores each event that they report once.
 
-Every instance reads both, without a consumer group: they are small, and storing twice changes nothing. No
-trouble with them ends the service, since tickets and emails do not depend on them. A gauge tells of it.
+Every instance reads both, without a consumer group: they are small, and storing twice changes nothing. A
+failure to read shows in a gauge but never stops the service, since tickets and emails are not affected.
 """
 
 from __future__ import annotations
@@ -36,13 +36,13 @@ log = structlog.get_logger()
 _CLIENT = "garant-support-rejections"
 _RETRY_S = 5.0
 _LOOKUP_WAIT_MS = 20
-"""What is looked up is there already, and other requests would wait behind a longer fetch."""
+"""The fetch wait of journal lookups. The entries exist already, and a longer wait would delay others."""
 _NEAR = 1_000
-"""Journal entries that are closer together are read in one go."""
+"""Journal entries whose offsets differ by less than this are read in one range."""
 
 
 async def follow_rejections(connection: KafkaConnection, engine: Engine, clock: Clock) -> None:
-    """Runs until it is cancelled. Raises the errors of the database."""
+    """Stores the rejections that Kafka reports until the task is cancelled. Database errors are raised."""
     await connection.connected.wait()
     kafka, read_at = connection.kafka, clock()
     reconnector = Reconnector(
@@ -88,8 +88,8 @@ def _identify(record: KafkaRecord) -> LastRecord:
 
 
 async def _find_start(reader: TopicReader, partition: TopicPartition, last: LastRecord | None) -> int:
-    """The offset behind the record that was stored last. Where the topic does not have that record, Kafka was
-    restored or replaced, and it is read from its beginning."""
+    """The offset after the last stored record. If the topic does not have that record, Kafka was restored or
+    replaced, and the topic's first offset is returned."""
     first, end = await _read_bounds(reader, partition)
     if last is not None and first <= last.offset < end:
         there = [_identify(one) async for one in reader.read_range(partition, last.offset, last.offset + 1)]
@@ -106,7 +106,8 @@ async def _read_bounds(reader: TopicReader, partition: TopicPartition) -> tuple[
 
 def _read_dead_letter(record: KafkaRecord) -> NewRejection:
     source = Source(DEAD_LETTERS.name, record.partition, record.offset)
-    with suppress(ValueError):  # it was not written by a service, and is its own source
+    # Without valid origin headers, no service wrote the record, so it is its own source.
+    with suppress(ValueError):
         if (origin := origin_of(record.headers)) is not None and origin.stream.isprintable():
             source = Source(origin.stream, origin.partition, origin.offset)
     reason = dict(record.headers).get(DEAD_LETTER_REASON) or b"no reason was given"
@@ -119,7 +120,7 @@ def _unreadable(record: KafkaRecord, source: Source, reason: str) -> NewRejectio
 
 
 async def _read_rejected(kafka: KafkaSettings, records: Iterable[KafkaRecord]) -> list[NewRejection]:
-    """An EventRejected has only the reason and a position. What was rejected, and when, is in the journal."""
+    """Turns `sla.rejected` records into rejections, looking up each event and its time in the journal."""
     found: list[NewRejection] = []
     reports: list[tuple[EventRejected, KafkaRecord]] = []
     for record in records:
@@ -144,7 +145,7 @@ async def _read_rejected(kafka: KafkaSettings, records: Iterable[KafkaRecord]) -
 async def _read_entries(
     kafka: KafkaSettings, wanted: set[tuple[int, int]]
 ) -> dict[tuple[int, int], JournalEntry]:
-    """The journal's entries at these partitions and offsets, as far as it has them."""
+    """Reads the journal's entries at these partitions and offsets. Missing entries are left out."""
     entries = {}
     async with follow_partitions(kafka, _CLIENT, fetch_max_wait_ms=_LOOKUP_WAIT_MS) as reader:
         for number in {number for number, _ in wanted if 0 <= number < kafka.partitions(JOURNAL)}:

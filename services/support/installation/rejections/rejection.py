@@ -1,4 +1,4 @@
-"""What staff are told about an event that had no effect, from a record of `sla.rejected` or `dead.letters`.
+"""Describes a rejected or unreadable event for staff, from a record of `sla.rejected` or `dead.letters`.
 
 One event is reported many times: by every journal partition if it concerns all accounts, by every service
 that cannot read it, and again after a crash. All its reports have the same `digest`.
@@ -18,13 +18,13 @@ from garant.events import Source
 from garant.events.codec import compact, type_of
 
 _IDS = ("type", "account", "subscription", "ticket", "target", "version")
-"""All that is kept of an event. The rest of a foreign record may be personal data."""
+"""The only fields of an event that are stored. The rest of another program's record may be personal data."""
 _ID_LENGTH, _REASON_LENGTH = 200, 1_000
 _UNSTORABLE = re.compile("[\x00\ud800-\udfff]")
 
 
 class NewRejection(Struct, frozen=True):
-    """`at` is when it was rejected (ms). `source` is None for an event that was imported into the journal."""
+    """A rejection to store, made `at` an instant (ms). `source` is None for an imported journal event."""
 
     digest: str
     kind: RejectionKind
@@ -37,13 +37,13 @@ class NewRejection(Struct, frozen=True):
 def describe_rejection(
     kind: RejectionKind, event: bytes, source: Source | None, reason: str, at: int
 ) -> NewRejection:
-    """The rejection of `event`, which may be any bytes."""
+    """Builds the rejection to store for `event`, which may be any bytes."""
     fields: dict[str, Any] = {}
     if type_of(event) is not None:
         event = compact(event)  # as the journal has it
         fields = msgspec.json.decode(event)
     position = at if source is None else (source.topic, source.partition, source.offset)
-    # With the bytes, because a Kafka that was restored gives the same offset to another event.
+    # The digest includes the bytes, because a restored Kafka can give the same offset to another event.
     digest = sha256(msgspec.json.encode(position) + event).hexdigest()
     ids = {
         name: _storable(value, _ID_LENGTH) if isinstance(value := fields.get(name), str) and value else None

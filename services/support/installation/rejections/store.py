@@ -32,7 +32,7 @@ def read_last_records(engine: Engine) -> dict[str, LastRecord]:
 def store_rejections(
     engine: Engine, found: Iterable[NewRejection], last_records: Mapping[str, LastRecord]
 ) -> None:
-    """Stores those that are new, and how far each topic was read. One that was resolved stays so."""
+    """Stores the new rejections, and how far each topic was read. A resolved rejection stays resolved."""
     first_reports: dict[str, NewRejection] = {}
     for one in sorted(found, key=lambda one: one.at):
         first_reports.setdefault(one.digest, one)
@@ -68,8 +68,8 @@ def list_rejections(
 
 
 def resolve_rejections(connection: Connection, numbers: Sequence[int], now: int) -> list[Rejection]:
-    """Notes that somebody has dealt with them, unless somebody had before. Raises NotFound, and then resolves
-    none."""
+    """Marks the rejections as resolved, unless they are already, and returns them. If a number is unknown,
+    raises NotFound and resolves none."""
     c, chosen = rejections.c, rejections.c.rejection.in_(numbers)
     if unknown := set(numbers) - set(connection.scalars(select(c.rejection).where(chosen))):
         raise NotFound(

@@ -23,12 +23,11 @@ from shared.runtime.demonstration import DEMO_MAIL_DOMAIN
 
 
 def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
-    """The routes."""
     routes = APIRouter(tags=["work list"])
 
     @routes.get("/setup")
     def show() -> SetupResponse:
-        """How emails come and go, and which steps of the setup were skipped."""
+        """How sending and receiving email are set up, and which steps of the setup were skipped."""
         with read_transaction(engine) as connection:
             skipped = sorted(connection.execute(select(skipped_steps.c.step)).scalars())
             terms = accepted_terms(connection)
@@ -63,7 +62,7 @@ def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> API
 
     @routes.put("/setup/skipped/{step}", status_code=204, response_class=Response)
     def skip(step: SkippableStep) -> None:
-        """Take a step off everybody's Today. It changes nothing else."""
+        """Hide a setup step from the console's Today page for everybody. Nothing else changes."""
         with write_transaction(engine) as connection:
             insert_missing(connection, skipped_steps, [{"step": step, "skipped_at": clock()}])
 

@@ -29,7 +29,7 @@ _Step = Callable[[Connection], object]
 
 
 def send_afterwards(afterwards: BackgroundTasks, engine: Engine, is_due: _Step, send: _Step) -> None:
-    """Sends a link a moment after the answer, if one is due."""
+    """Runs `send` shortly after the HTTP response, if `is_due` says that a sign-in link should be sent."""
 
     def send_if_due() -> None:
         try:
@@ -41,18 +41,17 @@ def send_afterwards(afterwards: BackgroundTasks, engine: Engine, is_due: _Step, 
         except SQLAlchemyError as error:  # its message may quote the email
             log.error("support.sign_in.link_failed", kind=type(error).__name__)
 
-    # Work that began at once would slow the answer on its way, and so give a known address away.
+    # Starting at once would slow down the response, and so reveal that the address is known.
     afterwards.add_task(asyncio.sleep, (100 + secrets.randbelow(300)) / 1_000)
     afterwards.add_task(send_if_due)
 
 
 def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
-    """The routes, for `add_portal_routes`."""
     routes = APIRouter(tags=["portal"])
 
     @routes.get("/vendor")
     def show_vendor() -> Vendor:
-        """What the portal's pages say of the vendor."""
+        """The vendor's name, address, brand and features, for the portal's pages."""
         with read_transaction(engine) as connection:
             brand, zone = read_brand(connection), local_zone(connection, settings)
             name, paused = brand.company or settings.vendor, are_links_paused(connection)
@@ -69,8 +68,8 @@ def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> A
 
     @routes.post("/sign-in-links", status_code=202, response_class=Response)
     def request_link(body: LinkRequest, afterwards: BackgroundTasks) -> None:
-        """Email a sign-in link if the address is a contact's. It is looked up after the answer, so neither
-        the answer nor its time says whether it is."""
+        """Email a sign-in link if the address belongs to a contact. The address is looked up after the
+        response, so neither the response nor its timing reveals whether the address is known."""
         if not settings.portal_url:
             raise Conflict("Set GARANT_SUPPORT_PORTAL_URL to the address at which customers find the portal.")
         address = body.address.lower()
@@ -83,13 +82,13 @@ def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> A
 
     @routes.post("/sessions", status_code=201)
     def start_session(body: Secret) -> NewSession:
-        """Exchange the secret of a link for that of a session, once."""
+        """Exchange a sign-in link's secret for a session's secret. Each link works once."""
         with write_transaction(engine) as connection:
             return portal_access.start_session(connection, body.secret, clock())
 
     @routes.post("/sessions/check")
     def check_session(body: Secret) -> SignedInContact:
-        """Whose a session is; 404 once it has ended."""
+        """Return the contact who owns a session, or 404 if the session has ended."""
         with read_transaction(engine) as connection:
             return portal_access.check_session(connection, body.secret, clock())
 

@@ -25,12 +25,12 @@ from services.support.tables import outgoing_emails, sign_in_links, staff_links
 
 LINK_MS = HOUR
 _GOOD_MS = LINK_MS - 10 * MINUTE
-"""Until this age a link leaves enough time to use it."""
+"""The age up to which a link counts as good, meaning that there is still enough time to use it."""
 _PAUSE_MS = MINUTE
 _UNUSED_A_DAY = 3
-"""After so many unused links in a day, an address gets another only when it has no good one."""
+"""After this many unused links in a day, an address gets another only once its last is nearly expired."""
 _UNUSED_IN_ALL = 200
-"""While so many good links are unused, that goes for every address."""
+"""While this many good links are unused in all, no address that has a good link gets another."""
 _SEARCHED_BYTES = 2_000_000
 
 _TABLES = (sign_in_links, staff_links)
@@ -42,7 +42,7 @@ def digest_of(text: str) -> str:
 
 
 def is_link_due(connection: Connection, table: Table, its_links: ColumnElement[bool], now: int) -> bool:
-    """Whether a request gets a link. `its_links` selects the earlier links that the requester could use."""
+    """Whether to send a new link. `its_links` selects the earlier links that the requester could use."""
     if are_links_paused(connection, for_staff=table is staff_links):
         return False
     c = table.c
@@ -70,7 +70,7 @@ def email_link(
     link = make_link(connection, table, row, settings.console_url if is_staff else settings.portal_url, now)
     values = {"name": to.name, "vendor": apply_profile(connection, settings).vendor, "link": link}
     rendered = render_email("staff-link" if is_staff else PURPOSE, to.language, values, longest_value=1_000)
-    # Without the account, a bounce is not on the work list, which strangers could fill otherwise.
+    # The email has no account, which keeps its bounce off the work list. Otherwise strangers could fill it.
     email = write_email(settings, PURPOSE, key, to, rendered, now)
     queue_email(connection, f"{PURPOSE}/{key}", PURPOSE, email, contact=to.contact)
 
@@ -85,7 +85,7 @@ def make_link(connection: Connection, table: Table, row: dict[str, str], site_ur
 
 
 def _forget_old_links(connection: Connection, table: Table, now: int) -> None:
-    """Deletes links that count no more. Expired ones that still wait for the relay are not sent."""
+    """Deletes links older than a day, and cancels the waiting emails whose links have expired."""
     connection.execute(delete(table).where(table.c.created_at <= now - DAY))
     expired = outgoing_emails.c.purpose == PURPOSE, outgoing_emails.c.created_at <= now - LINK_MS
     cancel_waiting(connection, *expired, data=None, reason="its link has expired")
@@ -102,7 +102,7 @@ def _works_at(table: Table, now: int) -> ColumnElement[bool]:
 
 
 def find_quoted_links(connection: Connection, raw: bytes, text: str, now: int) -> list[str]:
-    """The digests of the links that still work and stand in an email that came in, with the text `text`."""
+    """The digests of the valid sign-in links that a received email contains in its `raw` bytes or `text`."""
     unfolded = raw[:_SEARCHED_BYTES].decode("latin-1").replace("=\r\n", "").replace("=\n", "")
     digests = [digest_of(one) for one in dict.fromkeys(LINK_SECRET.findall(f"{text} {unfolded}"))][:500]
     working = (select(one.c.digest).where(one.c.digest.in_(digests), _works_at(one, now)) for one in _TABLES)
@@ -110,6 +110,6 @@ def find_quoted_links(connection: Connection, raw: bytes, text: str, now: int) -
 
 
 def revoke_links(connection: Connection, digests: list[str]) -> None:
-    """Makes links useless. They still count as unused, or each bounce would allow another email."""
+    """Revokes sign-in links. They still count as unused, or each bounce would allow another email."""
     for table in _TABLES:
         connection.execute(update(table).where(table.c.digest.in_(digests)).values(revoked=True))

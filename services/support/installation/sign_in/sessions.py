@@ -1,4 +1,4 @@
-"""The sessions that links start. The portal and the console ask about them at each request."""
+"""The sessions that sign-in links start. The portal and the console check the session on each request."""
 
 from __future__ import annotations
 
@@ -46,8 +46,8 @@ def end_session(connection: Connection, secret: str, table: Table = portal_sessi
 
 
 def end_access(connection: Connection, contact: str, kept_addresses: Iterable[str] = ()) -> None:
-    """Deletes the contact's links and sessions, except those of the `kept_addresses`, so that access does not
-    come back with the contact or the address. The caller holds the lock "contacts"."""
+    """Deletes the contact's links and sessions, except those of `kept_addresses`. Adding the contact or
+    address again then does not restore access. The caller holds the lock "contacts"."""
     kept = [digest_of(address) for address in kept_addresses]
     for table in (sign_in_links, portal_sessions):
         connection.execute(
