@@ -1,1 +1,1 @@
-"""The mailbox's server and the relay as the settings describe them, and logging in to them."""
+"""The connection settings of the IMAP server and the SMTP relay, and how to log in to them."""

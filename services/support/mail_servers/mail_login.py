@@ -1,5 +1,5 @@
-"""What logins by IMAP and by SMTP have in common: where a secret may travel in clear, and errors that hold no
-secret and say what to change."""
+"""Code shared by IMAP and SMTP logins: the rule for sending a secret unencrypted, and error messages that
+hide secrets and say what to change."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from garant.errors import OperatorError
 from shared.security.ip_addresses import is_loopback_host
 
 _ENCODED = re.compile(r"[A-Za-z0-9+/_.~-]{60,}={0,2}")
-"""A token, or a login in base64, as a server may quote it in part."""
+"""Matches a token or a base64 login, or a long part of one, that a server quotes in its answer."""
 
 _ADVICE = (
     (
@@ -59,7 +59,7 @@ def hide_secrets(text: str, password: str) -> str:
 
 
 def advise_login(answer: str, protocol: str, *, oauth: bool) -> str:
-    """What to change when a server answers this to a login by "IMAP" or "SMTP"."""
+    """Advice on what to change, given a server's `answer` to a failed "IMAP" or "SMTP" login."""
     for pattern, advice in _ADVICE:
         if re.search(pattern, answer, re.IGNORECASE):
             return advice

@@ -1,4 +1,4 @@
-"""What Microsoft 365 and Google Workspace publish about connecting to them."""
+"""The published connection settings and sending limits of Microsoft 365 and Google Workspace."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ from msgspec import Struct
 
 
 class MailProvider(Struct, frozen=True):
-    """`token_url` may have `{tenant}` in it. `scope` is asked for by an application that logs in as itself,
-    `refresh_scope` with a refresh token. `connections`: how many emails the relay takes at once, and
-    `per_day` and `per_minute` how many from one mailbox; 0: it names no limit."""
+    """A mail provider's hosts, OAuth settings and limits. `token_url` may contain `{tenant}`. `scope` is for
+    an application that logs in as itself, and `refresh_scope` for a refresh token. The relay accepts
+    `connections` emails at once, and `per_day` and `per_minute` emails from one mailbox (0 for no limit)."""
 
     imap_host: str
     smtp_host: str
@@ -47,5 +47,5 @@ PROVIDERS = {
 
 
 def find_relay_provider(smtp_host: str) -> MailProvider | None:
-    """The provider whose relay this is, with or without its preset."""
+    """The provider whose relay is `smtp_host`, if any, even if the settings name no provider."""
     return next((one for one in PROVIDERS.values() if one.smtp_host == smtp_host.lower()), None)

@@ -16,7 +16,7 @@ _PREFIX = "GARANT_SUPPORT_OAUTH_"
 
 
 class OAuthSettings(Protocol):
-    """The part of support's settings that is read here."""
+    """The support settings that an OAuth login needs."""
 
     mail_provider: Literal["", "microsoft", "google"]
     oauth_tenant: str
@@ -30,7 +30,8 @@ class OAuthSettings(Protocol):
 
 
 def login_kind(settings: OAuthSettings, password: SecretStr) -> Login:
-    """A server's own password comes first: the relay may be somebody else's than the mailbox."""
+    """Chooses how to log in to a mail server. The server's own password takes precedence over OAuth, because
+    the relay and the mailbox may have different providers."""
     if password.get_secret_value():
         return "password"
     if settings.oauth_service_account_key.get_secret_value():
@@ -43,7 +44,7 @@ def login_kind(settings: OAuthSettings, password: SecretStr) -> Login:
 
 
 def access_tokens(settings: OAuthSettings, login: Login | None, user: str) -> AccessTokens | None:
-    """The tokens with which `user` logs in, if not with a password. Raises SettingsInvalid."""
+    """The source of OAuth tokens for `user`, or None if `login` needs none. Raises SettingsInvalid."""
     if login is None or login == "password":
         return None
     ca_file = None if settings.oauth_ca_file is None else str(settings.oauth_ca_file)

@@ -9,14 +9,14 @@ from msgspec import Struct
 from shared.web.oauth import AccessTokens
 
 Tls = Literal["auto", "implicit", "starttls", "none"]
-"""`auto` goes by the port and by what the server offers, and sends no secret to another machine in clear."""
+"""How to encrypt. `auto` follows the port and the server, and sends no secret to another machine in clear."""
 
 
 class Mailbox(Struct, frozen=True):
     """Our mailbox, and how to read it.
 
-    Certificates are verified, against `ca_file` if there is one. Of an email above `max_bytes` only the first
-    `cut_bytes` are fetched. With `tokens` we log in by XOAUTH2 instead of with `password`.
+    Certificates are verified, against `ca_file` if there is one. If an email is larger than `max_bytes`, only
+    its first `cut_bytes` are fetched. With `tokens` we log in by XOAUTH2 instead of with `password`.
     """
 
     host: str
@@ -42,10 +42,10 @@ class Mailbox(Struct, frozen=True):
 class SmtpRelay(Struct, frozen=True):
     """Our mail relay, and how to connect to it.
 
-    Certificates are verified, against `ca_file` if there is one. `local_name` is how we introduce ourselves;
-    empty means this host's name. `timeout_s` is for one answer, `accept_timeout_s` for the one after the
-    email's text: a relay that scans emails may take minutes. With `tokens` we log in by XOAUTH2 instead
-    of with `password`. `smtp_session.py` says what `tls` does where it is `auto`.
+    Certificates are verified, against `ca_file` if there is one. `local_name` is our EHLO name, by default
+    this host's name. `timeout_s` limits each answer, except that `accept_timeout_s` limits the answer to the
+    email's data, because a relay that scans emails may take minutes. With `tokens` we log in by XOAUTH2
+    instead of with `password`. `smtp_session.py` explains the `tls` mode `auto`.
     """
 
     host: str
@@ -64,7 +64,7 @@ class SmtpRelay(Struct, frozen=True):
 
 
 class SendingLimits(Struct, frozen=True):
-    """How many emails the relay takes in any 24 hours and in any minute; 0: there is no limit."""
+    """How many emails the relay accepts in any 24 hours and in any minute. 0 means no limit."""
 
     per_day: int = 0
     per_minute: int = 0
@@ -74,10 +74,10 @@ NO_LIMITS = SendingLimits()
 
 
 class DeliveryOptions(Struct, frozen=True):
-    """How emails go out.
+    """The options for sending emails.
 
-    `return_address` is where bounces come. If `own_return_address` is given, each email has one of its own
-    instead: the `*` in it stands for the part that differs.
+    Bounces come to `return_address`. If `own_return_address` is set, each email gets a unique return address
+    instead, in which a token replaces the `*`.
     """
 
     return_address: str

@@ -1,7 +1,7 @@
-"""Keep the newest refresh token in the database: a provider that hands out a new one may end the old one.
+"""Keep the newest refresh token in the database, since a provider that issues one may revoke the old one.
 
-It is encrypted with the refresh token in the settings, so a dump alone opens no mailbox, and a new token in
-the settings starts afresh.
+The stored token is encrypted with the refresh token in the settings. So a dump alone opens no mailbox, and a
+new token in the settings starts afresh.
 """
 
 from __future__ import annotations
@@ -21,15 +21,15 @@ _RENEWING = threading.Lock()
 
 
 def keep_refresh_token(tokens: AccessTokens | None, engine: Engine) -> AccessTokens | None:
-    """`tokens`, or where they come from a refresh token, the same with that token in the database."""
+    """Wrap `tokens` so that their refresh token is kept in the database. Other tokens are returned as is."""
     if tokens is None or not isinstance(tokens.grant, RefreshToken):
         return tokens
     return _StoredTokens(tokens, engine)
 
 
 class _StoredTokens(AccessTokens):
-    """IMAP, SMTP and all instances share one refresh token, and redeem it one at a time: one that is redeemed
-    twice may be revoked. A renewal also raises what the database raises."""
+    """Access tokens whose refresh token is stored in the database. IMAP, SMTP and all instances take turns to
+    redeem it, because a token that is redeemed twice may be revoked. A renewal can raise database errors."""
 
     def __init__(self, tokens: AccessTokens, engine: Engine) -> None:
         super().__init__(tokens.grant, tokens.prefix, ca_file=tokens.ca_file, timeout_s=tokens.timeout_s)

@@ -73,13 +73,12 @@ from shared.web.paging import PAGED, CutPage
 
 
 def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
-    """The routes."""
     routes = APIRouter(tags=["notifications"])
 
     @routes.post("/notifications")
     def queue(body: StatusNotifications) -> list[NotificationState]:
-        """Email subscribers of the status page: all of them, or none if there is an error. Under the same id
-        each email goes out once."""
+        """Email subscribers of the status page. Either all emails are queued or, on an error, none. An email
+        with a given id is sent only once."""
         with write_transaction(engine) as connection:
             states = queue_status_notifications(connection, settings, body.notifications, clock)
         failpoint("status-notifications.queued")
@@ -93,7 +92,7 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.post("/notifications/customers/preview")
     def preview_recipients(body: CustomerAccounts) -> CustomerRecipients:
-        """Who at these accounts would get such an email. Nothing is sent."""
+        """List the contacts who would be emailed about an incident of these accounts. Nothing is sent."""
         with read_transaction(engine) as connection:
             contacts, reasons = choose_recipients(connection, body.accounts, clock())
             paused = list(find_paused(connection, clock()))
@@ -118,7 +117,7 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.get("/paused-addresses")
     def list_paused() -> list[PausedAddress]:
-        """The subscribers and contacts who get no emails about incidents for now, because theirs bounce."""
+        """List the addresses that get no emails about incidents for now, because emails to them bounce."""
         with read_transaction(engine) as connection:
             return list(find_paused(connection, clock()).values())
 
@@ -137,7 +136,7 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.delete("/incident-emails/{incident}", status_code=204, response_class=Response)
     def cancel_incident_emails(incident: AnyId) -> None:
-        """Do not send the emails about a withdrawn incident that still wait."""
+        """Cancel the waiting emails about an incident that was withdrawn."""
         with write_transaction(engine) as connection:
             cancel_waiting(
                 connection, outgoing_emails.c.incident == incident, reason="the incident was withdrawn"
@@ -145,7 +144,7 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.post("/staff-alerts")
     def queue_staff_alert(body: Annotated[StaffAlert, Body()]) -> AlertReceipt:
-        """Email an alert of the status service to staff. Each goes out once, however often it is sent."""
+        """Email an alert of the status service to staff. Repeating the request sends no second email."""
         with write_transaction(engine) as connection:
             return queue_alert(connection, settings, body, clock)
 
@@ -157,7 +156,8 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.put("/ticket-emails", status_code=204, response_class=Response)
     def switch_emails(body: TicketEmailSwitch) -> None:
-        """Switch those emails on or off for an address. Deadline warnings, handovers and alerts stay on."""
+        """Switch emails about new tickets and replies on or off for an address. Deadline warnings, handovers
+        and alerts stay on."""
         with write_transaction(engine) as connection:
             switch_ticket_emails(connection, body.address, is_on=body.is_on)
 
@@ -169,7 +169,7 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.post("/invoice-emails")
     def queue_invoice(body: InvoiceEmail) -> InvoiceEmailState:
-        """Email an invoice or credit note to a customer. Each goes out once, however often it is sent."""
+        """Email an invoice or credit note to a customer. Repeating the request sends no second email."""
         with write_transaction(engine) as connection:
             return queue_invoice_email(connection, settings, body, clock)
 
@@ -183,15 +183,15 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.delete("/accounts/{account}/invoice-emails")
     def erase_invoices(account: Annotated[str, Path(pattern=ID)]) -> ErasedEmails:
-        """Erase address and text of every email with an invoice to an account; those that wait are not sent.
-        What stays says when each was sent. The text of its statements is erased, too."""
+        """Erase the address and text of an account's invoice emails, and the text of its statement emails.
+        Waiting emails are cancelled. The time at which each email was sent is kept."""
         with write_transaction(engine) as connection:
             count = erase_customer_emails(connection, account, clock())
         return ErasedEmails(contact=invoice_recipient(account), emails=count)
 
     @routes.get("/notifications/pending")
     def pending(limit: Annotated[int, Query(ge=1, le=1_000)] = 100) -> list[PendingNotification]:
-        """Notifications that are not written yet, the oldest first, and why."""
+        """List the notifications whose emails are not written yet, oldest first, with the reason for each."""
         with read_transaction(engine) as connection:
             return list_pending(connection, limit)
 
@@ -199,8 +199,9 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
     def erase(
         subscriber: Annotated[str, Path(pattern=r"^[0-9a-z]{1,100}$")], opted_out: bool = False
     ) -> ErasedEmails:
-        """Erase address and text of every email to a subscriber of the status page; those that wait are not
-        sent. With `opted_out`, a contact who has that address gets no more emails about incidents either."""
+        """Erase the address and text of every email to a subscriber of the status page, and cancel the
+        waiting ones. With `opted_out`, a contact who has that address gets no more emails about incidents
+        either."""
         contact = f"status-{subscriber}"
         with write_transaction(engine) as connection:
             if opted_out:
@@ -213,13 +214,13 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
 
 def statement_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
-    """The routes that billing needs for statements, and for the emails with them and about credits."""
+    """The routes that billing uses to build statements, and to email statements and credits."""
     routes = APIRouter(tags=["notifications"])
 
     @routes.get("/accounts/{account}/ticket-subjects")
     def subjects(account: AnyId, ticket: Annotated[list[AnyId], Query(max_length=100)]) -> dict[str, str]:
-        """The subjects of those of the tickets that belong to the account and have one. One that was
-        withdrawn may have moved to another customer, and is left out. `ticket` may be repeated."""
+        """Return the subjects of the account's given tickets, by id. `ticket` may be repeated. Tickets
+        without a subject are left out, as are withdrawn ones, which may have moved to another customer."""
         c = tickets.c
         query = select(tickets).where(c.account == account, c.ticket.in_(ticket), c.status != "withdrawn")
         with read_transaction(engine) as connection:
@@ -227,7 +228,7 @@ def statement_routes(engine: Engine, settings: SupportSettings, clock: Clock) ->
 
     @routes.post("/statement-emails")
     def queue_statement(body: StatementEmail) -> QueuedEmails:
-        """Email a statement to the contacts who read its language. Each gets that of a month once."""
+        """Email a statement to the contacts who read its language. Each contact gets each month once."""
         with write_transaction(engine) as connection:
             return queue_statement_emails(connection, settings, body, clock())
 
@@ -238,7 +239,7 @@ def statement_routes(engine: Engine, settings: SupportSettings, clock: Clock) ->
 
     @routes.post("/credit-emails")
     def queue_credits(body: CreditEmail) -> QueuedEmails:
-        """Email an account's contacts what is new about its credits."""
+        """Email an account's contacts about its new or changed credits."""
         with write_transaction(engine) as connection:
             return queue_credit_emails(connection, settings, body, clock())
 

@@ -1,5 +1,5 @@
-"""Emails with statements and about credits, which billing asks for. They go to the contacts who want
-notifications, and billing may ask any number of times: what was told is not told again."""
+"""Emails with statements and about credits, which billing requests. They go to the contacts who want
+notifications. Billing may repeat a request any number of times without causing a second email."""
 
 from __future__ import annotations
 
@@ -41,14 +41,14 @@ from shared.terms.credit_periods import split_credit_id
 log = structlog.get_logger()
 
 MOST_WAITING = 50
-"""News of an outage must not wait behind a month's statements."""
+"""The most statement and credit emails that may wait at once, so that they do not delay news of an outage."""
 _BUSY = QueuedEmails(queued=0, is_busy=True)
 
 
 def queue_statement_emails(
     connection: Connection, settings: SupportSettings, statement: StatementEmail, now: int
 ) -> QueuedEmails:
-    """Queues them in the caller's transaction."""
+    """Queues the statement for the contacts who read its language, in the caller's transaction."""
     if _is_busy(connection, now):
         return _BUSY
     lock_name(connection, "contacts")  # nobody may be erased while an email to them is written
@@ -69,7 +69,7 @@ def queue_statement_emails(
 def queue_credit_emails(
     connection: Connection, settings: SupportSettings, email: CreditEmail, now: int
 ) -> QueuedEmails:
-    """Queues one for each contact in the caller's transaction, unless nothing is new."""
+    """Queues an email about new or changed credits, if any, for each contact, in the caller's transaction."""
     if _is_busy(connection, now):
         return _BUSY
     lock_name(connection, "contacts")
@@ -123,7 +123,7 @@ def _credit_values(
 
     words = locale.translations["credit"]
     before = credit.approved_before if told is None else told.total
-    is_reinstated = told and not credit.decline_reason  # a decline also stands when its credit falls to 0
+    is_reinstated = told and not credit.decline_reason  # a credit that falls to 0 can still be declined
     return {
         "name": credit.names[locale.language],
         "subscription": names.get(credit.subscription, credit.subscription),
@@ -159,7 +159,7 @@ def _queue(
     now: int,
     files: tuple[AttachedFile, ...] = (),
 ) -> bool:
-    """Whether the email is new, and can be sent to that address."""
+    """Queues an email to a contact. Returns False if it was queued before or the address is invalid."""
     id = f"{purpose}/{key}/{make_id(contact.contact)}"
     settings = apply_profile(connection, settings)
     to = Recipient(contact.addresses[0], contact.name, contact.language, contact.contact)

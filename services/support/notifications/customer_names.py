@@ -1,4 +1,4 @@
-"""The copy of billing's customer names, by which emails to staff say whose a ticket is."""
+"""Support's copy of billing's customer names, so that emails to staff can name a ticket's customer."""
 
 from __future__ import annotations
 
@@ -22,6 +22,6 @@ def store_customer_names(connection: Connection, page: CustomerNames) -> None:
 
 
 def read_customer_names(connection: Connection, accounts: Iterable[str]) -> dict[str, str]:
-    """The names of those accounts that have one."""
+    """The customer names of these accounts, by account. Accounts without a name are left out."""
     rows = select_in(connection, select(customer_names), customer_names.c.account, set(accounts))
     return {row.account: row.name for row in rows}

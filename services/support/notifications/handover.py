@@ -21,7 +21,7 @@ from shared.clock import Clock
 
 
 def hand_over(connection: Connection, settings: SupportSettings, ticket: str, clock: Clock) -> None:
-    """Tell a ticket's new assignee, unless they took it themselves. The caller holds the lock "contacts"."""
+    """Email a ticket's new assignee, unless they took the ticket. The caller holds the lock "contacts"."""
     settings = apply_profile(connection, settings)
     row, locale = get_ticket(connection, ticket), alert_locale(settings.staff_language)
     if row.assignee in (None, row.assigned_by):

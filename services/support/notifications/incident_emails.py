@@ -33,7 +33,7 @@ log = structlog.get_logger()
 def choose_recipients(
     connection: Connection, accounts: Collection[str], now: int
 ) -> tuple[list[Contact], dict[str, str]]:
-    """The contacts of the accounts who get these emails, and for each account without any, the reason."""
+    """Returns the contacts who get incident emails, and for each account that has none, the reason."""
     left = list_contacts_of(connection, accounts)
     bouncing = find_paused(connection, now, [address for one in left for address in one.addresses[:1]])
     rules: dict[str, Callable[[Contact], object]] = {
@@ -81,15 +81,15 @@ def queue_customer_emails(
 
 
 def _token(connection: Connection, contact: Contact) -> str:
-    """The secret of the contact's opt-out link, which is made for the first email. See `OPT_OUT_TOKEN`."""
+    """The secret of the contact's opt-out link, created on first use. See `OPT_OUT_TOKEN`."""
     token = func.coalesce(contacts.c.opt_out_token, f"contact{secrets.token_hex(20)}")
     change = update(contacts).where(contacts.c.contact == contact.contact).values(opt_out_token=token)
     return str(connection.scalar(change.returning(contacts.c.opt_out_token)))
 
 
 def opt_out(connection: Connection, token: str, clock: Clock = wall_clock) -> None:
-    """Stops these emails for the contact whose link has the token, also those that wait. Raises
-    InvalidRequest if nobody has it."""
+    """Stops incident and maintenance emails, including waiting ones, for the contact whose opt-out link has
+    the token. Raises InvalidRequest if no contact has it."""
     c = contacts.c
     lock_name(connection, "contacts")  # an email to the contact may be queued just now
     owner = select(c.contact).where(c.opt_out_token == token, c.erased_at.is_(None))
@@ -99,7 +99,7 @@ def opt_out(connection: Connection, token: str, clock: Clock = wall_clock) -> No
 
 
 def read_incident_emails(connection: Connection, incident: str) -> IncidentEmails:
-    """Who was emailed about the incident. An index has all that this reads of the outbox."""
+    """Returns who was emailed about the incident. An index covers this query of the outbox."""
     c, counts = outgoing_emails.c, defaultdict[str, Counter[str]](Counter)
     emails = select(c.id, c.state, c.created_at).where(c.incident == incident).order_by(c.created_at)
     latest: dict[str, dict[str, object]] = {}

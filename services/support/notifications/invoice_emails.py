@@ -1,7 +1,6 @@
 """Emails with invoices and credit notes, which billing asks for by `POST /invoice-emails`.
 
-Billing asks again until it has an answer; each document goes out once, and once more each time that
-somebody has it sent again.
+Billing retries until it gets an answer. Each document is sent once, and once more for each resend by staff.
 """
 
 from __future__ import annotations
@@ -27,8 +26,8 @@ _KINDS = ("invoice", "credit-note")
 def queue_invoice_email(
     connection: Connection, settings: SupportSettings, invoice: InvoiceEmail, clock: Clock
 ) -> InvoiceEmailState:
-    """Queue the email in the caller's transaction and return its state. One that is in the outbox already
-    stays as it is."""
+    """Queue an invoice's or credit note's email in the caller's transaction, and return its state. An email
+    that is already in the outbox is not changed."""
     key = invoice.number if invoice.resent_at is None else f"{invoice.number}/{invoice.resent_at}"
     id = f"{invoice.kind}/{key}"
     settings = apply_profile(connection, settings)
@@ -55,7 +54,7 @@ def queue_invoice_email(
 
 
 def _cancel_earlier(connection: Connection, number: str, latest: str) -> None:
-    """Takes earlier emails with the document off the work list, and stops trying their address."""
+    """Cancels the document's earlier emails that are waiting, refused or bounced."""
     c = outgoing_emails.c
     connection.execute(
         update(outgoing_emails)
@@ -67,8 +66,8 @@ def _cancel_earlier(connection: Connection, number: str, latest: str) -> None:
 def list_deliveries(
     connection: Connection, number: str | None, after: str, limit: int
 ) -> list[InvoiceEmailDelivery]:
-    """The first `limit` emails after the id `after`: all with the document `number`, or without one those
-    with any document that did not arrive."""
+    """Lists up to `limit` emails after the id `after`: all emails of the document `number` or, if it is None,
+    all invoice and credit note emails that did not arrive."""
     c = outgoing_emails.c
     failed = c.purpose.in_(_KINDS) & c.state.in_((*UNDELIVERED, "cancelled"))
     query = select(c.id, c.state).where(failed if number is None else _has_document(number), c.id > after)
@@ -87,7 +86,7 @@ def _has_document(number: str) -> ColumnElement[bool]:
 
 
 def invoice_recipient(account: str) -> str:
-    """The id in the outbox of whoever gets an account's invoices; by it their emails can be erased."""
+    """The contact id of an account's invoice emails in the outbox, by which they can be erased."""
     return f"invoices-{account}"[:200]  # the width of the column `contact`
 
 

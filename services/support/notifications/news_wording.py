@@ -1,4 +1,4 @@
-"""An email to staff about new tickets and replies, in words. Pure."""
+"""The wording of the email to staff about new tickets and replies. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class News(Struct, frozen=True):
 
 
 def sort_by_urgency(news: Sequence[News]) -> list[News]:
-    """The highest severity comes first, and within a severity the earliest deadline."""
+    """Sorts news by severity, highest first, and within a severity by the earliest deadline."""
     return sorted(
         news,
         key=lambda one: (
@@ -55,8 +55,8 @@ def describe_news(
     locale: Locale,
     console_url: str,
 ) -> AlertText:
-    """The text about `news`, of which it lists the first `MAX_LISTED`. `customers` and `severities` have the
-    names of accounts and of severities."""
+    """Writes the email's text about `news`, listing at most `MAX_LISTED` tickets. `customers` and
+    `severities` map accounts and severities to their names."""
     text, first = locale.text, news[0].ticket
     if len(news) == 1:
         key = "new_reply" if news[0].is_reply else "ticket" if news[0].is_urgent else "new_ticket"

@@ -1,4 +1,4 @@
-"""Addresses that get no emails about incidents and the status page for now, because these would bounce.
+"""Addresses that get no emails about incidents and the status page for now, because the emails would bounce.
 
 A pause is not stored. It follows from the bounces in the outbox, so it ends when they expire or are erased.
 """
@@ -18,7 +18,7 @@ from services.support.tables import addresses, outgoing_emails
 from shared.database.long_lists import select_in
 
 MOST_BOUNCES = 3
-"""An address is paused after this many bounces about it."""
+"""An address is paused after this many bounces that blame the address itself."""
 _BOUNCE_EXPIRES_MS = 30 * DAY
 _c = outgoing_emails.c
 
@@ -26,7 +26,7 @@ _c = outgoing_emails.c
 def find_paused(
     connection: Connection, now: int, among: Collection[str] | None = None
 ) -> dict[str, PausedAddress]:
-    """The paused ones `among` these addresses, or by default among all subscribers and contacts."""
+    """The paused addresses `among` the given ones, or by default among all subscribers and contacts."""
     query = select(_c.recipient, _c.created_at, _c.reason).order_by(_c.created_at.desc())
     query = query.where(_c.created_at > now - _BOUNCE_EXPIRES_MS, _c.resumed_at.is_(None))
     if among is None:

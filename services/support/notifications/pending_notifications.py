@@ -1,5 +1,5 @@
-"""What customers or staff have to be told of by email: the notifications that events cause, until their
-emails are queued. One that becomes pointless before is cancelled."""
+"""Stores the notifications that events cause for customers or staff, until their emails are queued. A
+notification that becomes obsolete before then is cancelled."""
 
 from __future__ import annotations
 
@@ -40,12 +40,12 @@ _QUOTA_DELAY_MS = 15 * MINUTE
 
 
 class ObsoleteNotification(Exception):
-    """Why nobody has to be notified any more."""
+    """Raised when a notification no longer needs to be sent. The message says why."""
 
 
 def ensure_notifications_start(connection: Connection, clock: Clock) -> Instant:
-    """Store the instant of the first call, and return it in every later one. Nobody is notified of what was
-    recorded before: the journal may begin with years of history."""
+    """Return the instant from which events cause notifications, which the first call sets to now. Earlier
+    events cause none, because the journal may begin with years of history."""
     name = "notifications.begin"
     insert_missing(connection, counters, [{"name": name, "last": clock()}])
     return Instant(connection.execute(select(counters.c.last).where(counters.c.name == name)).scalar_one())
@@ -54,8 +54,8 @@ def ensure_notifications_start(connection: Connection, clock: Clock) -> Instant:
 def handle_event(
     connection: Connection, event: NotifyingEvent, recorded_at: Instant, notify_since: Instant, now: Instant
 ) -> None:
-    """Handle an event in the caller's transaction; an event that comes again changes nothing. Nobody is
-    notified of what was recorded before `notify_since`."""
+    """Create or cancel the notifications for an event, in the caller's transaction. A repeated event changes
+    nothing, and an event recorded before `notify_since` creates no notification."""
 
     def notify(kind: Kind, id: str, event: events.EmittedEvent, delay_ms: int = 0) -> None:
         if recorded_at >= notify_since:
@@ -103,7 +103,7 @@ def handle_event(
 
 
 def make_id(*parts: object) -> str:
-    """Join parts to an id. One that is long or has unusual characters is hashed."""
+    """Join the parts into an id. A part that is long or has unusual characters is hashed."""
     texts = [str(part) for part in parts]
     return "/".join(
         text if _PLAIN.fullmatch(text) else "~" + sha256(text.encode()).hexdigest()[:32] for text in texts
@@ -111,7 +111,8 @@ def make_id(*parts: object) -> str:
 
 
 def _warning_id(kind: Kind, event: DeadlineEvent, due_at: int) -> str:
-    """The id of a warning to staff. A ticket that is reopened can miss the same deadline again."""
+    """The id of a deadline warning to staff. The id of a missed resolution includes the journal offset,
+    because a reopened ticket can miss the same deadline again."""
     entry = [event.journal.offset] if isinstance(event, events.ResolutionMissed) else []
     return make_id(kind, event.ticket, due_at, *entry) + (_RESOLUTION if is_about_resolution(event) else "")
 
@@ -123,8 +124,8 @@ def _cancel_notifications(
     reason: str,
     keep: str = "",
 ) -> None:
-    """Do not send the emails of notifications of these kinds about the event's deadline, unless our relay has
-    them already. The notification with the id `keep` stays."""
+    """Cancel the notifications of these kinds about the event's deadline, except the one with the id `keep`.
+    Their emails are cancelled too, unless our relay already has them."""
     c = notifications.c
     same_ticket = (c.ticket == event.ticket) & (c.account == event.account)
     obsolete = same_ticket & c.kind.in_(kinds) & (c.notification != keep)
@@ -141,7 +142,7 @@ def _cancel_notifications(
 def set_state(
     connection: Connection, id: str, state: State, reason: str = "", next_attempt_at: int | None = None
 ) -> None:
-    """Note what became of a notification, or why and until when (ms) it has to wait."""
+    """Store a notification's state and the reason, and optionally when (ms) to try it again."""
     values: dict[str, object] = {"state": state, "reason": reason}
     if next_attempt_at is not None:
         values["next_attempt_at"] = next_attempt_at

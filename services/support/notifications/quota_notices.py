@@ -1,7 +1,7 @@
-"""Decide which changes of a quota the customer is told of, so that every email about it is true.
+"""Decide which changes of a quota the customer is emailed about, so that every such email is true.
 
-Each threshold that is crossed or restored causes a notification. Those of one subscription year wait for the
-latest among them. Then at most one becomes a warning, and at most one takes earlier warnings back.
+Each threshold that is crossed or restored causes a notification. The notifications of one subscription year
+wait until the latest is due. Then at most one becomes a warning, and at most one retracts earlier warnings.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _Notices = list[tuple[Row[Any], events.QuotaWarned]]
 
 
 class QuotaUnsettled(Exception):
-    """The quota has changed again, and staff may correct that change `until` this instant (ms)."""
+    """Raised when the quota has changed again. The notice waits `until` an instant (ms) for corrections."""
 
     def __init__(self, until: int) -> None:
         super().__init__("waits for corrections of the latest work")
@@ -34,9 +34,9 @@ class QuotaUnsettled(Exception):
 def settle_quota_notice(
     connection: Connection, row: Row[Any], event: events.QuotaWarned, year: Row[Any], now: int
 ) -> set[str] | None:
-    """Decide about a notification that is due; `year` is its row of `quotas`. Returns None for a warning,
-    which all contacts get. For a restored quota, it takes the untrue warnings back and returns the contacts
-    who got them. Raises QuotaUnsettled and ObsoleteNotification."""
+    """Decide who gets a due quota notification. `year` is its row of `quotas`. Returns None for a warning,
+    which all contacts get. For a restored quota, retracts the warnings that are no longer true and returns
+    the contacts who got them. Raises QuotaUnsettled and ObsoleteNotification."""
     c, prefix = notifications.c, make_id("quota", event.subscription, event.year_starts_on) + "/"
     of_year = select(notifications).where(c.notification.startswith(prefix, autoescape=True))
     others: _Notices = [
@@ -67,7 +67,7 @@ def _list_standing(notices: _Notices) -> _Notices:
 
 
 def _check_warning(row: Row[Any], warned: events.QuotaWarned, others: _Notices, crossed: set[int]) -> None:
-    """Raises ObsoleteNotification if the warning is untrue by now, or another warning says as much."""
+    """Raises ObsoleteNotification if the warning is no longer true, or another warning already covers it."""
     if warned.percent not in crossed:
         raise ObsoleteNotification("the quota was restored")
     # If the quota was restored only during the delay, the earlier warning of this threshold still holds.
@@ -90,8 +90,8 @@ def _take_back(
     used: int,
     now: int,
 ) -> set[str]:
-    """Mark the warnings that are untrue with `used` minutes, and return the contacts who got one. Raises
-    ObsoleteNotification."""
+    """Retract the warnings that are no longer true with `used` minutes, and return the contacts who got one.
+    Raises ObsoleteNotification if nobody needs to be told."""
     standing = _list_standing(others)
     untrue = [
         (row, warned) for row, warned in standing if row.state == "written" and warned.percent not in crossed
@@ -101,7 +101,8 @@ def _take_back(
     for row, _ in untrue:
         cancel_emails(connection, row.notification, _TAKEN_BACK)
         set_state(connection, row.notification, "written", _TAKEN_BACK)
-    if crossed and len(untrue) == len(standing):  # a lower warning, which gave way to these, is due after all
+    # A lower warning that was cancelled in favour of the retracted ones is now due after all.
+    if crossed and len(untrue) == len(standing):
         for row, warned in others:
             if (
                 row.state == "cancelled"

@@ -33,24 +33,24 @@ def list_invited(connection: Connection, role: Role | None) -> list[str]:
 def list_alert_recipients(
     connection: Connection, settings: SupportSettings, role: Role | None = None
 ) -> Sequence[str]:
-    """Who gets an alert that is meant for `role`; without one, who gets any alert."""
+    """The addresses that get an alert meant for `role`, or an alert meant for everybody if `role` is None."""
     return _without_mailbox(settings.alert_to or settings.staff or list_invited(connection, role), settings)
 
 
 def list_ticket_staff(connection: Connection, settings: SupportSettings) -> Sequence[str]:
-    """Who is told of tickets' deadlines and handovers."""
+    """The addresses of the staff who are emailed about tickets' deadlines and handovers."""
     addresses = settings.staff or list_invited(connection, Role.SUPPORT) or settings.alert_to
     return _without_mailbox(addresses, settings)
 
 
 def _without_mailbox(addresses: Sequence[str], settings: SupportSettings) -> Sequence[str]:
-    """Leave out our own mailbox, unless nobody else would be warned: a vendor of one person may read it."""
+    """Leave out our own mailbox unless it is the only address, since a one-person vendor may read it."""
     others = [address for address in addresses if not is_our_mailbox(address, settings)]
     return others if 0 < len(others) < len(addresses) else addresses
 
 
 def list_ticket_emails(connection: Connection, settings: SupportSettings) -> list[TicketEmails]:
-    """The addresses that can be told of new tickets or replies, in lower case. Our own mailbox never is."""
+    """The lower-case addresses that can get emails about new tickets and replies, except our own mailbox."""
     support = {address.lower() for address in list_ticket_staff(connection, settings)}
     assignable = {one.email.lower() for one in find_staff(connection) if one.email and one.roles != []}
     opted_out = set(connection.scalars(select(ticket_email_opt_outs.c.digest)))
@@ -73,8 +73,8 @@ def switch_ticket_emails(connection: Connection, address: str, *, is_on: bool) -
 
 
 def receives_alerts(connection: Connection, address: str, now: int) -> bool:
-    """False if an alert to `address` was refused, has bounced or is being put off, and no later one has
-    arrived. After a bounce, a later one counts only once it has had an hour to bounce, too."""
+    """Whether alerts reach `address`. False if an alert was refused, bounced or is being deferred, and no
+    later one has arrived. After a bounce, a later alert counts only if it has not bounced for an hour."""
     c = outgoing_emails.c
     theirs = select(c.state, c.created_at).where(c.recipient == address.lower(), c.purpose == "alert")
     is_put_off = (c.state == "waiting") & (c.deferred_at < now - HOUR)

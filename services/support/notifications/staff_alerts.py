@@ -1,4 +1,4 @@
-"""Emails with the alerts that the status service finds for staff."""
+"""Emails the status service's alerts to staff."""
 
 from __future__ import annotations
 
@@ -39,14 +39,14 @@ _ROLES = {
     "budget": Role.OPERATIONS,
     "ticket": Role.SUPPORT,
 }
-"""Whom each kind of alert is meant for. A test and a change of IBAN are meant for everybody."""
+"""The role that each kind of alert is meant for. A test and a change of IBAN are meant for everybody."""
 
 
 def queue_alert(
     connection: Connection, settings: SupportSettings, alert: StaffAlert, clock: Clock
 ) -> AlertReceipt:
-    """Queue an email to each recipient in the caller's transaction, unless the outbox has it. Raises
-    InvalidRequest."""
+    """Queue the alert's email for each recipient in the caller's transaction, unless it is already in the
+    outbox. Raises InvalidRequest."""
     has_own_email = isinstance(alert.about, ConditionChanged) and alert.about.condition.has_own_email
     if has_own_email or not alert.is_among(parse_kinds(settings.alert_kinds)):
         return AlertReceipt(state="off")
@@ -80,7 +80,8 @@ def email_staff(
     named: Sequence[Row[Any]] = (),
     footer: Sequence[str] = (),
 ) -> list[str]:
-    """Queue `text` for `to`, or else the recipients of alerts, once for `alert`. Returns the emails' ids.
+    """Queue an email with `text` for each address in `to`, by default the recipients of alerts, and return
+    the emails' ids. An address gets only one email for each `alert` key.
 
     `named` are the rows of the tickets that the text names; see `record_named_tickets` for the lock that the
     caller needs. `footer` are the paragraphs at the end.
@@ -108,7 +109,7 @@ def email_staff(
 
 
 def list_told(connection: Connection, ticket_ids: Iterable[str]) -> list[Row[Any]]:
-    """Who has got or will get an email that names one of the tickets. Each row has the email's `id`,
+    """The waiting and sent emails to staff that name one of the tickets. Each row has the email's `id`,
     `recipient` and `created_at`, the `ticket`, and the `severity` that the ticket had then."""
     sent, named = outgoing_emails.c, staff_email_tickets.c
     query = select(sent.id, sent.recipient, sent.created_at, named.ticket, named.severity)

@@ -1,6 +1,6 @@
 """Emails to subscribers of the status page, which asks for them by `POST /notifications`.
 
-The status page asks again until it has an answer; under the same id an email goes out once.
+The status page retries until it gets an answer. An email with a given id is sent only once.
 """
 
 from __future__ import annotations
@@ -59,8 +59,8 @@ def queue_status_notifications(
     notifications: Sequence[StatusNotification],
     clock: Clock,
 ) -> list[NotificationState]:
-    """Queue the emails in the caller's transaction and return the state of each. One whose id is in the
-    outbox already changes nothing."""
+    """Queue emails to subscribers in the caller's transaction, and return the state of each. An email whose
+    id is already in the outbox is not queued again."""
     settings = apply_profile(connection, settings)
     if any(one.post for one in notifications):
         lock_name(connection, "contacts")  # the same post may be queued for customers just now
@@ -77,7 +77,7 @@ def _queue(
     connection: Connection, settings: SupportSettings, notification: StatusNotification, now: Instant
 ) -> str:
     c = outgoing_emails.c
-    ids = [notification.id]  # an earlier release has queued it under this id, whatever the post
+    ids = [notification.id]  # an earlier release may have queued it under this id, even for a post
     if notification.post:
         ids.append(_choose_id(connection, notification.post, notification))
     state = connection.scalar(select(c.state).where(c.id.in_(ids)))
@@ -93,7 +93,7 @@ def _queue(
 
 
 def _find_obstacle(connection: Connection, notification: StatusNotification, now: int) -> str | None:
-    """Why the subscriber gets no email. A confirmed sign-up overrides earlier opt-outs and bounces."""
+    """Why the subscriber gets no email, or None. A new sign-up overrides earlier opt-outs and bounces."""
     address, signed_up_at = notification.to, notification.signed_up_at or 0
     if any(at >= signed_up_at for at in read_opt_outs(connection, address).values()):
         return "opted_out"
@@ -109,8 +109,9 @@ def contact_email_id(post: str, contact: str) -> str:
 
 
 def _choose_id(connection: Connection, post: str, notification: StatusNotification) -> str:
-    """The id of a subscriber's email about a post. For a contact's address it is the id of the contact's
-    email, so whichever comes first is sent. A second subscription of that contact gets its own email."""
+    """The id of a subscriber's email about a post. A subscriber who is also a contact shares the id of the
+    contact's email, so only one of the two is sent. A second subscription of that contact gets its own
+    email."""
     if contact := find_by_address(connection, notification.to):
         id, c = contact_email_id(post, contact.contact), outgoing_emails.c
         holder = connection.scalar(select(c.contact).where(c.id == id))
@@ -141,8 +142,8 @@ def queue_status_email(
 def write_status_email(
     settings: SupportSettings, notification: StatusNotification, now: Instant, *, is_customer: bool = False
 ) -> Email:
-    """Write the email. The link to unsubscribe is in the text, and in headers for mail programs (RFC 2369);
-    over https one click is enough (RFC 8058). Raises InvalidRequest if its times are in an unknown zone."""
+    """Write a status page email, with an unsubscribe link in its text and headers (RFC 2369). An https link
+    works with one click (RFC 8058). Raises InvalidRequest if the time zone is unknown."""
     about, unsubscribe_url = notification.about, notification.unsubscribe_url
     purpose = f"status-{about.kind}"
     values = notification.model_dump(include={"vendor", "product", "zone", "page_url", "unsubscribe_url"})
@@ -233,14 +234,14 @@ def _format_period(text: str, language: Language) -> str:
 
 
 def _names_for_subject(names: Sequence[str], language: Language) -> str:
-    """The first names, shortened, and how many there are besides; empty for none."""
+    """Join the first few names, shortened for a subject line, and add the count of the others."""
     return _join_names(
         [one if len(one) <= 60 else one[:59] + "…" for one in names], _NAMES_IN_SUBJECT, language
     )
 
 
 def _all_names(names: Sequence[str], language: Language) -> str:
-    """Every name, as far as they fit into a value; empty for none."""
+    """Join as many names as fit into a template value, and add the count of the others."""
     return _join_names(names, MAX_TEXT_LENGTH // MAX_NAME_LENGTH, language)
 
 

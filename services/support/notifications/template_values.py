@@ -1,4 +1,4 @@
-"""The figures and dates in notifications, in the words of their language. Pure."""
+"""Formats the figures and dates of notifications as template values. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -42,9 +42,9 @@ def quota_values(
     response_times: bool = True,
     is_corrected: bool = False,
 ) -> dict[str, Any]:
-    """The quota of a subscription year from `since` to the day before `until`; `renews`: another year
-    with a quota follows; `response_times`: whether the email says that they stay as they are; `is_corrected`:
-    the email takes a warning back."""
+    """The template values for a quota email about the year from `since` to the day before `until`. `renews`
+    says that another year with a quota follows. `response_times` adds that response times stay as they are.
+    `is_corrected` says that the email retracts a warning."""
     locale, left = email_locale(language), quota_minutes - used_minutes
     share = used_minutes * 100 // quota_minutes if quota_minutes else None
     return {
@@ -73,8 +73,8 @@ def deadline_values(
     console_url: str,
     own_names: dict[str, str] | None = None,
 ) -> dict[str, Any]:
-    """A deadline that is at risk or was missed; the severity is unknown if the ticket was not opened
-    here. Without a console there is no link to the ticket. `own_names` are the vendor's for severities."""
+    """The template values for a deadline that is at risk or was missed. `severity` is None for a ticket not
+    opened here. Without `console_url` there is no link. `own_names` are the vendor's names for severities."""
     return {
         "is_resolution": isinstance(event, events.ResolutionAtRisk | events.ResolutionMissed),
         "ticket": event.ticket,
@@ -94,7 +94,7 @@ def terms_values(
     plans: Sequence[CustomerPlan] = (CustomerPlan(),),
     default: Language = "en",
 ) -> dict[str, Any]:
-    """New terms for each of the customer's `plans`, and how they differ from those `before`, if known."""
+    """The template values for new `terms`: each plan's text, and its changes from `before`, if known."""
     locale, since = email_locale(language), event.effective_on
     others = {*terms.plans, *(before or terms).plans} - {one.plan for one in plans}
 
@@ -133,5 +133,5 @@ def _block_values(block: Block) -> dict[str, Any]:
 
 
 def _as_lines(*statements: str) -> list[str]:
-    """An email's values are one line each, and a clause may have several."""
+    """Join the statements and split the text into lines, because a template value must be a single line."""
     return " ".join(statements).splitlines()

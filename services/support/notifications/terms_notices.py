@@ -1,7 +1,7 @@
 """What the email about new terms tells one account, and when enough is known to write it.
 
-A notice comes on another topic than the terms and the subscriptions, and may overtake them. Written too
-early, it would tell a customer of a plan that is no longer theirs.
+A notice arrives on a different topic than the terms and the subscriptions, and may overtake them. If it were
+written too early, it would describe a plan that the customer no longer has.
 """
 
 from __future__ import annotations
@@ -39,7 +39,8 @@ class PlanAwaited(Exception):
 
 
 class CustomerPlan(Struct, frozen=True):
-    """Subscriptions that have `plan` under the new terms, and `plan_before` without them; None: the base."""
+    """Subscriptions that have `plan` under the new terms and `plan_before` under the old terms. A plan of
+    None means the base terms."""
 
     subscriptions: tuple[str, ...] = ()
     plan: str | None = None
@@ -47,8 +48,8 @@ class CustomerPlan(Struct, frozen=True):
 
 
 class TermsNotice(Struct, frozen=True):
-    """`before` would apply without the new `terms`; None where that is not known. There are no `plans` if all
-    of the account's subscriptions end before."""
+    """The content of a notice of new `terms`. `before` are the terms that would otherwise apply, or None if
+    unknown. `plans` is empty if all of the account's subscriptions end before the new terms begin."""
 
     terms: Terms
     before: Terms | None
@@ -56,7 +57,8 @@ class TermsNotice(Struct, frozen=True):
 
 
 def find_notice(connection: Connection, event: TermsNoticeDue, today: date) -> TermsNotice:
-    """Raises ObsoleteNotification where the account is not to be told, TermsUnknown and PlanAwaited."""
+    """Works out what to tell an account about new terms. Raises ObsoleteNotification if the account needs no
+    notice, and TermsUnknown or PlanAwaited if the notice has to wait."""
     of_account = select(subscriptions.c.subscription, subscriptions.c.ends_on).filter_by(
         account=event.account
     )
@@ -84,7 +86,7 @@ def find_notice(connection: Connection, event: TermsNoticeDue, today: date) -> T
         raise ObsoleteNotification("nothing changes for this customer")
     began_on = min(min(plans) for plans in its_plans.values())
     if before is BUILT_IN and (new.zone != BUILT_IN.zone or event.effective_on <= began_on):
-        before = None  # a vendor that moves in has never promised the built-in terms
+        before = None  # a vendor who migrates to Garant never promised the built-in terms
     return TermsNotice(new, before, tuple(CustomerPlan(tuple(its), *plans) for plans, its in names.items()))
 
 
@@ -99,7 +101,7 @@ def _find_publication(connection: Connection, event: TermsNoticeDue) -> TermsPub
 
 
 def _find_terms(connection: Connection, event: TermsNoticeDue, today: date) -> tuple[Terms, Terms | None]:
-    """The announced terms, and those that would apply on their first day without them."""
+    """The announced terms, and the terms that would otherwise apply on their first day (None if unknown)."""
     versions = accepted_terms(connection)
     accepted = versions.accepted
     same = [one for one in accepted if (one.version, one.effective_on) == (event.version, event.effective_on)]
@@ -109,7 +111,8 @@ def _find_terms(connection: Connection, event: TermsNoticeDue, today: date) -> t
     )
     if any(event.effective_on < day <= today for day in dates):
         raise ObsoleteNotification("newer terms are in force")
-    if same:  # of a version that was published again, the last counts, and is news as a whole
+    # If a version was published again, its last text counts, compared with the terms before its first.
+    if same:
         before = versions.before(same[0].number).on(event.effective_on)
         return same[-1].terms, before.terms if versions.is_promised(before.version) else None
     # The journal has accepted terms that are not accepted here, as when their record is gone from the topic.
@@ -120,8 +123,8 @@ def _find_terms(connection: Connection, event: TermsNoticeDue, today: date) -> t
 
 
 class NoticeGate:
-    """Holds each notice back until the terms and subscriptions that were published before it are known here.
-    `catch_up` returns once all that are published at its call are."""
+    """Holds each notice of new terms back until the terms and subscriptions published before it are consumed.
+    `catch_up` must return once everything that was published before its call has been consumed."""
 
     def __init__(self, engine: Engine, catch_up: Callable[[], Awaitable[None]]) -> None:
         self._engine, self._catch_up = engine, catch_up
@@ -131,7 +134,7 @@ class NoticeGate:
         return notification in self._released
 
     async def run(self) -> None:
-        """Releases notices until it is cancelled. Raises what the database raises."""
+        """Releases notices until the task is cancelled. Database errors are raised."""
         writes = WriteWatch(self._engine)
         while True:
             pending = await asyncio.to_thread(self._read_pending)

@@ -2,7 +2,7 @@
 
 Every new row of `tickets` and `messages` is marked as news, however it came in. One transaction removes the
 marks and queues the emails, so neither a crash nor a second instance loses or repeats any. News that has to
-wait is bundled with whatever joins it.
+wait is bundled into one email with the news that arrives meanwhile.
 """
 
 from __future__ import annotations
@@ -37,10 +37,10 @@ from shared.runtime.failpoints import failpoint
 log = structlog.get_logger()
 
 HISTORY_MAILBOX = "history"
-"""The mailbox of emails that are recorded as of a past time. Nobody is told of them."""
+"""The mailbox name for emails that are recorded with a past time. Staff are not notified of them."""
 
 _GATHER_MS = 3 * SECOND
-"""By then a new ticket usually has its deadline."""
+"""How long news waits before staff are emailed. A new ticket usually has its deadline by then."""
 _STALE_MS = DAY
 
 _t, _m = tickets.c, messages.c
@@ -57,11 +57,11 @@ _NEW_REPLIES: Select[Any] = (
 )
 
 _Found = Iterator[tuple[News, str | None]]
-"""News, each with the id of the member of staff who caused it and so knows of it."""
+"""Pairs of news and the id of the staff member who caused it, if any. That person needs no email."""
 
 
 def announce_tickets(engine: Engine, settings: SupportSettings, clock: Clock) -> None:
-    """Queue the emails about what is new, unless it has to wait. Raises what the database raises."""
+    """Queue the due emails to staff about new tickets and replies. Database errors are raised."""
     with read_transaction(engine) as connection:
         if _find_free_slot(connection, clock()) is None:
             return
@@ -84,9 +84,9 @@ def announce_tickets(engine: Engine, settings: SupportSettings, clock: Clock) ->
 
 
 def _find_free_slot(connection: Connection, now: int) -> str | None:
-    """The times of the last five emails are stored in five counters. Returns the counter with the oldest
-    time, which the next emails replace; None if no email may be written now. Urgent tickets have their own
-    counters, so that a busy half hour does not delay the first report of an outage."""
+    """Returns the counter in which to store the time of the next email, or None if no email may be sent now.
+    Five counters hold the times of the last five emails, and the oldest is reused. Urgent tickets have their
+    own counters, so that a busy half hour does not delay the first report of an outage."""
     opened = connection.execute(_NEW_TICKETS).all()
     waiting_since = [row.at for row in (*opened, *connection.execute(_NEW_REPLIES))]
     if not waiting_since or 0 <= now - min(waiting_since) < _GATHER_MS:
@@ -100,7 +100,7 @@ def _find_free_slot(connection: Connection, now: int) -> str | None:
 
 
 def _choose_tickets(connection: Connection, opened: Sequence[Row[Any]], now: int) -> _Found:
-    """Those of the new tickets that wait for staff. A ticket that only continues a known one is left out."""
+    """Yield news for the new tickets that wait for staff, except tickets that only continue a moved one."""
     earlier = select(_t.moved_to).where(~_t.is_news)
     moved = {
         row.moved_to for row in select_in(connection, earlier, _t.moved_to, (one.ticket for one in opened))
@@ -117,7 +117,7 @@ def _choose_tickets(connection: Connection, opened: Sequence[Row[Any]], now: int
 
 
 def _choose_replies(connection: Connection, replies: Sequence[Row[Any]], now: int) -> _Found:
-    """The tickets in which one of the emails is a customer's reply that waits for staff."""
+    """Yield news for each email that is a customer's reply in a ticket that waits for staff."""
     for email in replies:
         if email.ticket is None or email.is_note or now - email.at >= _STALE_MS:
             continue
@@ -136,8 +136,8 @@ def _is_ours_and_open(ticket: Row[Any]) -> bool:
 
 
 def _is_new_email(connection: Connection, email: Row[Any]) -> bool:
-    """False for history, for a mailbox's backlog, and for an echo of an email to staff: if an address of
-    staff forwards to our mailbox, each email about the echo would come back as another one."""
+    """Whether a received email is news. History and a mailbox's backlog are not. Nor is an email to staff
+    that came back: if a staff address forwards to our mailbox, announcing it would start a loop."""
     connected_at = connection.scalar(
         select(mailbox_connections.c.connected_at).filter_by(mailbox=email.mailbox)
     )
@@ -161,7 +161,8 @@ def _email_news(
     key, by_address = f"news-{secrets.token_hex(8)}", _distribute(connection, settings, found)
     for address, news in by_address.items():
         text = describe_news(news, customers, severities, zone, locale, settings.console_url)
-        named = [one.ticket for one in news]  # also those that are only counted, in case it is erased unsent
+        # Include the tickets that the email only counts, in case the email is erased before it is sent.
+        named = [one.ticket for one in news]
         email_staff(connection, settings, key, "news", text, clock, to=[address], named=named, footer=footer)
     log.info("support.news.written", news=len(found), emails=len(by_address))
     return bool(by_address)

@@ -1,4 +1,4 @@
-"""Write the emails of pending notifications: to whom they go, and with the figures that are true now."""
+"""Write the emails of pending notifications, choosing the recipients and using the current figures."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ _RETRY_RECIPIENT_MS = MINUTE
 _RETRY_TERMS_MS = 2 * SECOND
 
 Values = Callable[[Language], dict[str, Any]]
-"""The values of a template in one language."""
+"""A function that returns a template's values in a given language."""
 IsReleased = Callable[[str], bool]
 """Whether the notice of new terms with this id may be written; see `NoticeGate`."""
 
@@ -62,8 +62,8 @@ async def write_notifications(
     progress: Callable[[], None],
     is_released: IsReleased = lambda _: True,
 ) -> None:
-    """Write the emails of notifications, and those about new tickets and replies, until cancelled. Raises
-    what the database raises."""
+    """Write the emails of pending notifications and about new tickets and replies, until cancelled. Database
+    errors are raised."""
 
     def write() -> int:
         announce_tickets(engine, settings, clock)
@@ -75,7 +75,7 @@ async def write_notifications(
 def write_due_notifications(
     engine: Engine, settings: SupportSettings, clock: Clock, is_released: IsReleased = lambda _: True
 ) -> int:
-    """Write the emails of notifications that are due, in one transaction; returns how many notifications."""
+    """Write the emails of due notifications in one transaction. Returns the number of notifications."""
     now, c = clock(), notifications.c
     due = select_due(notifications, now).where(c.state.in_(PENDING))
     with read_transaction(engine) as connection:
@@ -83,7 +83,7 @@ def write_due_notifications(
             return 0
     with write_transaction(engine) as connection:
         lock_name(connection, "contacts")  # nobody may be erased while an email to them is written
-        # One that is being cancelled is skipped: nobody waits for the other, so that neither waits for ever.
+        # Skip a notification that another transaction is cancelling: waiting for it could deadlock.
         rows = connection.execute(due.limit(_MOST_AT_ONCE).with_for_update(skip_locked=True)).all()
         for row in rows:
             if row.kind == "terms" and not is_released(row.notification):
@@ -136,8 +136,8 @@ def _list_contacts(connection: Connection, account: str) -> list[Recipient]:
 def _find_content(
     connection: Connection, settings: SupportSettings, row: Row[Any], now: Instant
 ) -> tuple[Values, Sequence[Recipient]]:
-    """The values of the email as they are now, and its recipients. Raises ObsoleteNotification, and
-    TermsUnknown, PlanAwaited or QuotaUnsettled if the email has to wait."""
+    """The current template values of a notification's email, and its recipients. Raises ObsoleteNotification
+    if no email is needed, and TermsUnknown, PlanAwaited or QuotaUnsettled if the email has to wait."""
     event, zone = decode_emitted_event(row.event.encode()), local_zone(connection, settings)
     match event:
         case events.QuotaWarned():
@@ -185,7 +185,7 @@ def _check_warning(row: Row[Any], ticket: Row[Any], is_resolution: bool) -> None
 def _find_quota(
     connection: Connection, settings: SupportSettings, row: Row[Any], event: events.QuotaWarned, now: Instant
 ) -> tuple[Values, Sequence[Recipient]]:
-    """The quota as it is now, and the contacts to tell. Raises ObsoleteNotification and QuotaUnsettled."""
+    """A quota email's current values and recipients. Raises ObsoleteNotification and QuotaUnsettled."""
     if not accepted_terms(connection).is_promised_on(event.year_starts_on):
         raise ObsoleteNotification("no quota was promised for that year")
     c = quotas.c

@@ -1,4 +1,4 @@
-"""The terms of service as support knows them, and its time zone."""
+"""Support's copy of the SLA terms, and the time zone that support uses."""
 
 from __future__ import annotations
 
@@ -18,26 +18,26 @@ from shared.terms.versions import TermsVersions
 
 
 def accepted_terms(connection: Connection) -> TermsVersions:
-    """The accepted terms, which the caller must not change. It takes one small query."""
+    """Reads the accepted versions of the terms in one small query. Callers must not change the result."""
     return read_accepted_terms(connection, terms_records)
 
 
 def read_severity_words(
     connection: Connection, now: int, part: Literal["name", "definition"] = "name"
 ) -> dict[str, dict[str, str]]:
-    """The names or definitions that the terms in force at `now` (ms) give, by language and severity."""
+    """The severities' names or definitions in the terms in force at `now` (ms), by language and severity."""
     versions, default = accepted_terms(connection), read_profile(connection).language
     severities = versions.on(local_date(now, versions.zone)).terms.severities
     return {language: severities.pick(part, language, default) for language in LANGUAGES}
 
 
 def read_severity_texts(connection: Connection, now: int) -> SeverityTexts:
-    """Both the names and the definitions of `read_severity_words`, as the portal and the console get them."""
+    """The severities' names and definitions in the terms in force, for the portal and the console."""
     return {part: read_severity_words(connection, now, part) for part in ("name", "definition")}
 
 
 def fixed_zone(connection: Connection) -> str | None:
-    """The time zone, once terms or a subscription under the built-in ones have fixed it."""
+    """The terms' time zone, or None while it can still change because no terms or subscriptions exist."""
     terms = accepted_terms(connection)
     return (
         terms.zone
@@ -47,5 +47,5 @@ def fixed_zone(connection: Connection) -> str | None:
 
 
 def local_zone(connection: Connection, settings: SupportSettings) -> str:
-    """The time zone of dates and times: that of GARANT_SUPPORT_ZONE, of the terms, or of the profile."""
+    """The installation's time zone: GARANT_SUPPORT_ZONE, or else the terms' zone, or else the profile's."""
     return settings.set_zone or fixed_zone(connection) or read_profile(connection).zone or BUILT_IN.zone

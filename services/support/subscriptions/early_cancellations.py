@@ -1,4 +1,4 @@
-"""A cancellation can be read before its subscription, where two producers choose different partitions."""
+"""Handles a cancellation that is read before its subscription's start, because it is in another partition."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from shared.settings import KafkaSettings
 
 
 def store_missing_starts(engine: Engine, kafka: KafkaSettings, events: Sequence[tuple[object, int]]) -> None:
-    """Stores the subscriptions that `events` cancel before their start was read, if that was published first.
-    Each event comes with its record's timestamp (ms). Raises like `read_topic`."""
+    """For each cancellation in `events` of an unknown subscription, stores the subscription's start if Kafka
+    has an earlier one. Each event comes with its record's timestamp (ms). Raises like `read_topic`."""
     started, cancelled_at = set[str](), dict[str, int]()
     for event, timestamp in events:
         if isinstance(event, SubscriptionStarted):

@@ -20,8 +20,8 @@ from shared.requests.support.outages import DownTarget, RecentIncident, RecentOu
 
 @lru_cache(maxsize=1)
 def _index_report(stored: str) -> tuple[dict[str, list[DownTarget]], dict[str, list[RecentIncident]]]:
-    """A report's targets and incidents by subscription. Every new ticket needs them, and after a large outage
-    parsing the report takes longer than opening the ticket."""
+    """Parses an outage report into its targets and its incidents, by subscription. The result is cached:
+    every new ticket needs it, and after a large outage parsing takes longer than opening the ticket."""
     report = RecentOutages.model_validate_json(stored)
     targets, incidents = defaultdict(list), defaultdict(list)
     for target in report.targets:
@@ -34,7 +34,8 @@ def _index_report(stored: str) -> tuple[dict[str, list[DownTarget]], dict[str, l
 
 
 class KnownOutages:
-    """The last report. `raises_tickets` is false if nothing was down, or the vendor has switched that off."""
+    """The status service's last report of outages and incidents. `raises_tickets` says whether tickets get a
+    higher severity during an outage. It is false if nothing was down or the vendor has switched that off."""
 
     def __init__(self, connection: Connection) -> None:
         stored = connection.scalar(select(recent_outages.c.report))
@@ -42,7 +43,7 @@ class KnownOutages:
         self.raises_tickets = bool(self._targets) and read_profile(connection).outage_severity != "off"
 
     def find_outage(self, subscription: str | None, at: int) -> TicketOutage | None:
-        """What was down for the subscription at `at` (ms), outside announced maintenance."""
+        """The subscription's outage at `at` (ms), or None. Announced maintenance does not count."""
         down = [
             (target, outage)
             for target in self._targets.get(subscription or "", ())
@@ -66,7 +67,7 @@ class KnownOutages:
         return min(found, key=lambda one: (one.opened_at > at, abs(one.opened_at - at)), default=None)
 
     def ticket_columns(self, subscription: str | None, received_at: int) -> dict[str, Any]:
-        """The columns `outage` and `incident` of a ticket."""
+        """The values for the columns `outage` and `incident` of a ticket received at `received_at` (ms)."""
         found = {
             "outage": self.find_outage(subscription, received_at),
             "incident": self.find_incident(subscription, received_at),
@@ -75,13 +76,13 @@ class KnownOutages:
 
 
 def store_outages(connection: Connection, report: RecentOutages) -> None:
-    """Replace the last report."""
+    """Store the status service's report of recent outages, replacing the previous report."""
     upsert(connection, recent_outages, {"row": 1, "report": report.model_dump_json()})
 
 
 def may_down_be_slower(terms: SupportTerms | None, usual: Severity) -> bool:
-    """Whether a ticket could get a later deadline, or none, as `down` than with the `usual` severity. Nothing
-    stops a vendor from publishing such terms. Where that depends on the time of day, the answer is yes."""
+    """Whether the severity `down` could give a ticket a later deadline than the `usual` severity, or none. A
+    vendor is free to publish such terms. If the answer depends on the time of day, it is True."""
     if terms is None:
         return False
     if terms.out_of_hours or (usual in terms.always_open and "down" not in terms.always_open):

@@ -16,7 +16,7 @@ from shared.terms.plans import ByDate
 from shared.terms.versions import TermsVersions
 
 PlansByDate = dict[date, str | None]
-"""The plans of a subscription by the date from which each applies; None is the base."""
+"""A subscription's plans, by the date from which each applies. None means the base terms."""
 
 
 def read_plans(connection: Connection, *conditions: ColumnElement[bool]) -> dict[str, PlansByDate]:
@@ -39,13 +39,13 @@ def read_plans(connection: Connection, *conditions: ColumnElement[bool]) -> dict
 
 
 def plan_on(plans: PlansByDate, day: date) -> str | None:
-    """The plan on `day`, whether the terms know it or not; before the subscription starts, its first."""
+    """The plan on `day`, even if the terms lack it. Before the start, the first plan is returned."""
     days = sorted(plans)
     return ByDate(days, [plans[since] for since in days]).on(day)
 
 
 def read_plan(connection: Connection, subscription: str, day: date) -> str | None:
-    """The plan of a subscription on `day`; None for the base, and for an unknown subscription."""
+    """A subscription's plan on `day`, or None if it has the base terms or is unknown."""
     plans = read_plans(connection, subscriptions.c.subscription == subscription).get(subscription)
     return plan_on(plans, day) if plans else None
 
@@ -53,7 +53,7 @@ def read_plan(connection: Connection, subscription: str, day: date) -> str | Non
 def read_subscription_names(
     connection: Connection, account: str, day: date, products: dict[str, str] | None = None
 ) -> dict[str, str]:
-    """What an account's subscriptions are called on `day`, by id. Only billing knows their `products`."""
+    """The display names of an account's subscriptions on `day`, by id. `products` come from billing."""
     brand, found = read_brand(connection), read_plans(connection, subscriptions.c.account == account)
     plans = {id: plan_on(one, day) for id, one in found.items()}
     return name_subscriptions(plans, brand.product or brand.company, products)

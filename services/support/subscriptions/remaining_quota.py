@@ -16,12 +16,12 @@ from services.support.tables import quotas, subscriptions, work_entries
 from shared.calendar import local_date, term_of
 
 _FULL = 1e9
-"""The used share of a quota of nothing."""
+"""The used share for sorting a quota of zero minutes that has logged work, so that it comes first."""
 
 
 @lru_cache
 def _latest_years(*columns: str, limit: int | None) -> Select[Any]:
-    """The query's parameters are `today`, and a value for each of `columns`."""
+    """The query for the latest quota year of each subscription. Bind `today` and each of `columns`."""
     of_wanted = [quotas.c[name] == bindparam(name) for name in columns]
     latest = (
         select(quotas.c.subscription, func.max(quotas.c.year_starts_on).label("year"))
@@ -53,8 +53,8 @@ def list_remaining_quotas(
     subscription: str | None = None,
     limit: int | None = None,
 ) -> list[RemainingQuota]:
-    """The latest year of each subscription that has not ended, the fullest first, at most `limit`; those of
-    one account, or one subscription, if it is given. One whose present year has no quota is left out."""
+    """The quota of each running subscription's latest year, most used first, optionally filtered by `account`
+    or `subscription`. A subscription whose current year has no quota is left out."""
     versions = accepted_terms(connection)
     today, lists_all = local_date(now, versions.zone), is_always_promised(versions, "quota")
     given = {"account": account, "subscription": subscription}
@@ -79,7 +79,7 @@ def list_remaining_quotas(
         return found
     chosen = (subscriptions.c[name] == value for name, value in wanted.items())
     has_quota = read_quota_promises(connection, *chosen)
-    # Where the SLA service counts in the present year, it knows best.
+    # If the SLA service counts a quota in the current year, trust that over the terms known here.
     return [
         one
         for one in found
@@ -101,8 +101,8 @@ def work_has_quota(connection: Connection, subscription: str | None, ticket: str
 def read_quota_promises(
     connection: Connection, *conditions: ColumnElement[bool]
 ) -> Callable[[str | None, date], bool]:
-    """Returns a function that says whether a subscription has a quota in the year that contains a date. It
-    knows the rows of `subscriptions` that meet the conditions; any other has the base on that date."""
+    """Returns a function that says whether a subscription has a quota in the year that contains a date. A
+    subscription that does not meet `conditions` is judged by the base terms on that date."""
     versions, all_plans = accepted_terms(connection), read_plans(connection, *conditions)
 
     def has_quota(subscription: str | None, day: date) -> bool:

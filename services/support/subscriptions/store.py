@@ -19,13 +19,13 @@ QuotaEvent = (
 
 
 def apply_subscription_event(connection: Connection, event: events.SubscriptionEvent) -> None:
-    """Note whose subscription it is, when it runs, and on which plan."""
+    """Store a subscription's account, start, end or plan from one event."""
     apply_subscription_events(connection, [event])
 
 
 def apply_subscription_events(connection: Connection, batch: Sequence[events.SubscriptionEvent]) -> None:
-    """`apply_subscription_event` for each in order, with one statement for starts that follow each other. A
-    change of a price, a deployment or targets is of no interest here."""
+    """Apply subscription events in order, with one SQL statement for consecutive starts. Changes of price,
+    deployment or targets are ignored."""
     c = subscriptions.c
     for _, group in groupby(batch, type):
         started = []
@@ -45,12 +45,12 @@ def apply_subscription_events(connection: Connection, batch: Sequence[events.Sub
 
 
 def apply_quota_event(connection: Connection, event: QuotaEvent) -> None:
-    """Note what is left of a subscription year's quota, and of which percentages the customer was warned."""
+    """Store a subscription year's quota, usage and crossed warning thresholds from one event."""
     apply_quota_events(connection, [event])
 
 
 def apply_quota_events(connection: Connection, batch: Sequence[QuotaEvent]) -> None:
-    """`apply_quota_event` for each in order, with two statements for all."""
+    """Apply quota events in order, with two SQL statements for the whole batch."""
     c = quotas.c
     years = select(c.subscription, c.year_starts_on, c.warned)
     stored = connection.execute(years.where(c.subscription.in_({one.subscription for one in batch})))

@@ -1,4 +1,4 @@
-"""Acknowledge a new ticket by email: when the first response is due, or that none is promised.
+"""Acknowledge a new ticket by an email that says when the first response is due, or that none is promised.
 
 The email waits for the deadline that the SLA service works out, unless the terms promise none
 (`without_support.py`). It does not count as a first response.
@@ -32,16 +32,16 @@ from shared.locales.locale import Language
 
 _PURPOSES = ("acknowledgement", "uncovered")
 _HEADERS = (("Auto-Submitted", "auto-replied"), ("X-Auto-Response-Suppress", "All"))
-"""Tell mail servers that no machine may answer. RFC 3834 asks for the first; the second keeps Microsoft
-Exchange, which ignores the first, from answering automatically."""
+"""The headers that suppress automatic replies. RFC 3834 asks for Auto-Submitted. Microsoft Exchange ignores
+that header and needs X-Auto-Response-Suppress."""
 
 
 def acknowledge_ticket(
     connection: Connection, settings: SupportSettings, ticket: Row[Any], due_at: int | None, clock: Clock
 ) -> AcknowledgementResult:
-    """Tell the person who opened the ticket (a row of `tickets`) once when the first response is due (ms),
-    or, where that is None, that no subscription covers it; of a ticket without support, only that it has
-    arrived. One address gets at most `acknowledgements_per_hour`."""
+    """Email an acknowledgement, once, to the person who opened the ticket (a row of `tickets`). It gives the
+    deadline `due_at` (ms) or, if that is None, says that no subscription covers the ticket. If the terms
+    include no support, it only confirms receipt. One address gets at most `acknowledgements_per_hour`."""
     if ticket.acknowledged:
         return "unwanted"
     update_ticket(connection, ticket.ticket, acknowledged=True)
@@ -51,7 +51,7 @@ def acknowledge_ticket(
     to = people.recipient
     if to is None:
         return "nobody"
-    # Else any stranger could have us write to a list of people with one email.
+    # Only for a known account, or any stranger could make us write to a list of people with one email.
     for address in people.also_asked if ticket.account != UNKNOWN_ACCOUNT else ():
         other = Recipient(address, "", to.language, to.contact)
         _queue_acknowledgement(
@@ -95,9 +95,9 @@ def render_acknowledgement(
     *,
     is_contact: bool = False,
 ) -> RenderedEmail:
-    """The email's text, with the deadline `due_at` (ms), or that no subscription covers the ticket. For one
-    `without_support` it says neither. `zone` is by default that of the settings. `own_names` are the vendor's
-    names for the severities. `is_contact` says that the address is of one of the customer's contacts."""
+    """Render an acknowledgement with the deadline `due_at` (ms). Without one, it says that no subscription
+    covers the ticket, unless `without_support` is set. `zone` defaults to the settings' zone. `own_names` are
+    the vendor's names for the severities. `is_contact` says that the recipient is the customer's contact."""
     zone = zone or settings.zone
     values: dict[str, Any] = {
         "subject": reply_subject(ticket.ticket, ticket.subject or ""),

@@ -1,4 +1,4 @@
-"""Note at tickets what the SLA service says of their deadlines. An event that comes again changes nothing."""
+"""Apply the SLA service's deadline events to tickets. A repeated event changes nothing."""
 
 from __future__ import annotations
 
@@ -50,9 +50,9 @@ def is_about_resolution(event: object) -> bool:
 def apply_deadline_event(
     connection: Connection, settings: SupportSettings, event: DeadlineEvent, clock: Clock
 ) -> AcknowledgementResult | None:
-    """Note at the ticket its deadlines and whether they were met. The first deadline of the response for
-    the severity that the ticket has now is also what the acknowledgement waits for: returns what became of
-    that; None where none was due, or where the ticket was not opened here."""
+    """Store a deadline, or whether it was met, on the event's ticket. The first response deadline for the
+    ticket's current severity also triggers the acknowledgement. Returns the acknowledgement's result, or None
+    if the event triggered none or the ticket was not opened here."""
     ticket = connection.execute(select(tickets).where(tickets.c.ticket == event.ticket)).one_or_none()
     if ticket is None or ticket.account != event.account:
         return None  # other programs may publish ticket events, too
@@ -77,8 +77,8 @@ def apply_deadline_event(
 def drop_deadline(
     connection: Connection, settings: SupportSettings, ticket: str, clock: Clock
 ) -> AcknowledgementResult | None:
-    """Note that no response time is promised to a ticket, and acknowledge it without one. Returns None where
-    it was acknowledged before."""
+    """Record that the ticket has no promised response time, and acknowledge it without a deadline. Returns
+    the acknowledgement's result, or None if the ticket was acknowledged before."""
     update_ticket(connection, ticket, **_WITHOUT_SUPPORT)
     row = connection.execute(select(tickets).filter_by(ticket=ticket)).one()
     return None if row.acknowledged else acknowledge_ticket(connection, settings, row, None, clock)

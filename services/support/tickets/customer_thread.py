@@ -1,7 +1,7 @@
 """The part of a ticket's thread that its customer may read: what they wrote to us, and what they were sent.
 
-An email shows only where it is known to be theirs. So notes, forwards, what suppliers and colleagues wrote,
-and what a ticket brought along from another customer do not, however it came into the ticket.
+An email is shown only if it is known to be the customer's. Notes, forwards, emails of suppliers and
+colleagues, and emails that a ticket brought from another customer stay hidden, however they were added.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from services.support.tickets.requester import UNKNOWN_ACCOUNT
 
 
 class SharedEmail(Struct, frozen=True):
-    """An email that the customer has, from `at` (ms). `key` is its key in the table `source`."""
+    """An email that the customer wrote or got at `at` (ms). `key` identifies it in the table `source`."""
 
     source: Literal["messages", "outgoing_emails"]
     key: int | str
@@ -33,12 +33,12 @@ class SharedEmail(Struct, frozen=True):
 
     @property
     def id(self) -> str:
-        """What the portal calls it: the keys say how many emails all customers write, and to whom."""
+        """The email's id in the portal. It is hashed, since keys reveal email volumes and recipients."""
         return sha256(f"{self.source}/{self.key}".encode()).hexdigest()[:20]
 
 
 def read_own_subjects(connection: Connection, account: str, own: Sequence[Row[Any]]) -> dict[str, str]:
-    """The subjects of these tickets of the account, by id; without those that another customer wrote."""
+    """The subjects of the account's tickets in `own`, by id, except subjects that another customer wrote."""
     pasts = _find_foreign_pasts(connection, account, own)
     return {
         row.ticket: row.subject
@@ -50,10 +50,10 @@ def read_own_subjects(connection: Connection, account: str, own: Sequence[Row[An
 def _find_foreign_pasts(
     connection: Connection, account: str, own: Sequence[Row[Any]]
 ) -> dict[str, list[Row[Any]]]:
-    """For those of an account's tickets that have emails from another customer's: those other tickets.
+    """Map each of the account's tickets to the other customers' tickets that were moved into it, if any.
 
-    `moved_to` has no index. But tickets are merged only within an account, and one that moves is received
-    at the same instant as its successor.
+    `moved_to` has no index, so the search relies on two facts: tickets are merged only within an account, and
+    a moved ticket has the same time of receipt as its successor.
     """
     c = tickets.c
     moved: Select[Any] = select(c.ticket, c.account, c.moved_to, c.received_at)
@@ -109,7 +109,7 @@ def list_shared_emails(
 def _choose_received(
     emails: Sequence[ThreadEmail], own: set[str], settings: SupportSettings
 ) -> Iterator[tuple[ThreadEmail, bool]]:
-    """Those that the customer wrote or got, each with whether one of us wrote it."""
+    """Yield the emails that the customer wrote or got, each with a flag that is true if our side wrote it."""
     for email in emails:
         is_by_us = is_colleague(email.sender, settings) and email.sender not in own
         is_form = is_by_us and email.has_opened_ticket and email.sender not in settings.staff
@@ -120,7 +120,7 @@ def _choose_received(
 
 
 def _find_last_move(connection: Connection, ticket: Row[Any]) -> int:
-    """When the ticket last got emails from another customer's (ms); 0 if it never did."""
+    """When (ms) another customer's ticket was last moved into this ticket, or 0 if that never happened."""
     past = _find_foreign_pasts(connection, ticket.account, [ticket]).get(ticket.ticket, ())
     c = ticket_events.c
     opened = select(func.min(c.recorded_at)).where(c.ticket.in_({one.moved_to for one in past}))
@@ -140,8 +140,8 @@ def _list_replies(connection: Connection, ticket: str, since: int) -> Sequence[R
 def _find_own_addresses(
     connection: Connection, settings: SupportSettings, account: str, named: set[str]
 ) -> set[str]:
-    """Those of the named addresses that are the customer's: of its contacts, and of others in their domains
-    or in the customer's added domains. Not those of another customer in the same domain, nor of our staff."""
+    """The addresses in `named` that belong to the customer: its contacts, and other people in their domains
+    or in the customer's added domains. Another customer's contacts and our staff are excluded."""
     of_contacts = select(addresses.c.address).join(contacts)
     known = set(connection.execute(of_contacts.where(contacts.c.account == account)).scalars())
     former = select(contacts.c.former_addresses).where(contacts.c.account == account)

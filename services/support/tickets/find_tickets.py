@@ -1,4 +1,4 @@
-"""Find tickets: by what staff filter, and by the words that they search for."""
+"""Find tickets by the filters and search words that staff enter."""
 
 from __future__ import annotations
 
@@ -17,9 +17,8 @@ _OPEN = _c.status == "open"
 
 
 def list_tickets(connection: Connection, wanted: TicketFilter, now: int) -> list[Ticket]:
-    """The tickets that match everything given at `now` (ms), the newest received first; those that are
-    searched by words in the order of the index, the newest opened first. Raises NotFound where `before` is
-    unknown."""
+    """The tickets that match all filters at `now` (ms), the most recently received first. A search by words
+    lists the most recently opened first. Raises NotFound if the ticket `before` is unknown."""
     query, order = select(tickets), [_c.received_at, _c.ticket]
     if wanted.q.strip():
         order = [ticket_words.c.number]
@@ -48,8 +47,8 @@ def list_tickets(connection: Connection, wanted: TicketFilter, now: int) -> list
 
 
 def count_tickets(connection: Connection, person: str | None, now: int) -> TicketCounts:
-    """How many tickets are open at `now` (ms), and how many of them are `person`'s (a staff id), late, or
-    waiting for the customer. Tickets that a reminder hides are counted only in `set_aside`."""
+    """Count the tickets that are open at `now` (ms), and those that are `person`'s (a staff id), overdue, or
+    waiting for the customer. Tickets that a reminder hides are not in `open`, `unassigned` or `mine`."""
     aside = is_set_aside(now)
     open_tickets = select(
         func.count().filter(~aside).label("open"),
@@ -67,7 +66,7 @@ def count_tickets(connection: Connection, person: str | None, now: int) -> Ticke
 
 
 def _overdue(now: int) -> ColumnElement[bool]:
-    """What `sla_status` calls overdue, and open tickets whose resolution is."""
+    """An SQL condition that selects open tickets whose first response or resolution is overdue at `now`."""
     is_late = or_(_c.response == "missed", _c.due_at < now)
     response = and_(_c.responded_at.is_(None), _c.due_at.is_not(None), is_late)
     return _OPEN & (response | (func.coalesce(_c.resolution_due_at, now) < now))

@@ -32,12 +32,12 @@ StaffPath = Annotated[StaffId, Path()]
 
 
 def staff_routes(engine: Engine) -> APIRouter:
-    """The routes of the names by which pages say who did something. Events and columns hold staff ids."""
+    """The routes for staff names. Events and tables hold only staff ids, and pages look the names up here."""
     routes = APIRouter(prefix="/staff", tags=["people"])
 
     @routes.get("")
     def list_all() -> list[StaffMember]:
-        """Everybody whose name is known, by name."""
+        """List all staff whose name is known, sorted by name."""
         with read_transaction(engine) as connection:
             return find_staff(connection)
 
@@ -52,7 +52,7 @@ def staff_routes(engine: Engine) -> APIRouter:
 
     @routes.delete("/{person:path}", status_code=204, response_class=Response)
     def erase(person: StaffPath) -> None:
-        """Forget the name of somebody who has left. What they did keeps their id."""
+        """Erase the name of somebody who has left. The records of their actions keep their id."""
         with write_transaction(engine) as connection:
             for table in (staff, staff_links, staff_sessions, staff_signatures):
                 connection.execute(delete(table).filter_by(person=person))
@@ -61,7 +61,7 @@ def staff_routes(engine: Engine) -> APIRouter:
 
 
 def staff_access_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
-    """The routes, for the console and `garant staff`."""
+    """The routes for invitations, roles and staff sign-in, which the console and `garant staff` use."""
     routes = APIRouter(prefix="/staff", tags=["people"])
 
     def require_console_url() -> str:
@@ -96,7 +96,7 @@ def staff_access_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.post("/{person:path}/link", status_code=201)
     def make_link(person: StaffPath) -> StaffLink:
-        """Make a link that works once, in any browser. It is not emailed."""
+        """Make a sign-in link that works once, in any browser. The link is not emailed."""
         with write_transaction(engine) as connection:
             row = {"person": staff_access.get_invited(connection, person).person}
             return StaffLink(
@@ -105,7 +105,7 @@ def staff_access_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.post("/sign-in-links", status_code=202, response_class=Response)
     def request_link(body: bodies.StaffLinkRequest, afterwards: BackgroundTasks) -> None:
-        """Email a link if the address was invited. Neither the answer nor its time says whether it was."""
+        """Email a sign-in link to an invited address. Neither response nor timing reveals who is invited."""
         require_console_url()
         send_afterwards(
             afterwards,
@@ -116,13 +116,13 @@ def staff_access_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.post("/sessions", status_code=201)
     def start_session(body: bodies.StaffLinkUse) -> StaffSession:
-        """Exchange the secret of a link for that of a session, once; 409 in another browser."""
+        """Exchange a sign-in link's secret for a session's, once. Answers 409 in the wrong browser."""
         with write_transaction(engine) as connection:
             return staff_access.start_session(connection, body, clock())
 
     @routes.post("/sessions/check")
     def check_session(body: Secret) -> StaffMember:
-        """Whose a session is, with their current roles; 404 once it has ended."""
+        """Return a session's staff member with their current roles, or 404 if the session has ended."""
         with read_transaction(engine) as connection:
             session = sessions.get_session(connection, staff_sessions, body.secret, clock())
             return staff_access.get_invited(connection, session.person)

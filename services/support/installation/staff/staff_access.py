@@ -28,13 +28,13 @@ _UNSHARED_A_DAY = 5
 
 
 def find_staff(connection: Connection, **values: object) -> list[StaffMember]:
-    """The staff whose columns have these values, by name."""
+    """The staff members whose columns have the given values, sorted by name."""
     rows = connection.execute(select(staff).filter_by(**values).order_by(staff.c.name, staff.c.person))
     return [StaffMember.model_validate(row) for row in rows]
 
 
 def get_invited(connection: Connection, person: str) -> StaffMember:
-    """Somebody who may sign in by a link. Raises NotFound."""
+    """Returns a staff member who was invited to sign in by email. Raises NotFound for anybody else."""
     if not (found := find_staff(connection, person=person, invited=True)):
         raise NotFound("this person has no access by email: invite them first")
     return found[0]
@@ -54,8 +54,8 @@ def invite(connection: Connection, body: Invitation) -> StaffMember:
 
 
 def set_roles(connection: Connection, person: str, roles: list[Role], *, force: bool) -> None:
-    """Without roles a person is removed, and only the name stays. Raises NotFound, and without `force`
-    Conflict where no admin would be left."""
+    """Sets a person's roles. An empty list removes the person and keeps only their name. Raises NotFound, or
+    Conflict if no admin would be left and `force` is not set."""
     lock_name(connection, "staff")
     admins = [one.person for one in find_staff(connection, invited=True) if Role.ADMIN in (one.roles or ())]
     if admins == [person] and Role.ADMIN not in roles and not force:
@@ -72,7 +72,7 @@ def set_roles(connection: Connection, person: str, roles: list[Role], *, force: 
 
 
 def find_due_link(connection: Connection, asked: StaffLinkRequest, now: int) -> dict[str, str] | None:
-    """The row of the link that a request gets at `now` (ms), if it gets one."""
+    """The column values of the sign-in link to send for a request at `now` (ms), or None to send none."""
     address, c = asked.address.lower(), staff_links.c
     if not is_valid_address(address) or not (found := find_staff(connection, email=address, invited=True)):
         return None
@@ -84,7 +84,7 @@ def find_due_link(connection: Connection, asked: StaffLinkRequest, now: int) -> 
 
 
 def send_link(connection: Connection, settings: SupportSettings, asked: StaffLinkRequest, now: int) -> None:
-    """Queues an email with a link, if one is due."""
+    """Queues an email with a sign-in link, unless the address is not invited or has had enough links."""
     lock_name(connection, "staff")
     if row := find_due_link(connection, asked, now):
         to = Recipient(asked.address.lower(), "", asked.language, None)
@@ -92,7 +92,8 @@ def send_link(connection: Connection, settings: SupportSettings, asked: StaffLin
 
 
 def start_session(connection: Connection, use: StaffLinkUse, now: int) -> StaffSession:
-    """Uses up a link. Raises NotFound; and Conflict in another browser, where the rollback keeps the link."""
+    """Uses up a sign-in link and starts a session. Raises NotFound for an invalid link, and Conflict in the
+    wrong browser, in which case the rollback keeps the link usable."""
     lock_name(connection, "staff")  # or the session could outlive a removal at this moment
     if (link := links.use_link(connection, use.secret, now, staff_links)) is None:
         raise NotFound("this link is unknown, used or expired; ask for a new one")
