@@ -179,7 +179,7 @@ ghcr-login:
 .PHONY: release
 release: push ## Also attach the wheels to the tag's release on GitHub (needs gh)
 	if gh release view $(TAG) > /dev/null 2>&1; then gh release upload $(TAG) $(WHEELS) --clobber; else \
-	  gh release create $(TAG) --verify-tag --notes "CHANGELOG.md has the changes and the upgrade steps." $(WHEELS); fi
+	  gh release create $(TAG) --verify-tag --notes "CHANGELOG.md has the changes, and docs/operations/upgrade-steps.md the upgrade steps." $(WHEELS); fi
 
 .PHONY: format
 format: $(STAMP) ## Bring the sources into the checked format
