@@ -1,7 +1,7 @@
 """The agent's loop: at each slot it starts the checks that are due, and publishes their results in order.
 
-Results are published together, as soon as no check is in flight; while some take longer, those that there are
-leave once a second.
+Results are published together as soon as no check is in flight. While slow checks are still running, the
+finished results are published once a second.
 
 The results of one check at one location come in the order of their slots, because a check never runs twice at
 the same time. If a run has not ended when its next slot comes, that slot is missed, and counted.
@@ -36,23 +36,23 @@ from services.probe.schedule import MAX_SETBACK_MS, Schedule, SlotClock, max_del
 log = structlog.get_logger()
 
 _LEAD_S = 0.03
-"""The sockets of a slot are opened this long before it, so that at the slot only the connects are left."""
+"""Sockets are opened this long before their slot, so that at the slot they only have to connect."""
 _MAX_LEAD_S = 0.15
 _SMALL_BURST_S = 0.012
 _MAX_EARLY_S = 0.018
 _EARLY_SHARE = 0.8
 _MEASURED_BURST = 50
-"""A burst of so many connects says how long one takes."""
+"""A burst needs at least this many connects to update the estimate of how long starting one takes."""
 _MAX_SLEEP_S = 1.0
-"""The loop comes round at least this often, to follow the wall clock and to show that it is alive."""
+"""The loop wakes at least this often, to follow the wall clock and to show that it is alive."""
 _PUBLISH_AT_MS = 900
-"""When in each second results are published although checks are in flight: before the next slot needs the
-processor."""
+"""The millisecond of each second at which results are published even if checks are in flight. It comes just
+before the next slot needs the processor."""
 _STALL_S = 0.05
 _STOP_WITHIN_S = 6.0
 """The checks in flight have this long to end when the agent stops."""
 _BURST = 1_000
-"""Connects started before the loop does anything else, so that they start close to their slot."""
+"""How many connects are started without yielding to the event loop, to keep them close to their slot."""
 
 
 class Run(NamedTuple):
@@ -74,7 +74,7 @@ class Agent:
         clock: SlotClock | None = None,
     ) -> None:
         self.last_round_at = time.monotonic()
-        """When the loop last came round (monotonic seconds)."""
+        """When the loop last began an iteration (monotonic seconds)."""
         self.location = location
         self._publish = publish
         self._metrics = metrics
@@ -86,11 +86,11 @@ class Agent:
         self._review: FailureReview[Run] = FailureReview(self._add_result, active=False)
         self._notices = CheckNotices(metrics)
         self._results: dict[int, list[CheckOutcome]] = {}
-        """What is to be published next, by slot (ms)."""
+        """The results that wait to be published, by slot (ms)."""
         self._probes: dict[int, list[Probe]] = {}
-        """By interval (ms)."""
+        """This location's probes, grouped by their interval (ms)."""
         self._checks: set[tuple[str, str]] = set()
-        """The keys of `_probes`."""
+        """The target and check name of every probe in `_probes`."""
         self._schedule = Schedule(set(), self._clock.now_ms())
         self._running = 0
         self._starting = False
@@ -104,8 +104,8 @@ class Agent:
         self._connect_s = 20e-6
         self._warned: dict[tuple[str, str], int] = {}
         self.expiring: dict[tuple[str, str], int | None] = {}
-        """When the certificates expire (ms) that are within their `certificate_days`, by target and check.
-        None until an HTTPS check has seen one."""
+        """The expiry time (ms) of each certificate that ends within its check's `certificate_days`, by target
+        and check. The value is None while an HTTPS check has not yet seen a certificate."""
         self._network_gone = False
         self._stopping = asyncio.Event()
         self._idle = asyncio.Event()
@@ -115,7 +115,7 @@ class Agent:
         """Uses `configuration` from the next slots on; the checks in flight are not affected."""
         self.configuration = configuration
         self._reads_prometheus = configuration.prometheus_at(self.location) is not None
-        # What Prometheus has measured does not depend on this agent's network, and takes no socket a check.
+        # Results read from Prometheus do not depend on this agent's network, and need no socket per check.
         self._review.active = bool(configuration.references.endpoints) and not self._reads_prometheus
         self._concurrency = sys.maxsize if self._reads_prometheus else configuration.concurrency
         self._runner.resolver.allow = frozenset(configuration.allow)
@@ -140,12 +140,12 @@ class Agent:
 
     @property
     def prometheus_status(self) -> str | None:
-        """Whether this location's Prometheus answers, or why not; None where the agent probes."""
+        """Whether this location's Prometheus answers, or why not. None if the agent probes by itself."""
         return self._runner.prometheus.status if self._reads_prometheus else None
 
     async def run(self) -> None:
         """Probes until `stop` is called, and then until the checks in flight have ended."""
-        # What is in memory now stays: the garbage collector need not walk it in the middle of a burst.
+        # Freeze the objects that exist now, so that the garbage collector does not walk them during a burst.
         gc.collect()
         gc.freeze()
         work = (self._check_references(), self._publish_each_second())
@@ -173,7 +173,7 @@ class Agent:
         return bool(self._probes)
 
     def publish_presence(self) -> None:
-        """Publishes a slot without results, which says only that there is an agent at this location."""
+        """Publishes a slot without results, to show that an agent is running at this location."""
         self._publish(SlotResults(Instant(int(self._clock.now_ms())), ()))
 
     async def try_target(self, name: str, target: Target) -> None:
@@ -188,7 +188,7 @@ class Agent:
         self._publish(SlotResults(slot, tuple(outcomes)))
 
     def publish_results(self) -> None:
-        """Publishes the results that there are, the oldest slot first."""
+        """Publishes the results collected so far, the oldest slot first."""
         ended, self._results = self._results, {}
         for slot_ms, results in sorted(ended.items()):
             in_order = tuple(sorted(results, key=lambda result: (result.target, result.check)))
@@ -205,7 +205,7 @@ class Agent:
             self.publish_results()
 
     async def _run_next_slot(self) -> None:
-        """Starts the checks of the next slot when it comes. Returns after a second without any."""
+        """Waits for the next slot and starts its checks. If no slot is near, only sleeps for a second."""
         self.last_round_at = time.monotonic()
         drift_ms = self._clock.reanchor()
         self._metrics.wall_drift.set(drift_ms / 1_000)
@@ -239,9 +239,9 @@ class Agent:
         return min(_MAX_LEAD_S, _LEAD_S + checks * self._connect_s)
 
     def _early_s(self, connects: int) -> float:
-        """How long before its slot a burst of connects begins (s).
+        """Returns how many seconds before its slot a burst of connects should begin.
 
-        A large one has to begin early, so that no connect is more than 20 ms from its slot. A small one, the
+        A large burst begins early, so that no connect is more than 20 ms from its slot. A small burst, the
         usual case, begins at the slot.
         """
         takes_s = connects * self._connect_s
@@ -303,7 +303,7 @@ class Agent:
         self._publish_if_idle()
 
     def _watch_connects(self, burst: list[tuple[Run, Connect]]) -> None:
-        """Waits for connects that were just started, and measures when they were."""
+        """Hands a burst of started connects to the TCP prober, and measures how late they started."""
         self._running += len(burst)
         self._watch_stalls()
         now_ms, now_ns = self._clock.now_ms(), time.monotonic_ns()
@@ -346,7 +346,7 @@ class Agent:
             self._idle.set()
         if result.error in OUT_OF_TIME and self._was_stalled(started, ended, probe.timeout_s):
             result = result._replace(outcome="unknown", error="agent: stalled")
-        if result.certificate_ends is not None and probe.key in self._checks:  # it may have been removed
+        if result.certificate_ends is not None and probe.key in self._checks:  # the check may be gone
             self._note_certificate(probe, result.certificate_ends)
         self._review.add(run, result, started, ended)
         while self._waiting and self._running < self._concurrency:
@@ -361,12 +361,12 @@ class Agent:
     def _add_result(self, run: Run, result: CheckResult) -> None:
         self._outcomes[result.outcome].inc()
         key = run.probe.key
-        if key in self._checks:  # it may have been removed
+        if key in self._checks:  # a new configuration may have removed the check
             self._notices.note(key, run.slot_ms, result)
         self._results.setdefault(run.slot_ms, []).append(_outcome_of(*key, result))
 
     def _note_certificate(self, probe: Probe, ends_ms: int) -> None:
-        """Sets the metric of a certificate, and warns once a day when it ends soon."""
+        """Records a certificate's expiry in the metrics, and warns once a day if the expiry is near."""
         self._metrics.certificate_ends.labels(probe.target, probe.check).set(ends_ms / 1_000)
         days = probe.config.certificate_days if isinstance(probe.config, Http) else 0
         now_ms = int(self._clock.now_ms())
@@ -384,14 +384,14 @@ class Agent:
             )
 
     def _was_stalled(self, started: float, ended: float, timeout_s: float) -> bool:
-        """Whether this process itself stood still for more than half of the time that the check had."""
+        """Whether the agent's event loop was blocked for more than half of the check's timeout."""
         lost = sum(
             min(until, ended) - max(since, started) for since, until in self._stalls if until > started
         )
         return lost > timeout_s / 2
 
     def _watch_stalls(self) -> None:
-        """Times the event loop for as long as checks are in flight. At other times a stall does no harm."""
+        """Measures stalls of the event loop while checks are in flight. At other times they do no harm."""
         if self._running and not self._is_watching:
             self._is_watching = True
             asyncio.get_running_loop().call_later(_STALL_S, self._note_stall, time.monotonic() + _STALL_S)
@@ -421,5 +421,5 @@ class Agent:
 
 
 def _outcome_of(target: str, check: str, result: CheckResult) -> CheckOutcome:
-    """A warning is published as the `error` of a result that is up, which no projection reads."""
+    """Converts a result for publishing. An up result's warning goes in `error`, which no projection reads."""
     return CheckOutcome(target, check, result.outcome, result.rtt_us, result.error or result.warning)

@@ -39,9 +39,9 @@ _PRESENT_EVERY_S = 30.0
 
 async def serve(path: Path, locations: Sequence[str], host: str, port: int) -> None:
     """Runs an agent with the configuration file `path` until SIGTERM or SIGINT. With several `locations`, as
-    in the demonstration, there is one for each, the first on `port` and the others on those after it.
+    in the demonstration, runs one agent for each, on consecutive ports from `port`.
 
-    Raises ConfigurationInvalid and AgentRefused. If Kafka is away, even at the start, results wait in
+    Raises ConfigurationInvalid and AgentRefused. If Kafka is unreachable, even at the start, results wait in
     `GARANT_HOME/probe/LOCATION`.
     """
     stop = asyncio.Event()
@@ -53,7 +53,7 @@ async def serve(path: Path, locations: Sequence[str], host: str, port: int) -> N
 
 
 async def _serve_agent(path: Path, location: str, host: str, port: int, stop: asyncio.Event) -> None:
-    """Runs one agent until `stop` is set. If it ends before that, it sets `stop` for the others."""
+    """Runs one agent until `stop` is set. If the agent ends earlier, sets `stop` to end the other agents."""
     try:
         configuration = load(path)
         check_location(configuration, location)
@@ -67,17 +67,17 @@ class _KafkaAgent(AgentProcess):
     _path: Path
 
     def __init__(self, file: Configuration, path: Path, location: str, home: Path) -> None:
-        # The client logs every failed attempt; the outbox logs once that Kafka is away.
+        # The client logs every failed attempt; the outbox logs once that Kafka is unreachable.
         logging.getLogger("aiokafka").setLevel(logging.CRITICAL)
         kafka = KafkaSettings()
         self._publisher = Publisher(kafka, location)
-        # A producer of its own: if Kafka refuses counts, probe results must not wait behind them.
+        # Request counts have their own producer, so that probe results do not wait if Kafka refuses counts.
         self._count_publisher = Publisher(kafka, location)
         self._requests = RequestFeed(home / "requests-counted-until", self._count_publisher.send_counts)
         self._declarations = Declarations()
         self._reader = TargetReader(kafka, home / "targets.jsonl", self._configure, self._try_target)
         super().__init__(file, path, location, home, self._publisher.send, "kafka")
-        self._declare(file)  # the other targets once Kafka has said what they are now
+        self._declare(file)  # the console's targets are declared once they have been read from Kafka
 
     async def run(self, listening: socket.socket, stop: asyncio.Event) -> None:
         app = application(self._agent, self._outbox, self._metrics, self._requests)
@@ -96,7 +96,7 @@ class _KafkaAgent(AgentProcess):
         return [*list_common_sources("probe", KafkaSettings()), *list_authorities(self._agent.configuration)]
 
     def _declare(self, configuration: Configuration) -> None:
-        """Publishes the declarations that are due, after the results that there are."""
+        """Publishes the results collected so far, and then any target declarations that are due."""
         self._agent.publish_results()
         for event in self._declarations.update(configuration, self._location, int(self._clock.now_ms())):
             self._outbox.put(encode_record(event))
@@ -108,8 +108,8 @@ class _KafkaAgent(AgentProcess):
             await asyncio.sleep(_WATCH_EVERY_S)
             dropped = self._outbox.spool.dropped + self._outbox.overflowed
             if dropped > dropped_before and not self._outbox.away:
-                # A declaration may have been among them, and results are ignored without it. While Kafka is
-                # away, declaring again would push out more results.
+                # The dropped records may include a declaration, without which results are ignored. While
+                # Kafka is unreachable, declaring again would only push out more results.
                 dropped_before = dropped
                 self._declarations.forget()
                 self._declare(self._agent.configuration)

@@ -24,10 +24,10 @@ log = structlog.get_logger()
 
 
 class Probe(NamedTuple):
-    """One check of one target as an agent runs it. `timeout_s` is for the whole run, lookup included.
+    """One check of one target, ready for an agent to run. `timeout_s` covers the whole run, with the lookup.
 
     `address` is set for a TCP check of a numeric address, whose socket can be opened before its slot.
-    `prometheus` is set where the result is read from a Prometheus, and nothing is probed.
+    `prometheus` is set if the result is read from Prometheus instead of being probed.
     """
 
     target: str
@@ -42,12 +42,12 @@ class Probe(NamedTuple):
 
     @property
     def key(self) -> tuple[str, str]:
-        """No two runs with the same key are in flight at the same time."""
+        """The target and check name. Two runs with the same key are never in flight at once."""
         return self.target, self.check
 
 
 class CheckRunner:
-    """The sockets and lookups of one agent. It belongs to the event loop on which it was created."""
+    """Runs one agent's checks and owns their sockets. Use it only on the event loop that created it."""
 
     def __init__(self, allow: Iterable[str], prometheus: PrometheusReader | None = None) -> None:
         self.prometheus = prometheus or PrometheusReader()
@@ -56,9 +56,9 @@ class CheckRunner:
         self.tcp = self._probers.tcp
 
     async def check(self, probe: Probe, at_ms: int | None = None) -> CheckResult:
-        """Runs `probe` once. Whatever it finds is the result, never an exception.
+        """Runs `probe` once. A failure is returned as a result, never raised.
 
-        Checks with the same `at_ms`, the present time, share their queries to a Prometheus.
+        `at_ms` is the present time. Checks with the same `at_ms` share their Prometheus queries.
         """
         if probe.prometheus is not None:
             at_ms = at_ms or time.time_ns() // 1_000_000
@@ -103,9 +103,9 @@ def probes_of(configuration: Configuration, location: str) -> list[Probe]:
 
 
 async def check_once(configuration: Configuration, location: str | None) -> list[tuple[Probe, CheckResult]]:
-    """Runs every check of `location` (None: of all) and every reference once, at most 200 at a time.
+    """Runs each check of `location` (of all locations if None) and each reference once, 200 at a time.
 
-    A check is probed once for all locations that probe, and read once from each Prometheus.
+    A check that several locations share is probed only once, but is read from each location's Prometheus.
     """
     locations = configuration.locations if location is None else (location,)
     probes = {
@@ -148,7 +148,7 @@ def _prometheus_probe(target: Target, config: CheckConfig, source: PrometheusLoc
 
 
 def reference_probes(configuration: Configuration) -> list[tuple[bool, Probe]]:
-    """Returns the references as probes, each with whether it has a name instead of an address."""
+    """Returns (is_name, probe) for each reference endpoint. `is_name` is False for a numeric address."""
     timeout_s = configuration.references.timeout_s
     probes = []
     for endpoint in configuration.references.endpoints:

@@ -1,4 +1,4 @@
-"""Tries what an agent needs: its resolver, the permission to ping, and each Prometheus."""
+"""Tests an agent's prerequisites: its resolver, the permission to ping, and each Prometheus."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ _LOOKUP_S = 5.0
 
 
 def diagnose(configuration: Configuration, location: str | None = None) -> list[Diagnosis]:
-    """Tries it for the agent at `location`, which runs on this machine, or for all. No target is probed.
+    """Tests the prerequisites of this machine's agent at `location`, or of all agents. No target is probed.
 
-    Without a location this may be no agent's machine, so what is missing here is only a warning.
+    Without a location, this machine may not run an agent, so anything missing on it is only a warning.
     """
     if location is not None and location not in configuration.locations:
         known = ", ".join(configuration.locations)
@@ -45,7 +45,7 @@ async def _diagnose(configuration: Configuration, location: str | None) -> list[
         for source in configuration.prometheus
         if source.requests and source.location in locations
     ]
-    if names or (probing and not probes):  # with none in the file, the targets come from the console
+    if names or (probing and not probes):  # without targets in the file, the console has them
         work += [_try_name_servers(), _try_names(names[:_MAX_NAMES], frozenset(configuration.allow))]
     lines = [line for found in await asyncio.gather(*work) for line in found]
     return [*lines, _try_ping(probes, is_agent=is_agent)] if probing else lines

@@ -24,8 +24,8 @@ _SILENT = ("unreachable", "no response in time")
 async def diagnose_prometheus(
     source: PrometheusLocation, probes: Sequence[Probe], *, is_agent: bool
 ) -> list[Diagnosis]:
-    """Runs the first ten queries of `probes`, or the location's `selector`. Unless this `is_agent`'s machine,
-    credentials that are missing here are only a warning."""
+    """Tests a Prometheus location with the first ten queries of `probes`, or else with its `selector`.
+    Missing credentials are an error on the agent's own machine (`is_agent`), and a warning elsewhere."""
     where = f"Prometheus of {source.location}"
     try:
         server = load_server(source)
@@ -74,7 +74,8 @@ async def diagnose_prometheus(
 async def diagnose_requests(
     source: PrometheusLocation, queries: RequestQueries, in_file: Collection[str]
 ) -> list[Diagnosis]:
-    """Counts the requests of the last interval without publishing. Only the targets `in_file` are known."""
+    """Tests the request count queries on the last interval, without publishing. Warns of counted targets that
+    are not among `in_file`, the targets of the agents' file."""
     where = f"Requests at {source.location}"
     end = queries.last_end(time.time_ns() // 1_000_000 - source.delay_ms)
     ends, timeout_s = range(end, end + 1, queries.interval_s * 1_000), min(source.timeout_s, _WITHIN_S / 2)

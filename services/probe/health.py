@@ -24,7 +24,7 @@ from shared.security.proxies import refuse_public
 from shared.service.health import Server
 from shared.web.limits import limit_bodies
 
-if TYPE_CHECKING:  # an agent that is connected to Kafka has no use for that client's library
+if TYPE_CHECKING:  # an agent that is connected to Kafka need not load the receiver's HTTP client
     from services.probe.remote.client import ReceiverClient
 
 _STUCK_AFTER_S = 10.0
@@ -37,14 +37,15 @@ def application(
     requests: RequestFeed | None = None,
     receiver: ReceiverClient | None = None,
 ) -> Starlette:
-    """Returns the application. /live is 503 once the agent has stood still for 10 s, /ready while results
-    can neither be published nor written to disk. `state.conditions` is its ConditionWatch."""
+    """Returns the agent's health application, with its ConditionWatch in `state.conditions`. /live answers
+    503 once the agent's loop has been stuck for 10 s. /ready answers 503 while results can be neither
+    published nor written to disk."""
 
     metrics.agent.info({"location": agent.location})
     counted = {metrics.dropped: 0, metrics.torn: 0}
 
     def count(counter: Counter, number: int) -> None:
-        """Brings `counter` up to what the outbox has counted."""
+        """Raises `counter` to `number`, the outbox's current total."""
         counter.inc(number - counted[counter])
         counted[counter] = number
 
@@ -65,7 +66,8 @@ def application(
             "disk": disk or "works",
         }
         if agent.prometheus_status is not None:
-            # It stays ready: its unknown results are published, and a restart would mend nothing.
+            # The agent stays ready even if Prometheus fails: it publishes unknown, and a restart would not
+            # help.
             body["prometheus"] = agent.prometheus_status
         if requests is not None and requests.problems is not None:
             body["request_problems"] = requests.problems

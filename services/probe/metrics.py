@@ -1,4 +1,4 @@
-"""The metrics of an agent, for Prometheus. No label has an address."""
+"""The Prometheus metrics of an agent. No label contains a network address."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
-"""What every agent's process has, whether it reports to Kafka or to the receiver: its checks, outbox and
-health, and a configuration file that may change."""
+"""The parts that every agent process has, whether it reports to Kafka or to the receiver: the checks, the
+outbox, the health server and the reloading of the configuration file."""
 
 from __future__ import annotations
 
@@ -39,8 +39,8 @@ class AgentRefused(OperatorError):
 
 
 class AgentProcess(ABC):
-    """An agent at `location`, with its files in `home`. `file` is what the configuration file at `path` says;
-    `send` delivers results to `receiving`, which is "kafka" or "receiver"."""
+    """The process of the agent at `location`, with its files in `home`. `file` is the configuration read from
+    `path`. `send` delivers results, and `receiving` names their destination: "kafka" or "receiver"."""
 
     def __init__(
         self, file: Configuration, path: Path | None, location: str, home: Path, send: Send, receiving: str
@@ -71,12 +71,12 @@ class AgentProcess(ABC):
 
     @abstractmethod
     def _merge_targets(self) -> Configuration:
-        """The file's configuration, with the console's targets."""
+        """Returns the file's configuration, merged with the targets from the console."""
 
     async def _run(
         self, app: Starlette, listening: socket.socket, stop: asyncio.Event, *work: Coroutine[Any, Any, None]
     ) -> None:
-        """Probes, serves `app` and does `work`, until `stop` is set or one of them fails."""
+        """Runs the agent, the health server `app` and `work`, until `stop` is set or one of them fails."""
         health = server(app)
         agent = asyncio.create_task(self._agent.run())
         outbox = asyncio.create_task(self._outbox.run())
@@ -117,12 +117,12 @@ class AgentProcess(ABC):
             self._configure()
 
     def _configure(self) -> None:
-        """Probes the targets of the file and of the console from the next slots on."""
+        """Gives the agent the current targets of the file and the console, from the next slots on."""
         self._agent.configure(self._merge_targets())
         log.info("configuration.changed", targets=len(self._agent.configuration.targets))
 
     def _start_trial(self, name: str, target: Target | None) -> None:
-        """Probes a target once, now, and reports it under `name`."""
+        """Starts a single test run of `target`, reported under `name`, if the target has this location."""
         if target is not None and self._location in (target.locations or ()):
             trial = asyncio.create_task(self._agent.try_target(name, target))
             self._trials.add(trial)
@@ -151,8 +151,8 @@ def listen(host: str, port: int) -> socket.socket:
 
 @contextmanager
 def lock_home(location: str) -> Iterator[Path]:
-    """The folder of the agent at `location`, which no other process can take meanwhile. Raises
-    AgentRefused."""
+    """Locks and yields the folder of the agent at `location`. Raises AgentRefused if another agent uses the
+    folder, or if it holds results in format 1."""
     home = HomeSettings().home / "probe" / location
     make_private_folder(home)
     with os.fdopen(os.open(home / "lock", os.O_RDWR | os.O_CREAT, 0o600)) as lock:
@@ -171,7 +171,7 @@ def lock_home(location: str) -> Iterator[Path]:
 
 
 def _version(path: Path | None) -> tuple[int, int, int] | None:
-    """Something that changes whenever the file does; None if it cannot be read."""
+    """Returns the file's inode, size and modification time, to detect changes. None if it is unreadable."""
     try:
         stat = path.stat() if path else None
     except OSError:

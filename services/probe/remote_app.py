@@ -1,4 +1,4 @@
-"""The process of an agent that needs only HTTPS. The receiver declares its targets."""
+"""The process of a remote agent, which reports over HTTPS. The receiver declares its targets for it."""
 
 from __future__ import annotations
 
@@ -36,8 +36,8 @@ _MOST_CASES = 100
 
 
 async def serve_remote(receiver: ReceiverClient, path: Path | None, allow: Sequence[str], port: int) -> None:
-    """Runs an agent until SIGTERM or SIGINT. `allow` adds to that of the file at `path`. Raises
-    ConfigurationInvalid and AgentRefused."""
+    """Runs a remote agent until SIGTERM or SIGINT. `allow` extends the `allow` list of the file at `path`.
+    Raises ConfigurationInvalid and AgentRefused."""
     stop = asyncio.Event()
     on_stop_signal(lambda _: stop.set())
     with lock_home(receiver.location) as home, listen("127.0.0.1", port) as listening:
@@ -73,8 +73,8 @@ class _RemoteAgent(AgentProcess):
         return self._file.model_copy(update={"targets": tuple(filter(None, targets))})
 
     async def _check_in(self, watch: ConditionWatch) -> None:
-        """Follows the location's targets and runs its trials. While the receiver is away or refuses, the
-        targets stay as they are; only a token that it refuses at the start ends the agent."""
+        """Polls the receiver for this location's targets and trials, and applies them. If a call fails, the
+        targets stay as they are. Raises AgentRefused only if the very first call's token is refused."""
         version, is_first, reported_at = None, True, time.monotonic()
         while True:
             conditions = None
@@ -98,7 +98,7 @@ class _RemoteAgent(AgentProcess):
 
 
 async def _list_cases(watch: ConditionWatch) -> tuple[AgentCondition, ...]:
-    """The cases of the agent's conditions that need a person."""
+    """Returns the cases of the agent's conditions that need an operator, leaving out pending cases."""
     return tuple(
         AgentCondition(condition.name, case.subject[:200], case.value, case.stage)
         for condition in await watch.read()

@@ -1,8 +1,8 @@
-"""When checks start: in slots that neither repeat nor go back when the wall clock is set back by minutes.
+"""Decides when checks start. Slots never repeat or go back, even if the wall clock is set back by minutes.
 
-A slot is a multiple of the interval in ms since the epoch, so every location has the same ones. Time comes
-from the monotonic clock, which follows the wall clock: at once if that is ahead, and slowly if it was set
-back. Only a wall clock that was set back by more than `MAX_SETBACK_MS` takes the slots back with it.
+A slot is a multiple of the interval in ms since the epoch, so all locations have the same slots. Time comes
+from the monotonic clock, adjusted to the wall clock: at once if the wall clock is ahead, and slowly if it was
+set back. Slots go back only if the wall clock is set back by more than `MAX_SETBACK_MS`.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ MAX_SETBACK_MS = 600_000
 """The SLA service ignores slots that are further ahead of the broker's clock than this."""
 _TOLERANCE_MS = 5.0
 _SLOW_PACE = 0.9
-"""The pace while the wall clock is behind: slots continue, a tenth slower."""
+"""The slot clock's speed while the wall clock is behind it: slots continue, a tenth slower."""
 
 
 class SlotClock:
-    """Milliseconds since the epoch, by which slots are chosen. `wall` and `monotonic` give seconds."""
+    """The clock that chooses slots, in ms since the epoch. `wall` and `monotonic` return seconds."""
 
     def __init__(
         self, wall: Callable[[], float] = time.time, monotonic: Callable[[], float] = time.monotonic
@@ -40,11 +40,11 @@ class SlotClock:
         return (slot_ms - self.now_ms()) / 1_000 / self._pace
 
     def reanchor(self) -> float:
-        """Follows the wall clock, and returns by how many ms it was ahead (negative: behind).
+        """Adjusts this clock to the wall clock, and returns the wall clock's lead in ms (negative: behind).
 
-        If it is ahead, the slots in between are skipped. If it is behind, this clock slows down until the two
-        agree. If it is behind by more than `MAX_SETBACK_MS`, this clock goes back to it, and the caller needs
-        a new `Schedule`.
+        If the wall clock is ahead, the slots in between are skipped. If it is behind, this clock slows down
+        until the two agree. If it is behind by more than `MAX_SETBACK_MS`, this clock jumps back, and the
+        caller needs a new `Schedule`.
         """
         mono, wall_ms, now_ms = self._monotonic(), self._wall() * 1_000, self.now_ms()
         drift = wall_ms - now_ms
@@ -54,10 +54,8 @@ class SlotClock:
 
 
 class Due(NamedTuple):
-    """A slot of the checks with this interval, and how many slots before it were missed.
-
-    Unless it is `in_time`, it is itself too late to begin.
-    """
+    """A slot that is due for the checks with `interval_ms`. `missed` counts the slots skipped before it.
+    `in_time` is False if it is too late to start this slot as well."""
 
     slot_ms: int
     interval_ms: int
@@ -82,7 +80,7 @@ class Schedule:
         return [interval for slot, interval in self._next if slot == self.next_slot_ms]
 
     def due(self, now_ms: float) -> list[Due]:
-        """Returns the slots that have come by `now_ms`: of each interval at most one, the latest."""
+        """Returns the latest slot of each interval that is due by `now_ms`, and advances the schedule."""
         slots = []
         while self._next and self._next[0][0] <= now_ms:
             slot, interval = self._next[0]
@@ -93,7 +91,7 @@ class Schedule:
         return slots
 
     def restart(self, intervals_ms: set[int], now_ms: float) -> None:
-        """Uses other intervals from the next slots on. A slot that has begun does not begin again."""
+        """Switches to `intervals_ms` from the next slots on. A slot that has begun is not repeated."""
         known = {interval: slot for slot, interval in self._next}
         self._next = [(known.get(one, _after(now_ms, one)), one) for one in intervals_ms]
         heapq.heapify(self._next)

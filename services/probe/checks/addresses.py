@@ -1,7 +1,7 @@
-"""Which addresses may be probed, and looking up the addresses of names.
+"""Decides which addresses may be probed, and resolves host names.
 
 Every address of a name is checked right before connecting, and the connection goes to that address, not to
-the name: a name that resolves to something else a moment later makes no difference.
+the name. So a name that resolves to something else a moment later cannot get around the rules.
 """
 
 from __future__ import annotations
@@ -29,7 +29,8 @@ from shared.security.ip_addresses import address_kind
 Allowance = Literal["loopback", "private"]
 
 _MAX_PATIENCE_S = 1.0
-"""The name servers are asked directly when the system has taken so long, or a quarter of a check's time."""
+"""The name servers are asked directly after this wait for the system's lookup, or after a quarter of the
+check's timeout if that is shorter."""
 _DIRECT_LOOKUPS_AT_ONCE = 32
 _TOO_MANY_LOOKUPS = "agent: too many lookups"
 
@@ -49,8 +50,8 @@ class AddressRefused(Exception):
 def refusal(text: str, allow: Collection[str]) -> str | None:
     """Returns why the numeric address `text` may not be probed; None if it may.
 
-    Loopback and private addresses may be probed only if `allow` has them; link-local, metadata, multicast,
-    unspecified and reserved ones never.
+    Loopback and private addresses may be probed only if `allow` lists their kind. Link-local, metadata,
+    multicast, unspecified and reserved addresses are never probed.
     """
     kind = address_kind(ipaddress.ip_address(text))
     if kind == "public" or kind in allow:
@@ -68,7 +69,7 @@ def literal(host: str, port: int, allow: frozenset[str]) -> Address | None:
     except ValueError:
         return None
     if isinstance(ip, ipaddress.IPv6Address):
-        ip = ip.ipv4_mapped or ip  # no ping reaches it over IPv6, and the machine may have none
+        ip = ip.ipv4_mapped or ip  # unwrap: ping cannot use a mapped address, and IPv6 may be missing
     reason = refusal(str(ip), allow)
     if reason is not None:
         raise AddressRefused(reason)
@@ -94,14 +95,15 @@ class Resolver:
         self._threads = ThreadPoolExecutor(threads, thread_name_prefix="lookup")
         self._lookups: dict[tuple[str, float], asyncio.Future[list[str]]] = {}
         self._system_lookups: dict[str, asyncio.Future[list[str] | str]] = {}
-        """The addresses, or why there are none. A thread cannot be cancelled, so these may outlast checks."""
+        """The system's running lookups by name, each giving addresses or the reason for a failure. A thread
+        cannot be cancelled, so a lookup may outlast its check."""
         self._controls = ControlQueries()
         self._turns = asyncio.Semaphore(_DIRECT_LOOKUPS_AT_ONCE)
 
     async def addresses(self, host: str, port: int, within_s: float = 30.0) -> list[Address]:
         """Returns the addresses of `host` that may be probed, in the order in which to try them.
 
-        Raises AddressRefused if none of them may be, LookupFailed if none is found `within_s`.
+        Raises AddressRefused if all are forbidden, and LookupFailed if none is found in `within_s` seconds.
         """
         numeric = literal(host, port, self.allow)
         if numeric is not None:
@@ -127,13 +129,13 @@ class Resolver:
             if isinstance(found, list):
                 return found
             if found == NO_SUCH_NAME and host.removesuffix(".").endswith(".invalid"):
-                raise LookupFailed(found)  # at no resolver does it exist (RFC 6761)
+                raise LookupFailed(found)  # no resolver knows a name under .invalid (RFC 6761)
         return await self._ask_name_servers(host, system, deadline)
 
     async def _ask_name_servers(
         self, host: str, system: asyncio.Future[list[str] | str], deadline: float
     ) -> list[str]:
-        """Returns the addresses that the name servers or, after all, the system find first."""
+        """Races a direct query of the name servers against the `system` lookup. Raises LookupFailed."""
         from services.probe.checks.name_servers.direct_lookup import DirectLookup
 
         direct = DirectLookup(host, self._controls, self._turns)
@@ -179,7 +181,8 @@ class Resolver:
 
 
 def _allowed(found: list[str], port: int, allow: frozenset[str]) -> list[Address]:
-    """Leaves out forbidden addresses: a browser, too, would use the others. Raises AddressRefused."""
+    """Drops the forbidden addresses and returns the rest, which a browser would also use. Raises
+    AddressRefused if all are forbidden."""
     allowed, refused = [], None
     for text in found:
         try:

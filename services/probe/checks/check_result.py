@@ -1,5 +1,4 @@
-"""The result of one run of a check, with a short and stable reason for each kind of failure, and the results
-of a slot."""
+"""The results of single check runs and of whole slots, with a short, stable reason for each failure."""
 
 from __future__ import annotations
 
@@ -16,11 +15,11 @@ Outcome = Literal["up", "down", "unknown"]
 
 
 class CheckResult(NamedTuple):
-    """The round trip `rtt_us` (µs) is given only when up. `error` never has personal data.
+    """The result of one run of a check. `rtt_us` (µs) is set only when up. `error` never has personal data.
 
-    `local` says that there is no network between the agent and what it checked, so that a lost network cannot
-    be the reason of a failure. `certificate_ends` is when the TLS certificate ends (ms). `warning` is
-    a stable reason why staff should look at a check that is up.
+    `local` means that the checked address is on the agent's machine, so a lost network cannot explain a
+    failure. `certificate_ends` is when the TLS certificate expires (ms). `warning` is a stable reason why
+    staff should look at a check that is up.
     """
 
     outcome: Outcome
@@ -32,16 +31,16 @@ class CheckResult(NamedTuple):
 
 
 class SlotResults(Struct, frozen=True, tag=True, tag_field="type"):
-    """What an agent found in one slot, or in a part of it, in the order of target and check. The targets may
-    belong to several partitions."""
+    """All or some of an agent's results for one slot, sorted by target and check. The targets may belong to
+    several Kafka partitions."""
 
     slot: Instant
     results: tuple[CheckOutcome, ...]
 
 
 NO_ROUTE, NO_IPV6 = -1, -2
-"""In place of an errno: this machine has no route to the address. The system reports that with the same
-number as a distant router's "network unreachable"."""
+"""Made-up errnos for "this machine has no route to the address". The system's own errno is ambiguous, because
+a distant router's "network unreachable" has the same number."""
 
 _TARGET_FAULTS = {
     errno.ECONNREFUSED: "refused",
@@ -73,7 +72,7 @@ TIMEOUT = CheckResult("down", error="timeout")
 NO_SUCH_NAME, NO_DNS_ANSWER = "dns: no such name", "dns: no answer"
 DNS_UNAVAILABLE = "agent: dns unavailable"
 OUT_OF_TIME = (TIMEOUT.error, NO_DNS_ANSWER, "body stalled")
-"""Reasons that are the target's fault only if it really had its time."""
+"""The timeout reasons. They count against the target only if it was given enough time to answer."""
 
 
 def failure(number: int | None, local: bool = False) -> CheckResult:
@@ -91,7 +90,7 @@ class LookupFailed(Exception):
 
     @property
     def result(self) -> CheckResult:
-        """Down, unless the agent or its own resolver is at fault."""
+        """The check's result: down, or unknown if the agent or its own resolver is at fault."""
         return CheckResult("unknown" if str(self).startswith("agent:") else "down", error=str(self))
 
 

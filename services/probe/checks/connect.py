@@ -16,7 +16,7 @@ from services.probe.checks.check_result import NO_IPV6, NO_ROUTE
 
 _ATTEMPT_DELAY_S = 0.25
 _MIN_ATTEMPT_DELAY_S = 0.01
-"""Both as in section 5 of the RFC."""
+"""The shortest delay between attempts. This and the usual delay come from RFC 8305, section 5."""
 _SHORTAGES = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.EAGAIN, errno.ENOMEM, errno.EADDRNOTAVAIL)
 _WITHOUT_IPV6 = (errno.ENETUNREACH, errno.EHOSTUNREACH, errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT)
 _NOT_FROM_HERE = (NO_IPV6, NO_ROUTE, errno.EACCES, errno.EPERM)
@@ -25,11 +25,11 @@ _NOT_FROM_HERE = (NO_IPV6, NO_ROUTE, errno.EACCES, errno.EPERM)
 async def connect_first(
     addresses: Iterable[Address], within_s: float = math.inf
 ) -> tuple[socket.socket, Address]:
-    """Returns a connected, non-blocking socket, which the caller closes, and its address.
+    """Returns a non-blocking socket, which the caller closes, and the first address that answered.
 
-    The next address is tried when one has failed or been silent for a moment; earlier attempts go on. The
-    caller sets the timeout, and gives it as `within_s` so that every address gets its turn. Raises the
-    OSError that says most; `check_result.failure` knows its errno.
+    The next address is tried when an attempt fails or stays silent for a moment; earlier attempts go on. The
+    caller enforces the timeout, and passes it as `within_s` so that every address gets its turn. If all fail,
+    raises the most informative OSError, whose errno `check_result.failure` can interpret.
     """
     loop = asyncio.get_running_loop()
     untried = deque(interleave_families(addresses))
@@ -54,7 +54,7 @@ async def connect_first(
                     faults.append(fault_at_start(error.errno, address.family))
                     if (
                         faults[-1] in _SHORTAGES
-                    ):  # the address that cannot be tried may be the one that serves
+                    ):  # out of resources: the address that cannot be tried may be the one that works
                         raise
                     continue
                 attempts[attempt] = address
@@ -91,7 +91,7 @@ def _start_connect(address: Address) -> socket.socket:
 
 
 def interleave_families(addresses: Iterable[Address]) -> list[Address]:
-    """Returns the addresses with IPv6 and IPv4 taking turns, so that a dead family costs one attempt."""
+    """Returns the addresses with IPv6 and IPv4 alternating, so that a broken family costs one attempt."""
     families: dict[int, list[Address]] = {}
     for address in addresses:
         families.setdefault(address.family, []).append(address)
@@ -99,14 +99,14 @@ def interleave_families(addresses: Iterable[Address]) -> list[Address]:
 
 
 def attempt_delay_s(attempts: int, within_s: float) -> float:
-    """How long an attempt has to itself (s). The last one begins with half of `within_s` left, if it can."""
+    """Returns the seconds between attempts. If possible, the last starts with half of `within_s` left."""
     return max(_MIN_ATTEMPT_DELAY_S, min(_ATTEMPT_DELAY_S, within_s / 2 / max(1, attempts - 1)))
 
 
 def fault_at_start(number: int | None, family: int) -> int:
-    """Returns what the errno `number` means when it came before a packet had left this machine.
+    """Returns the errno to report for a failure that occurred before any packet left this machine.
 
-    "Network unreachable" is then the word of this machine's routing table, and says nothing of the target.
+    "Network unreachable" then comes from the local routing table, and says nothing about the target.
     """
     if family == socket.AF_INET6 and number in _WITHOUT_IPV6:
         return NO_IPV6
@@ -116,8 +116,8 @@ def fault_at_start(number: int | None, family: int) -> int:
 
 
 def most_telling(faults: Iterable[int]) -> int:
-    """Returns the errno to report when every address has failed: a shortage here first, since the address
-    that was not tried may serve; last the fact that this machine cannot reach some of the addresses."""
+    """Returns the most informative errno after every address has failed. A local shortage of resources ranks
+    first, since the untried address may work. An address that this machine cannot reach ranks last."""
     return min(
         faults,
         key=lambda number: (number not in _SHORTAGES, number in _NOT_FROM_HERE, number != errno.ECONNREFUSED),

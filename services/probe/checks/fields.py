@@ -1,4 +1,4 @@
-"""The types of the fields that checks share with each other and with the rest of the agents' file."""
+"""The field types shared by the checks and the rest of the agents' configuration file."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from shared.targets.check_options import MAX_TIMEOUT_S, MIN_TIMEOUT_S
 
 
 class StrictModel(BaseModel):
-    """A part of the agents' file. No message shows a value unasked: it may be a secret."""
+    """The base of the models in the agents' file. Errors hide the input by default, as it may be a secret."""
 
     model_config = ConfigDict(extra="forbid", frozen=True, strict=True, hide_input_in_errors=True)
 
 
 def between(low: float, high: float) -> AfterValidator:
-    """Refuses a number outside `low` to `high`, both included."""
+    """Returns a validator that accepts only numbers from `low` to `high`, inclusive."""
 
     def within(value: float) -> float:
         if not low <= value <= high:
@@ -28,7 +28,7 @@ def between(low: float, high: float) -> AfterValidator:
 
 
 def _with_brackets(value: Any) -> Any:
-    """YAML takes an IPv6 address in brackets for a list."""
+    """Restores an IPv6 address in brackets, which YAML has parsed as a list."""
     is_address = isinstance(value, list) and len(value) == 1 and isinstance(value[0], str) and ":" in value[0]
     return f"[{value[0]}]" if is_address else value
 

@@ -1,4 +1,4 @@
-"""A host in the form in which it goes into a lookup, a Host header and a TLS handshake."""
+"""Normalises a host for use in a DNS lookup, a Host header and a TLS handshake."""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ from services.probe.checks.web.url import Url
 from services.probe.checks.web.verdict import judge_page
 
 _SEARCHED_AT_ONCE_BYTES = 65_536
-"""A longer body can take a second to search, which the other checks must not wait for."""
+"""A longer body is searched in a thread, because that can take a second and would block other checks."""
 
 
 async def check(
@@ -33,10 +33,10 @@ async def check(
     timeout_s: float,
     resolve: Resolve | None = None,
 ) -> CheckResult:
-    """Gets the page from the first of the host's `addresses` that answers, all within `timeout_s`.
+    """Runs an HTTP check against the first of the host's `addresses` that answers, all within `timeout_s`.
 
-    `resolve` applies the address rules to the place of a missing intermediate certificate; without it none is
-    fetched. `rtt_us` is the time from the connect to the headers of the answer, added up over redirects.
+    A missing intermediate certificate is fetched only with `resolve`, which applies the address rules. The
+    result's `rtt_us` runs from the connect to the response headers, summed over redirects.
     """
     deadline = asyncio.get_running_loop().time() + timeout_s
     client = Client(addresses, TlsOptions(config.ca_file, config.ca_pem), resolve, deadline)

@@ -23,9 +23,10 @@ from services.probe.checks.fields import Query, Seconds, StrictModel
 
 _TOKEN = 16
 _REQUESTS = 4
-"""For each address. They are spread over the check's time, because packets are lost in bursts."""
+"""Echo requests per address. They are spread over the check's timeout, because packets are lost in bursts."""
 _RECEIVE_BUFFER = 4 * 1024 * 1024
-"""The replies to a slot's pings come at once. The kernel may grant less."""
+"""The receive buffer (bytes) is large, since a slot's replies all arrive at once. The kernel may grant
+less."""
 _KINDS = {
     socket.AF_INET: (socket.IPPROTO_ICMP, 8, 0),
     socket.AF_INET6: (socket.IPPROTO_ICMPV6, 128, 129),
@@ -33,7 +34,7 @@ _KINDS = {
 
 
 class Icmp(StrictModel):
-    """An echo request; check name "icmp"."""
+    """A ping check (ICMP echo request). Its results have the check name "icmp"."""
 
     kind: Literal["icmp"]
     required: bool = True
@@ -50,7 +51,7 @@ class Icmp(StrictModel):
         return host, 0
 
     def list_instances(self, host: str) -> list[str]:
-        """How this check of `host` may be written as a target of blackbox_exporter."""
+        """Returns the `instance` labels that blackbox_exporter may have for this check of `host`."""
         return [host]
 
 
@@ -59,7 +60,7 @@ class PingNotPermitted(Exception):
 
 
 def open_socket(family: int) -> tuple[socket.socket, bool]:
-    """Opens a socket for pings; also returns whether it is a raw one. Raises PingNotPermitted."""
+    """Opens a socket for pings, and returns it with whether it is raw. Raises PingNotPermitted."""
     protocol = _KINDS[socket.AddressFamily(family)][0]
     for kind in (socket.SOCK_DGRAM, socket.SOCK_RAW):
         try:
@@ -79,7 +80,7 @@ def open_socket(family: int) -> tuple[socket.socket, bool]:
 
 
 class Pinger:
-    """The pings in flight. It belongs to the event loop on which it was created."""
+    """Sends pings and matches their replies. Use it only on the event loop that created it."""
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
@@ -115,7 +116,7 @@ class Pinger:
                 del self._waiting[key]
 
     def _send_request(self, address: Address, reply: asyncio.Future[CheckResult]) -> tuple[int, int, bytes]:
-        """Returns the request's key in `_waiting`. Raises OSError."""
+        """Sends one echo request, and returns its key in `_waiting`. Raises OSError."""
         opened = self._socket(address.family)
         self._sequence = (self._sequence + 1) & 0xFFFF
         token = os.urandom(_TOKEN)
@@ -143,7 +144,7 @@ class Pinger:
             except (BlockingIOError, InterruptedError):
                 return
             except OSError:
-                return  # about one destination, whose ping fails or times out by itself
+                return  # the error concerns one destination, whose ping fails or times out by itself
             received = time.monotonic_ns()
             reply = _decode_reply(family, packet, raw)
             waiting = None if reply is None else self._waiting.get((family, *reply))
@@ -160,7 +161,7 @@ class Pinger:
 
 
 def _plan_requests(addresses: list[Address], timeout_s: float) -> list[tuple[float, Address]]:
-    """Returns when (s) to send a request to which address. The addresses begin as connects do."""
+    """Returns (delay in seconds, address) for each ping. Addresses are staggered as for TCP."""
     delay_s = attempt_delay_s(len(addresses), timeout_s)
     plan = [
         (number * delay_s + (timeout_s - number * delay_s) * request / (_REQUESTS + 1), address)

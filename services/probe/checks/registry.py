@@ -1,6 +1,6 @@
 """The kinds of check that an agent can probe; `shared.targets.kinds` says how their names are written.
 
-mypy refuses a model that lacks something which the others have, or that has no case in `Probers.probe`.
+mypy reports a check model that lacks a member of the other models, or that has no case in `Probers.probe`.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ CheckConfig = Annotated[_Model, Field(discriminator="kind")]
 
 
 def list_model_kinds() -> list[str]:
-    """What `kind` may be in the agents' file."""
+    """Returns the values that a check's `kind` may have in the agents' file."""
     return [kind for model in get_args(_Model) for kind in get_args(model.model_fields["kind"].annotation)]
 
 
 class Probers:
-    """The sockets that one agent's checks share. It belongs to the event loop on which it was created."""
+    """The TCP, ping and HTTP probers of one agent. Use them only on the event loop that created them."""
 
     def __init__(self, resolver: Resolver) -> None:
         from services.probe.checks import http  # slow to load, and many commands only read the agents' file
@@ -35,7 +35,7 @@ class Probers:
     async def probe(
         self, config: CheckConfig, host: str, port: int, addresses: list[Address], timeout_s: float
     ) -> CheckResult:
-        """Probes `addresses`, which are those of `host` that may be probed, all within `timeout_s`."""
+        """Runs the check `config` against the allowed `addresses` of `host`, within `timeout_s`."""
         match config:
             case Tcp():
                 return await self.tcp.check(addresses, timeout_s)

@@ -1,7 +1,7 @@
 """The request headers of a check: plain, or with a secret from a file or the environment.
 
-No repr and no message has a value, nor a path or the name of a variable: somebody may have put the secret
-itself there.
+Reprs and messages never show a header's value, file path or variable name, because somebody may have put the
+secret itself there.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class RequestHeader:
 
 
 class HeaderConfig(StrictModel):
-    """A header with its `value`, or with the `file` or `env` that has it. `prefix` goes before a secret."""
+    """A request header with a plain `value`, or a secret from `file` or `env` after an optional `prefix`."""
 
     name: Annotated[str, AfterValidator(read_header_name)]
     value: Annotated[str, AfterValidator(read_header_value)] | None = Field(default=None, repr=False)
@@ -55,7 +55,7 @@ class HeaderConfig(StrictModel):
     @model_validator(mode="before")
     @classmethod
     def _known_keys(cls, values: Any) -> Any:
-        """The usual message names an unknown key, which here may be the part of a value after a comma."""
+        """Refuses unknown keys without naming them: YAML may have split such a key off a value at a comma."""
         if not isinstance(values, dict) or not set(values) <= set(cls.model_fields):
             raise ValueError(f"write a header as {_FORM}; put a value with a comma in quotes")
         return values
@@ -71,7 +71,7 @@ class HeaderConfig(StrictModel):
         return self
 
     def resolve(self) -> RequestHeader:
-        """The header with its secret as it is now. Raises SecretUnavailable."""
+        """Returns the header to send, reading its secret afresh. Raises SecretUnavailable."""
         if self.value:
             return RequestHeader(self.name, self.value)
         secret = self._read_secret().strip()
@@ -84,11 +84,12 @@ class HeaderConfig(StrictModel):
         return RequestHeader(self.name, prefix + separator + secret)
 
     def _read_secret(self) -> str:
-        """Reads it for each request, which costs less than the connect and sees a rotation at once."""
+        """Returns the secret, or "" if it is unreadable. It is read for each request, which costs less than
+        the connect and picks up a rotated secret at once."""
         try:
             if not self.file:
                 return os.environ.get(self.env or "", "")
-            if not Path(self.file).is_file():  # a pipe would stop every check
+            if not Path(self.file).is_file():  # reading a named pipe would block every check
                 return ""
             with Path(self.file).open("rb") as file:
                 data = file.read(2 * _MAX_SECRET_BYTES)
@@ -99,7 +100,8 @@ class HeaderConfig(StrictModel):
 
 
 def hide_header_values(mistake: str, text: str) -> str:
-    """A mistake in the file `text` without what YAML quotes of a value that begins with `!`, `*` or `&`."""
+    """Removes header values from `mistake`, an error message about the YAML file `text`. The parser's
+    messages quote a value that begins with `!`, `*` or `&`."""
     if "headers" not in text:
         return mistake
     if ".headers" in mistake:

@@ -1,8 +1,8 @@
 """TCP checks, thousands at once: non-blocking sockets on a selector of their own.
 
-A connection that is accepted is up, even if it is reset afterwards; refused, unreachable or late is down.
-There is no task and no timer for each check: a burst is prepared before its slot, started together, and
-expires together. That keeps starts close to their slot: see docs/reference/benchmarks.md.
+An accepted connection is up, even if it is reset afterwards. A refused, unreachable or late one is down.
+Checks have no task or timer of their own: a burst is prepared before its slot, starts together, and expires
+together. That keeps starts close to their slot: see docs/reference/benchmarks.md.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from services.probe.checks.connect import attempt_delay_s, fault_at_start, inter
 from services.probe.checks.fields import Port, Query, Seconds, StrictModel
 
 Done = Callable[[CheckResult, float], None]
-"""Called with the result, and with when the connect was started (monotonic seconds)."""
+"""A callback that receives a connect's result and its start time (monotonic seconds)."""
 
 # Connections are closed with a reset: otherwise all ports would soon be in TIME_WAIT.
 _RESET_ON_CLOSE = struct.pack("ii", 1, 0)
@@ -32,7 +32,7 @@ _STARTED = (0, errno.EINPROGRESS)
 
 
 class Tcp(StrictModel):
-    """A TCP connect; check name "tcp:PORT"."""
+    """A check that opens a TCP connection. Its results have the check name "tcp:PORT"."""
 
     kind: Literal["tcp"]
     port: Port
@@ -50,12 +50,12 @@ class Tcp(StrictModel):
         return host, self.port
 
     def list_instances(self, host: str) -> list[str]:
-        """How this check of `host` may be written as a target of blackbox_exporter."""
+        """Returns the `instance` labels that blackbox_exporter may have for this check of `host`."""
         return [f"[{host}]:{self.port}" if ":" in host else f"{host}:{self.port}"]
 
 
 class Connect:
-    """One connect. It is prepared, then started, and `done` is called once."""
+    """One TCP connection attempt. It opens its socket in advance, and calls `done` once with the result."""
 
     __slots__ = ("_done", "_socket", "address", "fault", "started_ns")
 
@@ -81,14 +81,14 @@ class Connect:
                 self.fault = fault_at_start(number, self.address.family)
 
     def register(self, selector: selectors.BaseSelector) -> bool:
-        """Waits for the answer on `selector`. Returns False if the connect has failed already."""
+        """Registers the socket with `selector`. Returns False if the connect has already failed."""
         if self.fault is not None or self._socket is None:
             return False
         selector.register(self._socket, selectors.EVENT_WRITE, self)
         return True
 
     def result(self) -> CheckResult:
-        """Returns the result, once there is an answer."""
+        """Returns the connect's result. Call it only after the selector has reported the socket as ready."""
         if self._socket is None:
             return failure(self.fault, self.address.local)
         number = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
@@ -98,7 +98,7 @@ class Connect:
         return CheckResult("up", _rtt_us(self._socket, self.started_ns), None, self.address.local)
 
     def finish(self, result: CheckResult) -> None:
-        """Reports the result. Called once."""
+        """Passes `result` to the `done` callback. Call it only once."""
         self._done(result, self.started_ns / 1e9)
 
     def close(self, selector: selectors.BaseSelector | None = None) -> None:
@@ -116,7 +116,7 @@ class Connect:
 
 
 class TcpProber:
-    """The connects in flight. It belongs to the event loop on which it was created."""
+    """Watches the TCP connects in flight. Use it only on the event loop that created it."""
 
     def __init__(self) -> None:
         self._closed = False
@@ -129,7 +129,7 @@ class TcpProber:
         return int(selector.fileno())
 
     def watch(self, connects: Iterable[Connect], timeout_s: float) -> None:
-        """Waits for the answers to connects just started. Without one in `timeout_s` they are down."""
+        """Watches connects that were just started. A connect without an answer in `timeout_s` is down."""
         waiting = []
         for connect in connects:
             if connect.register(self._selector):
@@ -167,7 +167,7 @@ class TcpProber:
                 connect.finish(TIMEOUT._replace(local=connect.address.local))
 
     def close(self) -> None:
-        """Stops waiting. No more results are reported."""
+        """Closes all sockets. The connects in flight report no result."""
         self._closed = True
         self._loop.remove_reader(self._selector_fd())
         for key in list(self._selector.get_map().values()):
@@ -176,8 +176,8 @@ class TcpProber:
 
 
 class _Race:
-    """What `connect.connect_first` does, but with no task and on the prober's selector: most names have
-    several addresses, and an agent makes thousands of these checks a second."""
+    """Races a name's addresses like `connect.connect_first`, but on the prober's selector and without a task.
+    Most names have several addresses, and an agent makes thousands of these checks a second."""
 
     def __init__(
         self, prober: TcpProber, loop: asyncio.AbstractEventLoop, addresses: list[Address], timeout_s: float

@@ -1,1 +1,1 @@
-"""What an agent is to probe: its file, and the targets that staff have added in the console."""
+"""An agent's configuration: its file, and the targets that staff have added in the console."""

@@ -63,7 +63,7 @@ class Target(StrictModel):
     checks: Annotated[tuple[CheckConfig, ...], Field(strict=False), AfterValidator(_not_empty)]
     locations: Annotated[tuple[Word, ...] | None, Field(strict=False)] = None
     query: Query | None = None
-    """What a Prometheus location reads for each check that has no query of its own."""
+    """The PromQL query that a Prometheus location uses for each check without a query of its own."""
 
     @model_validator(mode="after")
     def _coherent(self) -> Target:
@@ -97,7 +97,7 @@ class Target(StrictModel):
 
 
 class Endpoint(StrictModel):
-    """A reference: an endpoint outside, by which an agent notices that its own network is gone."""
+    """A reference: an external endpoint that an agent probes to notice when its own network is down."""
 
     kind: Literal["tcp", "icmp"]
     host: Host
@@ -111,7 +111,7 @@ class Endpoint(StrictModel):
 
 
 class References(StrictModel):
-    """Endpoints that are tried every `interval_s`, each for `timeout_s` at most."""
+    """The endpoints that test the agent's own network. Each is tried every `interval_s`, for `timeout_s`."""
 
     endpoints: Annotated[tuple[Endpoint, ...], Field(strict=False)] = ()
     interval_s: Annotated[float, between(0.2, 30)] = 2.0
@@ -119,14 +119,14 @@ class References(StrictModel):
 
 
 class SpoolLimits(StrictModel):
-    """How many results wait on disk while the server is away. Beyond either limit the oldest go."""
+    """The limits for undelivered results on disk. Beyond either limit, the oldest are dropped."""
 
     max_mb: Annotated[int, between(1, 1_000_000)] = 512
     max_days: Annotated[float, between(0.01, 400)] = 14.0
 
 
 class Configuration(StrictModel):
-    """The whole file, which is the same for every location."""
+    """The whole configuration file of the agents, which is the same for every location."""
 
     locations: _Locations
     allow: Annotated[tuple[Allowance, ...], Field(strict=False)] = ()
@@ -134,7 +134,7 @@ class Configuration(StrictModel):
     spool: SpoolLimits = SpoolLimits()
     concurrency: Annotated[int, between(1, 50_000)] = 2_000
     targets: Annotated[tuple[Target, ...], Field(strict=False)] = ()
-    """There may be none: those that are configured in the console come from the server."""
+    """The file's own targets. It may have none, since the console's targets come from the server."""
     prometheus: Annotated[tuple[PrometheusLocation, ...], Field(strict=False)] = ()
     """The locations whose agents read a Prometheus instead of probing."""
 
@@ -171,7 +171,7 @@ class Configuration(StrictModel):
         return target.locations or self.locations
 
     def prometheus_at(self, location: str) -> PrometheusLocation | None:
-        """The Prometheus that the agent at `location` reads; None if that agent probes."""
+        """The Prometheus that the agent at `location` reads; None if that agent probes by itself."""
         return next((source for source in self.prometheus if source.location == location), None)
 
     def warnings(self) -> list[str]:
@@ -238,7 +238,7 @@ def parse(text: str, name: str, location: str | None = None) -> Configuration:
 
 
 def _explain(mistake: Any) -> str:
-    """What is wrong, and what is allowed."""
+    """Turns a pydantic validation error into a message that says what is wrong and what is allowed."""
     kind, context, value = mistake["type"], mistake.get("ctx", {}), mistake["input"]
     shown = repr(value)[:60] if not isinstance(value, (dict, list)) else "this"
     if kind == "value_error":

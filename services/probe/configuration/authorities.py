@@ -1,4 +1,4 @@
-"""Lists the authorities that an agent is told to trust. When one expires, its targets count as down."""
+"""Lists the certificate authorities that an agent is set to trust. If one expires, its targets go down."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from shared.security.certificate_sources import CertificateFile
 
 
 def list_authorities(configuration: Configuration) -> list[CertificateFile]:
-    """Each `ca_file` and `ca_pem` once. A `ca_pem` is named after the first check that has it."""
+    """Returns each configured `ca_file` and `ca_pem` once. A `ca_pem` is named after its first check."""
     files, texts = {source.ca_file for source in configuration.prometheus}, dict[str, str]()
     for target in configuration.targets:
         for number, check in enumerate(target.checks, 1):

@@ -1,5 +1,5 @@
-"""The targets that staff have configured in the console. They are kept on disk, so that an agent that starts
-while the server is away probes them all the same."""
+"""The targets that staff have configured in the console. They are saved on disk, so that an agent can probe
+them even if it starts while the server is unreachable."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ log = structlog.get_logger()
 
 
 class _ConfiguredHttp(Http):
-    """Unlike a check of the file it keeps its query string in its name: the status service finds its results
-    under the name that it was configured with."""
+    """An HTTP check from the console. Unlike a check from the file, its name includes the query string,
+    because the status service looks up its results by the name that was configured."""
 
     @property
     def check(self) -> str:
@@ -31,8 +31,8 @@ class _ConfiguredHttp(Http):
 
 
 def merge_targets(configuration: Configuration, configured: Iterable[TargetConfigured]) -> Configuration:
-    """`configuration` with the configured targets beside those of the file, which wins where both have a
-    target. Its rules on addresses hold for all of them."""
+    """Returns `configuration` with the console's targets added. If both have a target, the file's version
+    wins. The file's address rules apply to all targets."""
     own = {target.target for target in configuration.targets}
     added = []
     for event in configured:
@@ -48,8 +48,8 @@ def merge_targets(configuration: Configuration, configured: Iterable[TargetConfi
 
 
 def read_target(event: TargetConfigured) -> Target | None:
-    """The target as a file would have it; None where only other monitors watch it, and where this version
-    cannot probe it, which is logged."""
+    """Converts a console target to the file's model. Returns None if only other monitors watch the target, or
+    if this version cannot probe it, which is logged."""
     if event.checks[0].check == MONITOR_CHECK:
         return None
     options = {one.check: one for one in event.options}

@@ -1,4 +1,4 @@
-"""The `prometheus` section of the agents' file. It names where credentials are, and holds none."""
+"""The `prometheus` section of the agents' file. It says where credentials are, but never contains them."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from shared.targets.checks import HOST
 STRING = r""""(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`[^`]*`"""
 MATCHERS = rf"(?:{STRING}|[\w\s=!~,])*"
 SELECTOR = re.compile(rf"([A-Za-z_:][\w:]*)\s*(?:\{{({MATCHERS})\}})?", re.ASCII)
-"""A metric's name and its label matchers, without any operator or function."""
+"""Matches a plain PromQL selector: a metric name and label matchers, without operators or functions."""
 _OWN_HEADERS = ("host", "content-type", "content-length", "transfer-encoding", "accept-encoding")
 _DEFAULT_SCRAPE_TIMEOUT_S = 10
 _MIN_SCRAPES = 4
-"""`increase` needs two samples in its range, also when a scrape is late or fails."""
+"""The fewest scrapes per interval. `increase` needs two samples, even if a scrape is late or fails."""
 
 
 class _Section(BaseModel):
@@ -61,7 +61,7 @@ def _not_inline(value: Any) -> Any:
 
 
 class Secret(_Section):
-    """Where a value is kept: in a file, or in a variable of the environment."""
+    """The location of a secret: a file or an environment variable."""
 
     file: str | None = None
     env: str | None = None
@@ -84,7 +84,7 @@ class BasicAuth(_Section):
 
 
 class Header(_Section):
-    """A header of each request, such as a tenant's id: its `value`, or the `file` or `env` that has it."""
+    """A header for every request, such as a tenant id. Its value is in `value`, a `file` or `env`."""
 
     name: str
     value: str | None = None
@@ -103,7 +103,7 @@ class Header(_Section):
 
 
 class RequestQueries(_Section):
-    """The queries for the `total` and the `failed` requests of an interval. `label` has the target's id."""
+    """The queries for an interval's `total` and `failed` requests. The label `label` holds the target id."""
 
     total: Query
     failed: Query
@@ -112,7 +112,7 @@ class RequestQueries(_Section):
 
     @model_validator(mode="after")
     def _count_one_interval(self) -> RequestQueries:
-        """Any other query would return plausible numbers, too, but wrong ones."""
+        """Refuses queries that do not count one interval: their numbers would be plausible but wrong."""
         if self.total == self.failed:
             raise ValueError("`failed` is the same as `total`; select only the requests that failed")
         for name, query in ("total", self.total), ("failed", self.failed):
@@ -152,9 +152,9 @@ class PrometheusLocation(_Section):
     headers: Annotated[tuple[Header, ...], Field(strict=False)] = ()
     ca_file: str | None = None
     selector: Annotated[str, AfterValidator(_selector)] = "probe_success"
-    """The series of all checks that have no query of their own."""
+    """The metric that is read for every check without a query of its own."""
     label: Annotated[str, AfterValidator(_label)] = "instance"
-    """The label that says what such a series is about."""
+    """The label of `selector`'s series that names the probed host or URL."""
     scrape_interval_s: Annotated[int, Field(ge=1, le=300)] = 60
     delay_s: Annotated[float, Field(ge=0, le=600)] | None = None
     timeout_s: Annotated[float, Field(ge=0.1, le=60)] = 10.0
@@ -163,7 +163,7 @@ class PrometheusLocation(_Section):
     @model_validator(mode="before")
     @classmethod
     def _no_inline_credentials(cls, values: Any) -> Any:
-        """pydantic's own message about a wrong type would show the value."""
+        """Refuses malformed `basic_auth` and `headers`, since pydantic's message would show the value."""
         if isinstance(values, dict):
             if not isinstance(values.get("basic_auth"), dict | BasicAuth | None):
                 raise ValueError("write basic_auth as {username: NAME, password: {file: PATH}}")
@@ -192,12 +192,12 @@ class PrometheusLocation(_Section):
 
     @property
     def delay_ms(self) -> int:
-        """How long before its slot a query is evaluated. A sample bears the time at which its scrape began,
-        but appears only when that has ended, and a failing probe takes longest."""
+        """How long before its slot a query is evaluated. A sample is dated at the start of its scrape, but
+        appears only when the scrape has ended, and a failing probe takes longest."""
         usual_s = min(_DEFAULT_SCRAPE_TIMEOUT_S, self.scrape_interval_s)
         return round((usual_s if self.delay_s is None else self.delay_s) * 1_000)
 
     @property
     def max_age_ms(self) -> int:
-        """A sample that is older is stale: the next scrape is clearly overdue."""
+        """The age beyond which a sample is stale, because the next scrape is clearly overdue."""
         return self.scrape_interval_s * 1_500 + 1_000

@@ -24,9 +24,9 @@ _RETRY_S = 2.0
 
 
 class TargetReader:
-    """Keeps the console's `targets` up to date, by id; at first they are those of the last run. `on_change`
-    is called once they have been read, and when they change; `on_trial` for each target that is to be tried
-    now: a trial, and each that was added or changed."""
+    """Keeps `targets`, the console's targets by id, up to date. It starts with those saved by the last run.
+    Calls `on_change` after the first read and on each change. Calls `on_trial` for each target to be tested
+    at once: a requested trial, or a target that was added or changed."""
 
     def __init__(
         self,
@@ -46,7 +46,7 @@ class TargetReader:
         self.targets = read_kept_targets(path)
 
     async def run(self) -> None:
-        """Follows the topic until it is cancelled. While Kafka is away the targets stay as they are."""
+        """Follows `probe.targets` until cancelled. While Kafka is unreachable, the targets are kept."""
         await self._reconnector.run(self._follow)
 
     async def _follow(self) -> None:
@@ -78,6 +78,6 @@ class TargetReader:
             return
         if not event.trial:
             known[event.target] = event
-            event = replace(event, target=TRIAL_PREFIX + event.target)  # seen before its first slot
+            event = replace(event, target=TRIAL_PREFIX + event.target)  # a trial shows a result early
         if is_trial_due:
             self._on_trial(event)

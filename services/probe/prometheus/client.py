@@ -1,7 +1,7 @@
 """A client of the query API that Prometheus, Thanos and Mimir have in common.
 
-Redirects are not followed and proxies are not used, so credentials go to the configured server only. No
-message of this module contains one.
+Redirects are not followed and proxies are not used, so credentials go to the configured server only. No error
+message of this module contains a credential.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ from garant.text import blank_unprintable
 MAX_POINTS = 11_000
 """Prometheus refuses a range query with more steps than this."""
 _POINTS_AT_ONCE = 1_440
-"""Far fewer, because in Prometheus 2.42 the cost of `timestamp()` grows faster than the number of steps."""
+"""Steps per range query. Kept low, since in Prometheus 2.42 the cost of `timestamp()` grows superlinearly."""
 _MAX_RESPONSE_MB = 64
 _ANNOTATIONS = ("PromQL info:", "PromQL warning:")
-"""These warnings are remarks on the expression. Any other may mean that a store did not answer."""
+"""The prefixes of harmless warnings about the query. Any other may mean that a store did not answer."""
 _ADVICE = {
     401: "check the credentials",
     403: "check the credentials",
@@ -39,8 +39,8 @@ class QueryFailed(OperatorError):
 
 
 class PrometheusServer(Struct, frozen=True):
-    """A server: its URL up to `/api/v1`, the headers of each request, and what to trust over HTTPS.
-    `secrets` are removed from whatever the server says."""
+    """A Prometheus server: its URL before `/api/v1`, the headers for each request, and its TLS context.
+    `secrets` are redacted from the server's error messages."""
 
     url: str
     headers: Mapping[str, str] = {}
@@ -140,7 +140,7 @@ async def _post(server: PrometheusServer, path: str, form: Mapping[str, str]) ->
 
 
 def _explain_failure(error: BaseException) -> str:
-    """Never the text of `error` itself, which may quote a header."""
+    """Describes a connection failure without using the text of `error`, which may quote a header."""
     if isinstance(error, httpcore.ProtocolError):
         return "no HTTP response; check the URL's scheme and port"
     cause = error.args[0] if error.args and isinstance(error.args[0], BaseException) else error
@@ -172,7 +172,7 @@ def _check_complete(server: PrometheusServer, response: _Response) -> None:
 
 
 def _redact(server: PrometheusServer, text: str) -> str:
-    """The server's own words as one short line without secrets."""
+    """Returns a message from the server as one short line, with the secrets masked."""
     for secret in server.secrets:
         text = text.replace(secret, "***")
     return blank_unprintable(text[:300])

@@ -12,7 +12,7 @@ from shared.security.certificate_sources import tls_context as tls_context
 
 
 def load_server(source: PrometheusLocation) -> PrometheusServer:
-    """Returns the server with its credentials as they are now. Raises QueryFailed where one is missing."""
+    """Returns the server with freshly read credentials. Raises QueryFailed if a credential is missing."""
     headers = {one.name: one.value or _read_secret(one, f"header {one.name}") for one in source.headers}
     secrets = [headers[one.name] for one in source.headers if not one.value]
     if source.bearer_token is not None:

@@ -1,4 +1,4 @@
-"""Reads from a Prometheus what its location would have reported of a target in the past."""
+"""Reads a target's past states from a Prometheus, as that location would have reported them."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from services.probe.prometheus.readings import group_series, read_series, select
 from services.probe.prometheus.scrape_votes import ScrapeVotes
 
 _TIMEOUT_S = 120.0
-"""Prometheus's own limit for a query, by default."""
+"""The timeout of a history query, which equals Prometheus's own default limit."""
 
 
 class TargetHistory:
-    """Reads one target, from the past onwards. `step_ms` is its interval, or that of the scrapes where they
-    are rarer."""
+    """Reads one target's history from Prometheus, oldest first. `step_ms` is the target's interval or the
+    scrape interval, whichever is longer."""
 
     def __init__(self, source: PrometheusLocation, target: Target) -> None:
         self.step_ms = max(target.interval_s, source.scrape_interval_s) * SECOND
@@ -31,17 +31,17 @@ class TargetHistory:
         }
         self._votes = {name: ScrapeVotes() for name in self._checks}
         self._reasons = {name: Counter[str | None]() for name in self._checks}
-        """How many slots of each check were unknown for which reason; None counts the others."""
+        """For each check, the number of unknown slots by reason. The key None counts slots with a result."""
 
     def split_period(self, start_ms: int, end_ms: int) -> Iterator[range]:
         """Yields the slots of a period, in the parts that `read_states` takes."""
         return split_range(start_ms - start_ms % self.step_ms, end_ms, self.step_ms)
 
     async def read_states(self, slots: range) -> list[State]:
-        """Returns the state in each slot, before any confirmation. Raises QueryFailed.
+        """Returns the target's state in each slot, before any confirmation. Raises QueryFailed.
 
-        The checks that have data decide. If one without data made a slot unmeasured unless another is down,
-        the time before it was first scraped would consist of outages alone, and its uptime would be zero.
+        Checks without data are ignored. If they made a slot unmeasured unless another check is down, the time
+        before their first scrape would consist of outages alone, and its uptime would be zero.
         """
         by_check = [await self._read_outcomes(name, check, slots) for name, check in self._checks.items()]
         return [
@@ -58,7 +58,7 @@ class TargetHistory:
         return [one.outcome for one in results]
 
     def explain_gaps(self) -> Iterator[str]:
-        """Yields why checks had no result for 1 % of the slots that were read, or for an hour."""
+        """Yields each reason that left a check unknown for at least 1 % of the slots or an hour."""
         for name, reasons in self._reasons.items():
             for reason, count in reasons.most_common():
                 percent, hours = 100 * count // reasons.total(), count * self.step_ms // HOUR

@@ -1,4 +1,4 @@
-"""Which series tell about a check, and the PromQL that fetches them."""
+"""Finds the Prometheus series that belong to a check, and builds the PromQL that fetches them."""
 
 from __future__ import annotations
 
@@ -12,17 +12,17 @@ from services.probe.configuration.prometheus import MATCHERS, SELECTOR, STRING, 
 from services.probe.prometheus.client import quote_string
 
 PART = "garant_part"
-"""The label that tells a series' value from the time of its sample and from the duration of its probe."""
+"""The label added to query results to mark a series as the value, the sample time or the probe duration."""
 _EXPORTER_SERIES = re.compile(
     rf"{STRING}|#.*|\{{{MATCHERS}\}}|\b(?:by|without|on|ignoring|group_left|group_right)\s*\([^)]*\)"
     rf"|(?<![\w:])(probe_[\w:]+(?:\s*\{{{MATCHERS}\}})?)"
 )
-"""Its group is a selector of blackbox_exporter's metrics. The rest skips texts, comments and labels."""
+"""Captures the selectors of blackbox_exporter's metrics in PromQL, skipping strings, comments and labels."""
 
 
 class CheckQuery(NamedTuple):
-    """How one check is read from `source`: the series of `query` whose label is one of `instances`, the usual
-    spelling first. Without `instances` the query is the check's own, and all of its series count."""
+    """How a check is read from `source`: the series of `query` whose label is one of `instances` (the usual
+    spelling first). If `instances` is empty, the query is the check's own, and all of its series count."""
 
     source: PrometheusLocation
     query: str
@@ -32,18 +32,18 @@ class CheckQuery(NamedTuple):
 
     @property
     def is_selector(self) -> bool:
-        """Whether Prometheus tells the time of each sample. Of any other expression it tells the time of the
-        evaluation."""
+        """Whether the query is a plain selector. Only then does Prometheus report the time of each sample,
+        rather than the time of the evaluation."""
         return SELECTOR.fullmatch(self.query) is not None
 
     @property
     def lookback_ms(self) -> int | None:
-        """What keeps stale samples out of an expression, where they cannot be recognised afterwards."""
+        """The maximum sample age for an expression, which hides its samples' times. Otherwise None."""
         return None if self.is_selector else self.source.max_age_ms
 
 
 def query_of_check(source: PrometheusLocation, target: Target, check: CheckConfig) -> CheckQuery:
-    """Returns the check's own query, else its target's, else that of all checks at this location."""
+    """Returns how to read `check`: by its own query, else its target's, else the location's `selector`."""
     own = check.query or target.query
     if own and not SELECTOR.fullmatch(own):
         own = _while_fresh(own, source.max_age_ms)
@@ -52,15 +52,15 @@ def query_of_check(source: PrometheusLocation, target: Target, check: CheckConfi
 
 
 def _while_fresh(expression: str, max_age_ms: int) -> str:
-    """Returns `expression`, but with no result once all of the exporter's series in it are stale. Older
-    servers ignore the lookback that a request asks for."""
+    """Wraps `expression` so that it has no result once all of its blackbox_exporter series are stale. This is
+    needed because older servers ignore the lookback that a request asks for."""
     selectors = dict.fromkeys(filter(None, _EXPORTER_SERIES.findall(expression)))
     fresh = " or ".join(f"time() - max(timestamp({one})) <= {max_age_ms / 1_000}" for one in selectors)
     return f"({expression}\n) and on () ({fresh})" if fresh else expression
 
 
 def instance_labels(host: str, check: CheckConfig) -> tuple[str, ...]:
-    """Returns the ways in which this check is written as a target of blackbox_exporter."""
+    """Returns the `instance` labels that blackbox_exporter may have for this check of `host`."""
     host, _ = check.locate(host)
     return tuple(dict.fromkeys(check.list_instances(host) + check.list_instances(host.lower())))
 

@@ -25,14 +25,14 @@ from services.probe.prometheus.scrape_votes import ScrapeVotes
 log = structlog.get_logger()
 
 _REQUESTS_AT_ONCE = 10
-"""Half of the queries that Prometheus runs at once by default."""
+"""The most queries sent at once: half of what Prometheus runs concurrently by default."""
 
 _Fetched = dict[str, list[Samples]] | str
-"""The series by their label, or why there are none."""
+"""A query's series by label value, or the reason why the query failed."""
 
 
 class PrometheusReader:
-    """The queries of one agent. `on_query` is told of each whether it succeeded, and how long it took (s)."""
+    """Runs one agent's Prometheus queries. After each, calls `on_query(has_succeeded, seconds)`."""
 
     def __init__(self, on_query: Callable[[bool, float], None] = lambda *_: None) -> None:
         self._on_query = on_query
@@ -41,7 +41,7 @@ class PrometheusReader:
         """The last slot and its request, by location and query."""
         self._requests: set[asyncio.Task[_Fetched]] = set()
         self._failures: dict[str, str | None] = {}
-        """How each query ended last."""
+        """For each query, the reason why its last run failed, or None if it succeeded."""
         self._votes: dict[tuple[str, str], ScrapeVotes] = {}
 
     @property
@@ -51,7 +51,7 @@ class PrometheusReader:
         return next(filter(None, self._failures.values()), usual)
 
     def keep_only(self, checks: dict[tuple[str, str], CheckQuery]) -> None:
-        """Forgets all but these checks, which are given by target and name."""
+        """Forgets the state of all checks except `checks`, which are keyed by target and check name."""
         queries = {check.query for check in checks.values()}
         self._votes = {key: votes for key, votes in self._votes.items() if key in checks}
         self._failures = {query: one for query, one in self._failures.items() if query in queries}
@@ -68,7 +68,7 @@ class PrometheusReader:
         """Returns what Prometheus says about a check in this slot. Any failure is an unknown result."""
         at_ms = slot_ms - check.source.delay_ms
         if not check.is_selector:
-            # It hides the times of its samples. Evaluated once a scrape interval, it shows each scrape once.
+            # An expression hides its sample times. One evaluation per scrape interval sees each scrape once.
             at_ms -= at_ms % (check.source.scrape_interval_s * 1_000)
         key = check.source.location, check.query
         if key not in self._latest or self._latest[key][0] != slot_ms:

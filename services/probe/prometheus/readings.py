@@ -1,4 +1,4 @@
-"""What the series of a check say at one time: up, down, or why that is unknown."""
+"""Turns a check's Prometheus series into its result at one time: up, down, or unknown with a reason."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from services.probe.prometheus.client import Series
 from services.probe.prometheus.queries import PART, CheckQuery
 
 _MAX_ERROR = 200
-"""The most that an event can carry."""
+"""The longest error text that an event can carry, in characters."""
 _DOWN = CheckResult("down", error="prometheus: probe failed")
 
 Samples = dict[str, Mapping[int, float]]
-"""One series: its values, the times of its samples and the durations of its probes (s), by `PART`."""
+"""One series' values, sample times and probe durations (s), keyed by `PART` and then evaluation time (ms)."""
 
 
 class Reading(NamedTuple):
@@ -27,7 +27,7 @@ class Reading(NamedTuple):
 
 
 def unknown(reason: str) -> Reading:
-    """Returns the reading of a check about which Prometheus tells nothing."""
+    """Returns an unknown reading with `reason` as its error."""
     return Reading(CheckResult("unknown", error=f"prometheus: {reason}"[:_MAX_ERROR]))
 
 
@@ -44,12 +44,12 @@ def group_series(result: Iterable[Series], label: str) -> dict[str, list[Samples
 
 
 def select_series(check: CheckQuery, grouped: Mapping[str, list[Samples]]) -> list[Samples]:
-    """Returns the series that tell about `check`."""
+    """Returns the series in `grouped` that belong to `check`."""
     return [series for instance in check.instances or grouped for series in grouped.get(instance, ())]
 
 
 def describe_series(check: CheckQuery) -> str:
-    """What was looked for, without a URL's query string, which may have a secret in it."""
+    """Names the check's series for a message, without a URL's query string, which may contain a secret."""
     if not check.instances:
         return "its query"
     usual, mark, _ = check.instances[0].partition("?")
@@ -57,8 +57,8 @@ def describe_series(check: CheckQuery) -> str:
 
 
 def read_series(check: CheckQuery, found: Sequence[Samples], at_ms: int) -> Reading:
-    """Returns what the series say at `at_ms`. Those with a fresh 1 or 0 vote, like locations: the majority
-    decides, and a tie decides nothing."""
+    """Returns the check's reading at `at_ms`. Each series with a fresh 1 or 0 votes up or down. The majority
+    decides, and a tie is unknown."""
     ups: list[tuple[int, Samples]] = []
     downs: list[tuple[int, Samples]] = []
     reason = None

@@ -14,16 +14,17 @@ from services.probe.prometheus.client import PrometheusServer, run_query
 
 _MAX_COUNT = 2**53
 _MAX_EXTRAPOLATION = 2
-"""`increase` estimates each series by itself, so `failed` can exceed `total` a little. Beyond this factor the
-queries are taken to be wrong."""
+"""The factor by which `failed` may exceed `total` before the queries count as wrong. A small excess is
+normal, because `increase` estimates each series separately."""
 
 Sums = Mapping[str, Mapping[int, float]]
 """A query's values by target, and by the end of their interval (ms)."""
 
 
 class Counts(Struct):
-    """`events` are the intervals with failures. `read_until` has the end of each target's last usable
-    interval (ms). `problems` say what was left out or adjusted, each with the start of its first interval."""
+    """Request counts read from Prometheus. `events` are the intervals with failures. `read_until` has the end
+    of each target's last usable interval (ms). `problems` maps each message about omitted or adjusted data to
+    the start of the first interval affected."""
 
     events: list[RequestsCounted] = []
     read_until: dict[str, int] = {}
@@ -33,7 +34,7 @@ class Counts(Struct):
 async def fetch_sums(
     server: PrometheusServer, queries: RequestQueries, ends: range, timeout_s: float
 ) -> tuple[Sums, Sums]:
-    """The total and the failed requests of the intervals with these `ends`. Raises QueryFailed."""
+    """Returns the total and the failed requests of the intervals with these `ends`. Raises QueryFailed."""
 
     async def fetch(query: str) -> Sums:
         sums = defaultdict[str, dict[int, float]](dict)
@@ -70,7 +71,7 @@ def read_counts(
 def _add_interval(
     counts: Counts, target: str, start: int, end: int, total: float | None, failed: float
 ) -> str | None:
-    """Adds the interval if it is usable. Returns what is wrong with it."""
+    """Adds the interval to `counts` if it is usable. Returns a description of its problem, or None."""
     if total is None:
         return "`total` has no value, so the probes decide; check the scrapes"
     if not (0 <= total < _MAX_COUNT and 0 <= failed < _MAX_COUNT):

@@ -1,7 +1,7 @@
-"""Publishes the counts of requests of a Prometheus location, interval after interval.
+"""Publishes the request counts of a Prometheus location, interval after interval.
 
-Counts need no spool, because Prometheus keeps the samples. A file says up to when Kafka has acknowledged
-them, and the agent resumes there. A count that is published twice replaces itself.
+Counts need no spool, because Prometheus keeps the samples. A file records up to when Kafka has acknowledged
+the counts, and the agent resumes there. A count that is published twice replaces itself.
 """
 
 from __future__ import annotations
@@ -29,12 +29,12 @@ log = structlog.get_logger()
 
 _INTERVALS_AT_ONCE = 60
 _COUNTS_AT_ONCE = 20_000
-"""A catch-up publishes what it has read once it has so many counts, which limits its memory."""
+"""A catch-up publishes a batch once it has read this many counts, which limits its memory use."""
 _MAX_PROBLEMS = 20
 
 
 class RequestFeed:
-    """`problems` are those of the last attempt; None while the location counts no requests."""
+    """Publishes request counts. `problems` are from the last attempt, or None if counting is off."""
 
     def __init__(
         self,
@@ -67,10 +67,10 @@ class RequestFeed:
     async def catch_up(
         self, source: PrometheusLocation, queries: RequestQueries, targets: Container[str] | None
     ) -> None:
-        """Publishes the intervals that have ended, unless the `targets` are not known yet.
+        """Publishes the counts of the intervals that have ended. Does not publish while `targets` is None.
 
-        Intervals after the last usable one are read again next time: their samples may be late, or a query
-        wrong."""
+        Intervals after the last usable one are read again next time: samples may be late or a query wrong.
+        """
         last, step = queries.last_end(self._clock() - source.delay_ms), queries.interval_s * SECOND
         problems: dict[str, int] = {}
         position = last - step
@@ -97,8 +97,8 @@ class RequestFeed:
     async def _fetch_counts(
         self, source: PrometheusLocation, queries: RequestQueries, targets: Container[str], due: range
     ) -> tuple[Counts, range]:
-        """Returns the counts of as many `due` intervals as one batch takes, and the intervals that are left.
-        Raises only if none could be read, so that a query that keeps failing holds back no earlier count."""
+        """Returns one batch of counts for the first `due` intervals, and the intervals that are left. Raises
+        only if nothing could be read, so that a query that keeps failing holds back no earlier count."""
         found, left = Counts(), due
         while left and len(found.events) < _COUNTS_AT_ONCE:
             ends = left[:_INTERVALS_AT_ONCE]

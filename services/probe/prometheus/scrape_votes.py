@@ -1,9 +1,8 @@
-"""Keeps one scrape from confirming a change of state.
+"""Keeps a single scrape from confirming a change of state.
 
-Where scrapes are rarer than slots, several slots read the same sample, and the SLA service would take them
-for as many failures. So a sample that contradicts the state is reported once, and its repetitions report the
-state as it was, until as many scrapes agree as the target asks for. Where each slot has a new sample, nothing
-is changed.
+If scrapes are rarer than slots, several slots read the same sample, and the SLA service would count each as a
+failure. So a sample that contradicts the state is reported only once. Later slots report the previous state
+until `confirm_down` or `confirm_up` scrapes agree. If each slot has a new sample, nothing is changed.
 """
 
 from __future__ import annotations
@@ -26,7 +25,7 @@ class ScrapeVotes:
         self._state: Outcome = "unknown"
         self._counted: Reading | None = None
         self._scrapes = 0
-        """How many in a row agree with `_counted`."""
+        """How many consecutive scrapes have had the outcome of `_counted`."""
 
     def vote(self, check: CheckQuery, reading: Reading) -> CheckResult:
         """Returns the result of the next slot."""

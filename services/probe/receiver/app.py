@@ -1,4 +1,4 @@
-"""The receiver as a process. It has no database and no secret but its login at Kafka."""
+"""The receiver as a process. It has no database, and its only secret is its Kafka login."""
 
 from __future__ import annotations
 
@@ -30,12 +30,12 @@ log = structlog.get_logger()
 
 _FINISH_S = 10
 _MAX_CALL_BYTES = 10_000_000
-"""Enough for a call that resolves all alerts of a monitor."""
+"""The size limit of a monitor's call: large enough for one that resolves all of the monitor's alerts."""
 _NO_SUCH_ROUTE = "There is no such route. Use the whole address that the console showed for the location."
 
 
 def build_app(intake: Intake) -> ASGIApp:
-    """The public routes, and /live, /ready and /metrics."""
+    """Returns the receiver's application: the public routes, and /live, /ready and /metrics."""
     registry = CollectorRegistry()
     register_process_metrics(registry, "receiver")
     registry.register(CALLS)
@@ -64,7 +64,7 @@ def build_app(intake: Intake) -> ASGIApp:
 
 
 async def serve(settings: ReceiverSettings, kafka: KafkaSettings) -> None:
-    """Runs until SIGTERM or SIGINT, or until a part fails. Kafka may be away. Raises PortTaken."""
+    """Runs the receiver until SIGTERM, SIGINT or a task's failure, even without Kafka. Raises PortTaken."""
     check_port(settings.host, settings.port, "GARANT_RECEIVER_PORT")
     logging.getLogger("aiokafka").setLevel(logging.CRITICAL)  # it logs every failed attempt
     stop, intake = asyncio.Event(), Intake(kafka, wall_clock)

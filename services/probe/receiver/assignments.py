@@ -23,26 +23,26 @@ _TRIAL_KEPT_MS = 2 * MINUTE
 
 
 class Assignments:
-    """What the records of `probe.targets` have said so far. A location's version is the offset after the last
-    record that concerned it, so it is the same in every instance of the receiver."""
+    """The locations and their targets, as read from `probe.targets` so far. A location's version is the
+    offset after the last record that concerned it, so all instances of the receiver agree on it."""
 
     def __init__(self) -> None:
         self.locations: dict[str, LocationConfigured] = {}
         self._targets: dict[str, TargetConfigured] = {}
         self._assigned: defaultdict[str, dict[str, TargetConfigured]] = defaultdict(dict)
         self._assigned_at: dict[str, dict[str, int]] = {}
-        """For each target, since when each of its locations has had it (ms)."""
+        """When each target was assigned to each of its locations (ms), by target and then location."""
         self._removed: dict[tuple[str, str], tuple[TargetConfigured, int, int]] = {}
-        """By location and id, each removed target and from when until when (ms) it was to be probed."""
+        """Each removed target with the start and end (ms) of its probing, by location and target id."""
         self._versions: dict[str, int] = {}
         self._trials: deque[tuple[int, int, TargetConfigured]] = deque()
         """The offset, the time and the event of each recent trial."""
         self.undeclared: dict[str, TargetConfigured] = {}
-        """The targets whose declaration is still to be published. The receiver declares them itself: an agent
-        that could do so could make itself a target's only voter."""
+        """The targets whose declaration is still to be published. The receiver declares them itself, because
+        an agent that could declare a target could make itself its only voter."""
 
     def apply(self, offset: int, time_ms: int, key: bytes, value: bytes) -> None:
-        """Applies the next record."""
+        """Applies the next record of `probe.targets`."""
         try:
             event = decode_configuration(value) if value else None
         except Undecodable as error:
@@ -66,7 +66,7 @@ class Assignments:
         while self._trials and self._trials[0][1] < time_ms - _TRIAL_KEPT_MS:
             self._trials.popleft()
         trial = event if event.trial else replace(event, target=TRIAL_PREFIX + event.target)
-        self._trials.append((offset, time_ms, trial))  # staff see a result before the first slot
+        self._trials.append((offset, time_ms, trial))  # a trial gives staff a result before the first slot
         self._versions |= dict.fromkeys(event.locations, offset + 1)
         if not event.trial:
             since = self._assigned_at.get(event.target, {})
@@ -87,7 +87,7 @@ class Assignments:
             self._versions[location] = offset + 1
 
     def find_by_token(self, token: str) -> LocationConfigured | None:
-        """The location that a token opens."""
+        """Returns the location that `token` authenticates, or None if the token is not valid."""
         location = self.locations.get(location_of_token(token))
         return location if location and location.token_sha256 == digest_token(token) else None
 
@@ -96,7 +96,8 @@ class Assignments:
         return self._assigned[location]
 
     def answer_check_in(self, location: str, known_version: int | None, now: int) -> Assignment:
-        """What an agent has to probe. It learns neither who added a target nor of other locations."""
+        """Returns an agent's targets and trials, without their authors and their other locations. If
+        `known_version` is current, returns only the version."""
         version = self._versions.get(location, 0)
         if version == known_version:
             return Assignment(version)
@@ -115,8 +116,8 @@ class Assignments:
         ]
 
     def keep_own(self, location: str, sent: SentSlot, now: int) -> tuple[CheckOutcome, ...]:
-        """Those of an agent's results that it was asked for. A time between two slots, or from before it had
-        the target, is left out, too: no other location votes then, so it could start an outage by itself."""
+        """Returns only the results in `sent` that the agent was asked for. Drops results dated between slots
+        or before the assignment: no other location votes then, so they alone could start an outage."""
         assigned = self._assigned[location]
         has_trials = any(one.target not in assigned for one in sent.results)
         trials = {one.target: one for one in self._list_trials(location, 0, now)} if has_trials else {}

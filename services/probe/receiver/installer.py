@@ -1,5 +1,5 @@
-"""Hands out the agent, which is on no package index: a script that installs it, and a wheel of the agent's
-modules. Neither has a secret, so anybody may fetch them."""
+"""Serves the agent's install script and a wheel of its modules, since the agent is on no package index.
+Neither contains a secret, so anybody may fetch them."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ _LIBRARIES = (
     *("prometheus-client", "pydantic", "pydantic-settings", "pyyaml", "requests", "starlette", "structlog"),
     *("tzdata", "uvicorn"),
 )
-"""What an agent imports. The wheel asks for the versions that the receiver runs with."""
+"""The libraries that an agent imports. The wheel pins them to the versions that the receiver runs with."""
 
 
 def install_routes() -> list[Route]:
-    """The routes of the script and the wheel."""
+    """Returns the routes that serve the agent's install script and wheel."""
     release = f"{version('garant')}+agent"
     name, headers = f"garant-{release}-py3-none-any.whl", {"Cache-Control": "no-cache"}
     script = Path(__file__).with_name("install.sh").read_text(encoding="utf-8").replace("@WHEEL@", name)

@@ -50,7 +50,7 @@ class _Call:
 def _apply_reports(
     known: Mapping[str, MonitorReported], location: LocationConfigured, call: _Call, now: int
 ) -> dict[str, MonitorReported]:
-    """The alerts that a call changes or adds to the `known` ones, by id. Raises InvalidRequest."""
+    """Returns the alerts that `call` changes or adds to `known`, by id. Raises InvalidRequest."""
     changed: dict[str, MonitorReported] = {}
     for report in call.reports or ():
         if report.at is not None and report.at > now + MAX_SETBACK_MS:
@@ -66,8 +66,8 @@ def _apply_reports(
 
 
 class Intake:
-    """Turns the locations' calls into records on Kafka. Every method that takes a call returns once Kafka has
-    it, and raises Unavailable if it does not."""
+    """Turns the calls of agents and monitors into Kafka records. Each method that handles a call returns once
+    Kafka has stored the records, and otherwise raises Unavailable."""
 
     def __init__(self, kafka: KafkaSettings, clock: Clock) -> None:
         self._kafka, self._clock = kafka, clock
@@ -80,12 +80,12 @@ class Intake:
         self.assignments, self.heard = Assignments(), HeardLocations(kafka, _CLIENT)
 
     def read_problem(self) -> str:
-        """Why the locations and their reports are not known; empty if they are."""
+        """Returns why the locations and their reports are not known, or "" if they are."""
         starting = "" if self._is_read and self.heard.is_read else "it is still reading from Kafka"
         return self._reconnector.problem or self.heard.problem or starting
 
     async def follow_targets(self) -> None:
-        """Keeps `assignments` up to date until it is cancelled."""
+        """Keeps `assignments` up to date from `probe.targets` until the task is cancelled."""
 
         async def follow() -> None:
             assignments = Assignments()
@@ -99,7 +99,7 @@ class Intake:
         await self._reconnector.run(follow)
 
     async def check_in(self, location: LocationConfigured, call: CheckIn) -> Assignment:
-        """Notes that an agent is there, and returns what it has to probe."""
+        """Records an agent's check-in, and returns the targets that it has to probe."""
         now, name, before = Instant(self._clock()), location.location, self.heard.last_call(location)
         problem = None
         if abs(call.clock - now) > MAX_CLOCK_ERROR_MS:
@@ -116,7 +116,7 @@ class Intake:
         return self.assignments.answer_check_in(name, call.version, now)
 
     async def take_results(self, location: LocationConfigured, slots: Iterable[SentSlot]) -> int:
-        """Publishes those of an agent's results that it was asked for, and returns how many these are."""
+        """Publishes the results that the agent was asked for, and returns their number."""
         now, name = self._clock(), location.location
         own = [SlotResults(one.slot, self.assignments.keep_own(name, one, now)) for one in slots]
         if any(one.results for one in own):
@@ -127,7 +127,7 @@ class Intake:
     async def take_call(
         self, location: LocationConfigured, reports: Sequence[monitors.Report] | None
     ) -> None:
-        """Takes the reports in a monitor's call; None is a mere sign of life. Raises InvalidRequest."""
+        """Stores a monitor's `reports`, or a heartbeat if they are None. Raises InvalidRequest."""
         call, waiting = _Call(reports), self._waiting[location.location]
         waiting[call] = None
         try:
@@ -143,7 +143,7 @@ class Intake:
             raise call.refusal
 
     async def note_refusal(self, location: LocationConfigured, problem: str) -> None:
-        """Lets staff know why a monitor's call was refused: most monitors show that to nobody."""
+        """Records for staff why a monitor's call was refused, since most monitors do not show the error."""
         now, before = Instant(self._clock()), self.heard.last_call(location)
         if before is None or before.problem != problem or abs(now - (before.problem_at or 0)) > MINUTE:
             async with self._publishing():
@@ -175,8 +175,8 @@ class Intake:
         self.heard.apply(heard)
 
     async def vote_for_monitors(self) -> None:
-        """Publishes each monitor's votes in every slot, until it is cancelled. A slot that Kafka does not
-        take is not repeated: calls were refused in that time, so the votes might be wrong."""
+        """Publishes each monitor's votes in every slot, until the task is cancelled. A slot that Kafka fails
+        to store is not retried: calls were refused during that time, so the votes might be wrong."""
         clock = SlotClock(lambda: self._clock() / SECOND)
         schedule = Schedule(set(), clock.now_ms())
         while True:
@@ -194,7 +194,7 @@ class Intake:
                 if (results := tuple(self._list_votes(location, due.interval_ms)))
             ]
             if (votes or self.assignments.undeclared) and not self.read_problem():
-                with suppress(Unavailable):  # it is logged
+                with suppress(Unavailable):  # `_publishing` has logged the error
                     await self._publish(votes)
 
     def _list_votes(self, location: LocationConfigured, interval_ms: int) -> Iterator[CheckOutcome]:
@@ -219,7 +219,7 @@ class Intake:
                 yield from (CheckOutcome(name, check, outcome, None, error) for check in required)
 
     async def _publish(self, results: Sequence[tuple[str, SlotResults]]) -> None:
-        """Publishes results, each with its location, after the declarations that they need to count."""
+        """Publishes (location, results) pairs, preceded by the target declarations that they need."""
         async with self._publishing():
             undeclared = self.assignments.undeclared
             due = list(undeclared.values())
@@ -233,7 +233,7 @@ class Intake:
 
     @asynccontextmanager
     async def _publishing(self) -> AsyncIterator[None]:
-        """One call publishes at a time, so that records stay in order. Raises Unavailable."""
+        """Holds the lock for publishing, so that records stay in order. Raises Unavailable if Kafka fails."""
         try:
             async with asyncio.timeout(_KAFKA_WITHIN_S), self._turn:
                 yield

@@ -23,7 +23,7 @@ from shared.locations.monitors import Report, is_down
 T = TypeVar("T")
 
 REQUESTS_A_SECOND, BURST = 20, 200
-"""How often one location may call."""
+"""The rate limit of one location: its average calls a second, and its calls in a burst."""
 CALLS = Counter("garant_receiver_calls", "Calls, by HTTP status.", ["status"], registry=None)
 _NO_LOCATION = (
     "This token opens no location: it is incomplete or was replaced, or the location was removed. "
@@ -40,7 +40,7 @@ class RateLimit:
         self._paid_until: dict[str, float] = {}
 
     def check(self, location: str, extra: int = 0) -> None:
-        """Counts a call, or raises an HTTPException (429). It allows `extra` more calls at once."""
+        """Counts a call, or raises HTTPException (429) over the limit. `extra` enlarges the allowed burst."""
         now = self._monotonic()
         until = max(self._paid_until.get(location, now), now) + 1 / REQUESTS_A_SECOND
         if until - now > (BURST + extra) / REQUESTS_A_SECOND:
@@ -84,7 +84,8 @@ def location_routes(intake: Intake) -> list[Route]:
         return {"published": published, "left_out": sum(len(one.results) for one in slots) - published}
 
     async def read_from_monitor(request: Request, location: LocationConfigured) -> list[Report] | None:
-        """Reads a call, and counts it unless it ends an outage: many monitors never send that again."""
+        """Parses a monitor's call and applies the rate limit. A call that ends an outage is exempt, because
+        many monitors never send it again."""
         name, reports = location.location, None
         try:
             body = await request.body()
@@ -121,7 +122,7 @@ def location_routes(intake: Intake) -> list[Route]:
                 response = JSONResponse({"detail": error.detail}, error.status_code, error.headers)
             except (InvalidRequest, ClientDisconnect) as error:
                 response = JSONResponse({"detail": str(error)}, 400)
-            except Unavailable:  # why is in the log: it names the broker
+            except Unavailable:  # the reason names the broker, so it is only logged
                 response = JSONResponse({"detail": _AWAY}, 503, {"Retry-After": "5"})
             CALLS.labels(response.status_code).inc()
             return response

@@ -1,4 +1,4 @@
-"""Joins a target that the receiver has assigned with what the agent's own file says of it."""
+"""Merges a target that the receiver has assigned with the same target in the agent's own file."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ log = structlog.get_logger()
 
 
 def read_assigned_target(event: TargetConfigured, file: Configuration) -> Target | None:
-    """The target as the agent probes it; None if it cannot. Where the file has a target of this id, its host
-    and checks replace the console's, so the server cannot have a secret header sent to another host."""
+    """Returns the target to probe, or None if it cannot be probed. If the file has a target with this id, its
+    host and checks replace the console's, so the server cannot redirect a secret header to another host."""
     assigned = read_target(event)
     own = next((one for one in file.targets if assigned and one.target == assigned.target), None)
     if assigned is None or own is None:
@@ -38,7 +38,7 @@ def read_assigned_target(event: TargetConfigured, file: Configuration) -> Target
 def read_trial(
     trial: TargetConfigured, assigned: Iterable[TargetConfigured], file: Configuration
 ) -> Target | None:
-    """A trial as the agent probes it. One that repeats an assigned target gets that target's secret headers,
-    or it would fail where the target works."""
+    """Returns the target to probe for a trial. A trial with the host and checks of an assigned target gets
+    that target's secret headers, or it would fail although the target works."""
     same = (one.target for one in assigned if (one.host, one.checks) == (trial.host, trial.checks))
     return read_assigned_target(replace(trial, target=next(same, trial.target)), file)

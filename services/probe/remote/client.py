@@ -28,7 +28,7 @@ from shared.user_input.urls import read_url
 log = structlog.get_logger()
 T = TypeVar("T")
 _TIMEOUT_S = 15.0
-"""Longer than the receiver waits before it says that it cannot store a call."""
+"""A call's timeout. It is longer than the receiver takes to answer that it cannot store the call."""
 
 
 class _Acknowledgement(msgspec.Struct):
@@ -41,9 +41,8 @@ class _Refusal(msgspec.Struct):
 
 
 class ReceiverClient:
-    """The receiver at `url`, as the location of `token` calls it. Raises OperatorError for a URL or token
-    that cannot be right. A call that fails raises RequestRefused, with a `status` only if the receiver itself
-    has refused it."""
+    """An agent's client for the receiver at `url`. Raises OperatorError for an invalid URL or `token`. A
+    failed call raises RequestRefused, which has a `status` only if the receiver itself refused the call."""
 
     def __init__(self, url: str, token: str) -> None:
         address = read_url(url)
@@ -57,7 +56,7 @@ class ReceiverClient:
         self._url = url.strip().rstrip("/").removesuffix(protocol.PATH_PREFIX) + protocol.PATH_PREFIX
         self._token, self._logged = token, dict[str, set[str]]()
         self._session = requests.Session()
-        self._session.auth = self._authorize  # a plain header would give way to an entry in ~/.netrc
+        self._session.auth = self._authorize  # an entry in ~/.netrc would override a plain header
         self._session.trust_env = address.scheme == "https"  # no proxy may see the token
         self._session.verify = ssl.get_default_verify_paths().cafile or True
 
@@ -71,7 +70,7 @@ class ReceiverClient:
             await self._call(protocol.RESULTS_PATH, slots, _Acknowledgement)
 
     async def _call(self, path: str, body: object, answer: type[T]) -> T:
-        """Logs each reason for a failure once, until a call of `path` succeeds."""
+        """Posts `body` and returns the answer. Logs each failure reason once, until `path` succeeds again."""
         try:
             found = await asyncio.to_thread(self._post, path, body, answer)
         except RequestRefused as error:
@@ -125,8 +124,8 @@ def _split_requests(records: Sequence[bytes]) -> Iterator[list[SentSlot]]:
 
 
 def _explain(error: BaseException) -> str:
-    """The system's reason behind an error. The library's own messages differ each time, and may quote a
-    proxy's password."""
+    """Returns the root cause of a failed request. Avoids the messages of `requests`, which differ each time
+    and may quote a proxy's password."""
     while cause := error.__cause__ or error.__context__:
         error = cause
     if isinstance(error, ssl.SSLCertVerificationError):

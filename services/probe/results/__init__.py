@@ -1,1 +1,1 @@
-"""What becomes of results: they are reviewed, logged, kept on disk while Kafka is away, and published."""
+"""The handling of results: they are reviewed, logged, spooled while Kafka is unreachable, and published."""

@@ -1,4 +1,4 @@
-"""Tells staff, by metrics and in the log, of checks that stay unknown or are up with a warning."""
+"""Reports checks that stay unknown, or are up with a warning, to staff through metrics and the log."""
 
 from __future__ import annotations
 
@@ -20,18 +20,18 @@ _PROMETHEUS_REASONS = {
     "prometheus: failure awaits": "prometheus: failure awaits the next scrape",
     "prometheus: ": "prometheus: query failed",
 }
-"""Labels, by how a reason begins. These reasons go on with numbers, or with the server's own words."""
+"""Metric labels by the prefix of a reason, because the full reasons contain numbers or server messages."""
 
 _Key = tuple[str, str]
 
 
 class CheckNotices:
-    """A check has a series in a metric only while there is something to tell, and then only one."""
+    """Tracks unknown results and warnings. A check has one series in each metric, only while it applies."""
 
     def __init__(self, metrics: Metrics) -> None:
         self._metrics = metrics
         self._unknown: dict[_Key, tuple[str, int]] = {}
-        """The label of the latest reason, and the first slot (ms) of the unknown results in a row."""
+        """For each unknown check, its latest reason's label and the slot (ms) since which it is unknown."""
         self._warnings: dict[_Key, str] = {}
         self._labels: set[str] = set()
 
@@ -41,7 +41,7 @@ class CheckNotices:
             self._note_unknown(key, slot_ms, self._label(result.error or "unknown"))
         elif key in self._unknown:
             self._metrics.check_unknown_since.remove(*key, self._unknown.pop(key)[0])
-        # A failure does not show whether the cause of a warning is mended.
+        # Only an up result shows whether the cause of a warning has been fixed.
         if result.outcome == "up" and (result.warning or key in self._warnings):
             self._note_warning(key, result.warning and self._label(result.warning))
 

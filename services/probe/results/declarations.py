@@ -1,4 +1,4 @@
-"""Declares the configured targets: each when the agent starts, and when it has changed."""
+"""Declares the configured targets to the SLA service, when the agent starts and whenever a target changes."""
 
 from __future__ import annotations
 
@@ -24,19 +24,20 @@ def declaration(configuration: Configuration, target: Target, at_ms: int) -> Tar
 
 
 class Declarations:
-    """What this agent has declared since it started.
+    """The target declarations that this agent has published since it started.
 
-    Each start declares everything again, because Kafka may be a new one, in which results count for nothing
-    until their target is declared."""
+    Each start declares everything again, because the Kafka cluster may be new, and results are ignored until
+    their target is declared.
+    """
 
     def __init__(self) -> None:
         self._declared: dict[str, TargetDeclared] = {}
 
     def update(self, configuration: Configuration, location: str, at_ms: int) -> list[TargetDeclared]:
-        """Returns the declarations that are to be published now: those that differ from the last ones, of the
-        targets that are probed from `location` or were once.
+        """Returns the new and changed declarations of the targets that `location` probes or once probed.
 
-        So a target that is moved away and back is declared by both locations, even if one of them is off."""
+        A target that is moved away and back is thus declared by both locations, even if one of them is off.
+        """
         events = []
         for target in configuration.targets:
             if location not in configuration.locations_of(target) and target.target not in self._declared:

@@ -1,9 +1,8 @@
-"""Delivers results in order: directly while the server answers, through the spool on disk while it does not.
+"""Delivers results in order: directly while the server answers, and otherwise through the spool on disk.
 
-One group of records is on its way at a time. If it is not acknowledged within a second, it is written to disk
-as well, and everything that follows goes behind it until the spool is empty again. So a record may be sent
-twice, with the same bytes, but never before an older one. All counts and limits are in results, of which a
-record can hold many.
+One group of records is in flight at a time. If it is not acknowledged within a second, it is also written to
+disk, and all later records queue behind it until the spool is empty again. So a record may be sent twice,
+with the same bytes, but never before an older one. Counts and limits are in results; a record can hold many.
 """
 
 from __future__ import annotations
@@ -25,8 +24,8 @@ Send = Callable[[Sequence[bytes]], Awaitable[None]]
 
 
 class Outbox:
-    """`put` takes records in order; `run` delivers them with `send`, which raises if it cannot. The log
-    calls the server `receiving`."""
+    """An ordered queue of records: `put` adds them, and `run` delivers them with `send`, which raises on
+    failure. `receiving` is the server's name in the log."""
 
     def __init__(
         self,
@@ -50,7 +49,7 @@ class Outbox:
         self._max_fresh = max_fresh
         self._retry_s = retry_s
         self._fresh = RecordQueue()
-        """Records that are neither on their way nor in the spool."""
+        """New records that are neither in flight nor in the spool."""
         self._work = asyncio.Event()
         self._stopping = False
 
@@ -69,7 +68,7 @@ class Outbox:
 
     @property
     def waiting(self) -> int:
-        """Results that are not acknowledged yet, without those on their way for the first time."""
+        """The number of unacknowledged results, not counting those in flight for the first time."""
         return len(self._fresh) + len(self.spool)
 
     async def run(self) -> None:
@@ -91,7 +90,7 @@ class Outbox:
         self.spool.close()
 
     def stop(self) -> None:
-        """Makes `run` return once nothing can get lost any more."""
+        """Makes `run` return once every record is acknowledged or in the spool."""
         self._stopping = True
         self._work.set()
 

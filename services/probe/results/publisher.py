@@ -37,7 +37,7 @@ _COUNTS_WITHIN_S = 30.0
 
 
 class Publisher:
-    """The producer of an agent or the receiver. It connects when it has to send, and anew after a failure."""
+    """The Kafka producer of an agent or the receiver. It connects on demand, and again after a failure."""
 
     def __init__(self, settings: KafkaSettings, location: str) -> None:
         self._settings = settings
@@ -47,15 +47,15 @@ class Publisher:
         self._refusal = ""
 
     async def send(self, records: Sequence[bytes]) -> None:
-        """Publishes what `encode_record` made, and returns once all of it is acknowledged.
+        """Publishes records made by `encode_record`, and returns once all are acknowledged.
 
-        Raises whatever the client does when the broker is away. Some records may have arrived then; sending
-        them again does no harm.
+        If the broker is unreachable, raises the Kafka client's error. Some records may have arrived by then,
+        but sending them again does no harm.
         """
         await self.send_events((self._location, decode_record(record)) for record in records)
 
     async def send_events(self, events: Iterable[tuple[str, WaitingEvent]]) -> None:
-        """Like `send`, for events that each come with their location."""
+        """Publishes (location, event) pairs, and returns once all are acknowledged. Raises like `send`."""
         async with self._connected() as broker:
             partitions = await count_partitions(broker, self._topic)
             outgoing: dict[int, list[OutgoingRecord]] = defaultdict(list)
@@ -85,8 +85,8 @@ class Publisher:
             raise
 
     async def send_counts(self, counts: Sequence[RequestsCounted]) -> None:
-        """Publishes counts, and returns once they are acknowledged. Raises OperatorError. It looks the topic
-        up even without any, so that a missing permission shows before the first request fails."""
+        """Publishes request counts, and returns once they are acknowledged. Raises OperatorError. Looks up
+        the topic even if `counts` is empty, to reveal a missing permission before any request fails."""
         topic = self._settings.topic(UPTIME_CHANGES)
         try:
             async with asyncio.timeout(_COUNTS_WITHIN_S):
@@ -117,8 +117,8 @@ class Publisher:
         return self._broker
 
     async def _check_connection(self) -> None:
-        """Raises unless a broker accepts us: a client that cannot start leaves things behind. A refusal is
-        logged once."""
+        """Raises OperatorError unless a broker accepts the connection, and logs a refusal once. It runs first
+        because a client that fails to start leaks resources."""
         try:
             await check_connection(self._settings)
         except OperatorError as error:
@@ -129,19 +129,19 @@ class Publisher:
         self._refusal = ""
 
     async def stop(self, within_s: float = 3.0) -> None:
-        """Closes the connection. What was not acknowledged may or may not arrive."""
+        """Closes the connection. Unacknowledged records may or may not arrive."""
         broker, self._broker = self._broker, None
         if broker is None:
             return
         try:
             async with asyncio.timeout(within_s):
                 await broker.stop()
-        except Exception as error:  # the broker may be away
+        except Exception as error:  # the broker may be unreachable
             log.debug("publisher.stop_failed", reason=type(error).__name__)
 
 
 def _divide(location: str, event: WaitingEvent, partitions: int) -> Iterator[tuple[int, OutgoingRecord]]:
-    """The records that tell the event, each with its partition: that of the targets' keys."""
+    """Yields (partition, record) pairs for `event`, which is split by the partitions of its targets."""
     if isinstance(event, TargetDeclared):
         key = event.target.encode()
         yield partition_of(key, partitions), _outgoing(location, event, event.at, key)

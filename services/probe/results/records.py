@@ -1,4 +1,4 @@
-"""The form in which results wait in the outbox and on disk."""
+"""The encoding of results while they wait in the outbox and on disk."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from garant.events.codec import encode_state, state_decoder
 from services.probe.checks.check_result import SlotResults
 
 WaitingEvent: TypeAlias = TargetDeclared | SlotResults
-"""What the outbox delivers. Results are divided among partitions only when they are sent, because an agent
-that starts without Kafka does not know how many there are."""
+"""An event that the outbox delivers. Results are split by partition only when they are sent, because an agent
+that starts without Kafka does not know the number of partitions."""
 
 
 def encode_record(event: WaitingEvent) -> bytes:
@@ -22,7 +22,7 @@ def encode_record(event: WaitingEvent) -> bytes:
 
 
 def decode_record(record: bytes) -> WaitingEvent:
-    """Decodes what `encode_record` made."""
+    """Decodes a record made by `encode_record`."""
     event: WaitingEvent = _decoder.decode(zlib.decompress(a2b_base64(record.partition(b" ")[2])))
     return event
 

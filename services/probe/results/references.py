@@ -1,8 +1,8 @@
-"""Whether a failed check is the target's fault or that of the agent's own network.
+"""Decides whether a failed check is the fault of the target or of the agent's own network.
 
-Reference endpoints outside are tried again and again. A failure waits until a round of references that began
-after it has ended; if any round since the check began says that the network is gone, the result is `unknown`.
-What is up stays up.
+External reference endpoints are probed in rounds. A failure is held until a round that began after it has
+ended. If any round since the check began found the network down, the result becomes `unknown`. A result that
+is up never changes.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class Round(NamedTuple):
 
 
 def judge_round(started: float, ended: float, answers: list[tuple[bool, CheckResult]]) -> Round:
-    """Returns the round with these answers; each says whether its reference has a name, and the result."""
+    """Sums up a round of reference probes. Each answer is (whether the reference is a host name, result)."""
     missing = sum(result.outcome != "up" for _, result in answers)
     named = [result for is_name, result in answers if is_name]
     lost = [result for result in named if _is_lookup_failure(result)]
@@ -45,7 +45,7 @@ class _Held(NamedTuple, Generic[T]):
 
 
 class FailureReview(Generic[T]):
-    """Passes results on to `release` in order, and failures only once it is known whose fault they are."""
+    """Passes results to `release` in order, holding each failure until it is known whose fault it is."""
 
     def __init__(self, release: Callable[[T, CheckResult], None], active: bool) -> None:
         self._release = release
@@ -81,7 +81,7 @@ class FailureReview(Generic[T]):
 
     @property
     def waiting(self) -> int:
-        """How many results wait for the next round."""
+        """How many results are held until the next round of reference probes ends."""
         return len(self._held)
 
     def _needs_review(self, result: CheckResult) -> bool:

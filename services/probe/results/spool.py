@@ -1,12 +1,12 @@
-"""The results that wait on disk while Kafka is away: a queue of records in plain files.
+"""The results that wait on disk while Kafka is unreachable: a queue of records in plain files.
 
-A record begins with the number of results that it holds, and a blank. All counts and limits are in results.
-Each line has the CRC-32 of a record, a blank, and the record, so that a line that was not written completely
-is recognised and dropped. Every record is written at once: killing the agent loses none. Files are synced at
-most once a second: a power failure can lose the results of the last second. When the queue is full or too
-old, the oldest file is dropped first, because old slots may be decided already.
+A record begins with the number of results that it holds, and a space. All counts and limits are in results.
+Each line has a record's CRC-32, a space, and the record, so that an incomplete line is recognised and
+dropped. Every record is written immediately, so killing the agent loses none. Files are synced at most once a
+second, so a power failure can lose the last second's results. When the queue is full or too old, the oldest
+file is dropped first, because old slots may be decided already.
 
-If the disk is full or fails, records wait in memory, in limited number too, until it works again.
+If the disk is full or fails, a limited number of records wait in memory until it works again.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ class RecordQueue:
 
 
 def first_records(records: Iterable[bytes], results: int) -> list[bytes]:
-    """The first of `records`, with so many `results` at most; a record that has more comes alone."""
+    """Returns the first `records`, up to a total of `results` results. An oversized one is returned alone."""
     first: list[bytes] = []
     for record in records:
         results -= count_results(record)
@@ -73,7 +73,7 @@ def first_records(records: Iterable[bytes], results: int) -> list[bytes]:
 
 
 class Spool:
-    """The queue in the folder `home`: `append` at the end, `peek` and `advance` at the head.
+    """A queue of records in the folder `home`: `append` at the end, `peek` and `advance` at the head.
 
     Only one task uses it at a time, but `sync` may run in another thread meanwhile.
     """
@@ -92,7 +92,7 @@ class Spool:
         self.torn = 0
         """Damaged records that were left out."""
         self.removed = 0
-        """Results removed at the head so far, delivered or dropped. This is the number of the next one."""
+        """How many results have left the queue, delivered or dropped. It is also the next result's number."""
         self.disk_error: str | None = None
         """Why the disk cannot be written, or None."""
         self._home = home
@@ -136,8 +136,8 @@ class Spool:
             self._note_dropped(lost, "memory")
 
     def peek(self, results: int) -> list[bytes]:
-        """Returns the next records, with so many `results` at most; a record that has more comes alone. The
-        first result has the number `removed`."""
+        """Returns the next records, up to a total of `results` results, without removing them. An oversized
+        record is returned alone. The first result has the number `removed`."""
         self._drop_old()
         self._load()
         if self._files:
@@ -145,7 +145,7 @@ class Spool:
         return first_records(self._memory, results)
 
     def advance(self, to: int) -> None:
-        """Removes the results up to the number `to`. Some of them may have been dropped meanwhile."""
+        """Removes the results numbered below `to`, some of which may have been dropped already."""
         while self.removed < to and len(self) > 0:
             self._load()
             if self._head and self._loaded is not None:
@@ -163,7 +163,7 @@ class Spool:
         failpoint("probe.spool.position-saved")
 
     def sync(self, now: float | None = None) -> None:
-        """Syncs what was written to the disk, at most once a second."""
+        """Flushes the written records to the disk, at most once a second."""
         now = time.monotonic() if now is None else now
         if self._dirty and self._tail is not None and now - self._synced >= 1.0:
             self._synced, self._dirty = now, False
@@ -193,8 +193,8 @@ class Spool:
         self._drop_beyond_limit()
 
     def _read_position(self) -> int:
-        """Where the oldest file is to be read from. From its start, a few records are sent again, which does
-        no harm."""
+        """Returns the saved read offset in the oldest file. Without one, returns 0: a few records are then
+        sent again, which does no harm."""
         try:
             name, _, offset = (self._home / _POSITION).read_text("ascii").strip().partition(" ")
             return int(offset) if self._files and self._files[0].name == name else 0
@@ -234,7 +234,7 @@ class Spool:
         self._drop_beyond_limit()
 
     def _extend_head(self, record: bytes) -> None:
-        """Adds a record to those loaded from the oldest file, which is also the one that is written."""
+        """Adds a new record to the in-memory copy of the oldest file, if that file is still being written."""
         last = self._head[-1][1] if self._head else self._offset
         self._head.append((record, last + 10 + len(record)))
 
@@ -305,13 +305,13 @@ class Spool:
             self._loaded, self._offset = None, 0
             self._head.clear()
         try:
-            # The position is deleted first: it must never be taken for one in another file.
+            # The position is deleted first, so that it can never be applied to another file.
             (self._home / _POSITION).unlink(missing_ok=True)
             failpoint("probe.spool.position-removed")
             path.unlink(missing_ok=True)
             failpoint("probe.spool.file-removed")
         except OSError as error:
-            self._failed(error)  # the next agent sends what is left again, which does no harm
+            self._failed(error)  # after a restart the file is sent again, which does no harm
 
     def _drop_beyond_limit(self) -> None:
         while len(self._files) > 1 and self.bytes_on_disk > self._max_bytes:
@@ -344,8 +344,8 @@ class Spool:
 
 
 def split_records(data: bytes, start: int) -> Iterator[tuple[bytes | None, int, int]]:
-    """The records in a file's `data` from the offset `start` on, None for a damaged one, each with the start
-    and the end of its line."""
+    """Yields (record, start, end) for each line of a file's `data` from the offset `start` on. The record is
+    None if the line is damaged."""
     *lines, rest = data[start:].split(b"\n")
     for line in lines:
         end, record = start + len(line) + 1, line[9:]

@@ -1,4 +1,4 @@
-"""Whether a name server can look up names at all: control queries for names that are not the vendor's."""
+"""Tests whether a name server works at all, with control queries for names that are not the vendor's."""
 
 from __future__ import annotations
 
@@ -10,14 +10,15 @@ from services.probe.checks.name_servers import query
 from services.probe.checks.name_servers.query import Server
 
 KNOWN_NAME = "a.root-servers.net."
-"""It always exists. Without it, a server that denies every name would pass."""
+"""A name that always exists. Without it, a server that denies every name would pass the control query."""
 CONTROL_ZONE = "com."
-"""A new name in it is in no cache. Nor can a server deduce the answer from cached DNSSEC records (RFC 8198),
-as it can in the root zone, because this zone's proofs leave unsigned names out."""
+"""The zone in which a random name is queried, which no cache can hold. Unlike in the root zone, a server
+cannot deduce the answer from cached DNSSEC records (RFC 8198), because this zone's proofs omit unsigned
+names."""
 _WITHIN_S = 3.0
 _SHARED_S = 0.25
 _RECOVERY_S = 30.0
-"""A server that works again still answers with the failures that it has cached meanwhile (RFC 9520)."""
+"""How long a failed server stays distrusted, since it may still answer with cached failures (RFC 9520)."""
 
 
 async def resolves_names(server: Server) -> bool:
@@ -42,7 +43,8 @@ class ControlQueries:
         self._failed_at: dict[Server, float] = {}
 
     def start(self, server: Server) -> asyncio.Task[bool]:
-        """Returns a task that tells whether a failure at `server` can be believed. Do not cancel it."""
+        """Returns a shared task whose result is True if `server` works, so that a failed lookup there can be
+        believed. Do not cancel the task."""
         now, latest = time.monotonic(), self._latest.get(server)
         if latest is None or now - latest[0] > _SHARED_S:
             latest = self._latest[server] = now, asyncio.create_task(self._control(server))

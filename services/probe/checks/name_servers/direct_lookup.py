@@ -1,7 +1,7 @@
-"""Looks up a name at every name server at once, and says whose fault it is if that finds nothing.
+"""Looks up a name at every name server at once, and decides whose fault it is if no address is found.
 
 The system's lookup waits 5 s for a lost packet, for a dead first server, or for an AAAA query that the vendor
-never answers. That is all the time a check has, and its error does not say who failed.
+never answers. That uses up a check's whole timeout, and the system's error does not say who failed.
 """
 
 from __future__ import annotations
@@ -17,25 +17,25 @@ from services.probe.checks.name_servers.query import Answer, Server
 
 _RECORD_TYPES = ("A", "AAAA")
 _RESOLUTION_DELAY_S = 0.05
-"""How long the first addresses wait for those of the other family (RFC 8305, section 3)."""
+"""After the first addresses arrive, how long to wait for the other IP family (RFC 8305, section 3)."""
 
 
 class DirectLookup:
-    """One lookup of `host`. `turns` limits how many have their sockets open at a time."""
+    """One lookup of `host` at all name servers. `turns` limits how many lookups have open sockets at once."""
 
     def __init__(self, host: str, controls: ControlQueries, turns: asyncio.Semaphore) -> None:
         configuration = query.read_configuration()
         self._servers, self._names = configuration.servers, configuration.full_names(host)
         self._own_name = f"{host.removesuffix('.')}." if "." in host else self._names[0]
-        """The name that is meant; the others only have a search domain behind them."""
+        """The full name that `host` most likely means, as opposed to its other search domain variants."""
         self._controls, self._turns = controls, turns
         self._answers: dict[tuple[str, str, Server], Answer] = {}
         self._verdicts: dict[Server, asyncio.Task[bool]] = {}
         self._began_at_once = False
 
     async def run(self) -> list[str]:
-        """Returns the addresses as soon as there are any, or none when all has been answered. The caller sets
-        the timeout."""
+        """Returns the addresses as soon as any are found, or an empty list once every query has been
+        answered. The caller must enforce a timeout."""
         self._verdicts = {server: self._controls.start(server) for server in self._servers}
         self._began_at_once = not self._turns.locked()
         async with self._turns:
@@ -57,7 +57,7 @@ class DirectLookup:
         self._answers[name, record_type, server] = await query.ask(server, name, record_type)
 
     def addresses(self) -> list[str]:
-        """The addresses that were found so far, of the first full name that has any."""
+        """Returns the addresses found so far for the first name in the search order that has any."""
         for name in self._names:
             found = [
                 one for key, answer in self._answers.items() if key[0] == name for one in answer.addresses
@@ -65,12 +65,12 @@ class DirectLookup:
             if found:
                 return list(dict.fromkeys(found))
             if name == self._own_name and not any(key[0] == name for key in self._answers):
-                break  # a search domain with a wildcard has an address for every name
+                break  # await this name's answer: a wildcard in a search domain matches every name
         return []
 
     def explain_failure(self, system_reason: str) -> str:
-        """Returns the stable reason why there is no address. It begins with "agent:" unless the name's zone
-        denies it, or a server that is shown to work fails at this name."""
+        """Returns the stable reason why no address was found. The reason begins with "agent:" unless the
+        name's own zone denies the name, or a server that passed its control query fails to resolve it."""
         if any(map(self._is_denied, self._servers)):
             return NO_SUCH_NAME
         if any("filtered" in self._kinds(server) for server in self._servers):
@@ -84,14 +84,14 @@ class DirectLookup:
                 return NO_SUCH_NAME
             if "failed" in kinds:
                 return NO_DNS_ANSWER
-            if server == self._servers[0]:  # silence
+            if server == self._servers[0]:  # the first server has not answered
                 return system_reason
-            if self._began_at_once:  # else nobody has waited for this server: the system asks them in turn
+            if self._began_at_once:  # otherwise nobody waited long for this server: the system asks in turn
                 return NO_DNS_ANSWER
         return DNS_UNAVAILABLE
 
     def _kinds(self, server: Server) -> set[str | None]:
-        """How `server` has answered for the name that is meant; None where it has not."""
+        """Returns the kinds of `server`'s A and AAAA answers for `_own_name`, with None for no answer."""
         answers = (self._answers.get((self._own_name, one, server)) for one in _RECORD_TYPES)
         return {answer and answer.kind for answer in answers}
 

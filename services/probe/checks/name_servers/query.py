@@ -1,4 +1,4 @@
-"""Which name servers this machine uses, and one query to one of them."""
+"""Reads this machine's resolver configuration, and sends single queries to a name server."""
 
 from __future__ import annotations
 
@@ -20,21 +20,21 @@ import dns.resolver
 _REPEAT_AFTER_S = 0.4
 _TCP_WITHIN_S = 2.0
 _MAX_SERVERS = 3
-"""As many as the C library uses."""
+"""The most name servers that are asked, which is also the C library's limit."""
 _FILTERED = (dns.edns.EDECode.BLOCKED, dns.edns.EDECode.CENSORED, dns.edns.EDECode.FILTERED)
 
 Server = tuple[str, int]
 
 
 class ResolverConfiguration(NamedTuple):
-    """What /etc/resolv.conf says."""
+    """The name servers, search domains and `ndots` option of /etc/resolv.conf."""
 
     servers: tuple[Server, ...]
     search: tuple[str, ...] = ()
     ndots: int = 1
 
     def full_names(self, host: str) -> list[str]:
-        """The names that a lookup of `host` tries, in their order."""
+        """Returns the fully qualified names that a lookup of `host` tries, in order."""
         if host.endswith("."):
             return [host]
         searched = [f"{host}.{domain}" for domain in self.search]
@@ -42,16 +42,21 @@ class ResolverConfiguration(NamedTuple):
 
 
 class Answer(NamedTuple):
-    """`denied`: the name's own zone says that there is no such name or address. `missing`: the server says
-    so, without the word of such a zone. `filtered`: it says that it withholds the answer (RFC 8914).
-    `failed`: it answers with an error. `unreachable`: the query did not get there."""
+    """A name server's answer to one query. Unless addresses were `found`, `kind` says why not:
+
+    - `denied`: the name's own zone says that there is no such name or address.
+    - `missing`: the server says so, but without that zone's authority.
+    - `filtered`: the server says that it withholds the answer (RFC 8914).
+    - `failed`: the server answers with an error.
+    - `unreachable`: the query did not reach the server.
+    """
 
     kind: Literal["found", "denied", "missing", "filtered", "failed", "unreachable"]
     addresses: tuple[str, ...] = ()
 
 
 def read_configuration(path: str = "/etc/resolv.conf") -> ResolverConfiguration:
-    """Returns the configuration as it is now; it has no servers if it cannot be read."""
+    """Reads the resolver configuration afresh. If the file cannot be read, the result has no servers."""
     try:
         system = dns.resolver.Resolver(path)
     except (dns.exception.DNSException, OSError, ValueError):
@@ -66,7 +71,7 @@ async def ask(server: Server, name: str, record_type: str) -> Answer:
     the caller cancels."""
     try:
         query = dns.message.make_query(name, record_type, use_edns=0)
-    except dns.exception.DNSException:  # too long with its search domain
+    except dns.exception.DNSException:  # the name is too long with its search domain
         return Answer("missing")
     try:
         response = await _ask_by_udp(server, query)
@@ -83,7 +88,7 @@ async def ask(server: Server, name: str, record_type: str) -> Answer:
 
 
 async def _ask_by_udp(server: Server, query: dns.message.Message) -> dns.message.Message:
-    """One socket for all repetitions, so that a late answer to the first still counts."""
+    """Repeats `query` until it is answered. All tries share one socket, so a late answer still counts."""
     loop = asyncio.get_running_loop()
     with socket.socket(socket.AF_INET6 if ":" in server[0] else socket.AF_INET, socket.SOCK_DGRAM) as opened:
         opened.setblocking(False)

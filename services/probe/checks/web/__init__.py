@@ -1,1 +1,1 @@
-"""As much of a browser as it takes to tell whether a page can be used."""
+"""A minimal browser, with just enough features to decide whether a page can be used."""

@@ -1,4 +1,4 @@
-"""Reads a body, within bounds of size and time, and tells one that is slow or endless from one that hangs."""
+"""Reads a response body within size and time limits, and tells a slow or endless body from a stalled one."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from typing import Literal, NamedTuple
 from services.probe.checks.web.response import CheckFailed, Response, list_values
 
 MAX_BODY_BYTES = 2 * 1_024 * 1_024
-"""How much is read, and how much of it is unpacked."""
+"""The most bytes of a body that are read, and also the most that are decompressed."""
 _PATIENCE_S = 60
-"""A body of known length that would take longer than this does not count as arriving."""
+"""A body of known length counts as stalled if, at its current rate, it would take longer than this."""
 _PACKED = ("gzip", "x-gzip", "deflate")
 _NOT_ASKED_FOR = ("br", "zstd")
 
@@ -19,18 +19,18 @@ Ending = Literal["complete", "too long", "arriving", "stalled"]
 
 
 class Body(NamedTuple):
-    """What has arrived, unpacked; `data` is None in an encoding that browsers know and the agent does not."""
+    """The decompressed body so far. `data` is None for an encoding that only browsers decode (br, zstd)."""
 
     data: bytes | None
     ending: Ending
 
 
 async def read_body(response: Response, deadline: float, limit: int = MAX_BODY_BYTES) -> Body:
-    """Reads until the end, `limit` bytes or the event loop's time `deadline`. Raises CheckFailed."""
+    """Reads the body up to its end, `limit` bytes or `deadline` (event loop time). Raises CheckFailed."""
     data, ending = await _receive(response, deadline, limit)
     encodings = list_values(response.headers, "content-encoding")
     if not data or not set(encodings) <= {*_PACKED, *_NOT_ASKED_FOR}:
-        return Body(data, ending)  # browsers take "identity", "none" or "utf-8" for no encoding
+        return Body(data, ending)  # browsers ignore unknown encodings like "identity", "none" or "utf-8"
     if not set(encodings) <= set(_PACKED) or len(encodings) > 3:
         return Body(None, ending)
     for encoding in reversed(encodings):
@@ -65,7 +65,7 @@ async def _receive(response: Response, deadline: float, limit: int) -> tuple[byt
 
 
 def _unpack(data: bytes, encoding: str, limit: int) -> bytes:
-    """Like Chromium, this minds neither a missing end nor a checksum, and takes "deflate" in both forms."""
+    """Decompresses like Chromium: ignores truncation and checksums, and accepts raw or zlib deflate."""
     if encoding != "deflate":
         data = _skip_gzip_header(data)
     elif data[:1] and data[0] & 0x0F == 8 and int.from_bytes(data[:2]) % 31 == 0:
@@ -77,7 +77,7 @@ def _unpack(data: bytes, encoding: str, limit: int) -> bytes:
 
 
 def _skip_gzip_header(data: bytes) -> bytes:
-    """RFC 1952, section 2.3."""
+    """Strips the gzip header (RFC 1952, section 2.3). Raises CheckFailed if `data` is not gzip."""
     if not b"\x1f\x8b\x08".startswith(data[:3]):
         raise CheckFailed("body not valid")
     flags, data = int.from_bytes(data[3:4]), data[10:]

@@ -1,6 +1,6 @@
-"""Recognises a firewall's bot challenge: a browser passes it, so it says nothing about the service behind it.
+"""Recognises a firewall's bot challenge. A browser would pass it, so it says nothing about the service.
 
-Only marks that no ordinary page has count. That a firewall is there, or that it refuses a request, is none.
+Only markers that never occur on ordinary pages count. A firewall's mere presence or refusal is not enough.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 from services.probe.checks.web.response import Response
 
 MAX_PAGE_BYTES = 65_536
-"""Challenge pages are smaller."""
+"""A page of this size or larger is not searched, because challenge pages are smaller."""
 
 _HEADERS = (
     ("cloudflare", "cf-mitigated", ("challenge",)),
@@ -16,7 +16,7 @@ _HEADERS = (
     ("vercel", "x-vercel-mitigated", ("challenge",)),
     ("siteground", "sg-captcha", ("challenge",)),
 )
-# The firewall, the statuses of its page, and texts that are all in it.
+# Each row has the firewall, the statuses of its challenge page, and texts that must all be in that page.
 _PAGES = (
     ("azure", (403,), (b"/.azwaf/",)),
     ("akamai", (428, 429), (b"/_sec/cp_challenge/",)),  # an ordinary page may load a script from there
@@ -34,7 +34,7 @@ _STATUSES = frozenset(status for _, statuses, _ in _PAGES for status in statuses
 
 
 def challenge_in_headers(response: Response) -> str | None:
-    """Returns the stable reason if the headers say that this is a challenge."""
+    """Returns the check's stable reason if the headers mark a bot challenge, and otherwise None."""
     for firewall, name, values in _HEADERS:
         if response.header(name).lower() in values:
             return f"bot challenge: {firewall}"
@@ -42,12 +42,12 @@ def challenge_in_headers(response: Response) -> str | None:
 
 
 def may_be_challenge_page(status: int) -> bool:
-    """Whether the body of an answer with `status` is worth a look."""
+    """Whether a bot challenge page can have the HTTP `status`, so that the body is worth reading."""
     return status in _STATUSES
 
 
 def challenge_in_page(status: int, page: bytes | None) -> str | None:
-    """Returns the stable reason if `page` is a challenge."""
+    """Returns the check's stable reason if the body `page` is a bot challenge, and otherwise None."""
     if page and len(page) < MAX_PAGE_BYTES:
         page = page.replace(b"\r", b"")
         for firewall, statuses, marks in _PAGES:

@@ -1,4 +1,4 @@
-"""Sends the requests of one run of a check, and tries again wherever a browser would get through."""
+"""Sends the requests of one run of a check, and retries after failures that a browser would recover from."""
 
 from __future__ import annotations
 
@@ -26,14 +26,14 @@ from services.probe.checks.web.url import Url
 
 _MAX_INTERMEDIATES = 3
 _CHAIN_FAULTS = (2, 10, 19, 20, 21)
-"""OpenSSL's codes for what another intermediate certificate may mend: no issuer, expired, an unknown root."""
+"""OpenSSL's verify errors that another intermediate certificate may fix: no issuer, expired, unknown root."""
 
 
 class Client:
-    """Talks to one host, at `addresses` that the address rules allow, until the event loop's time `deadline`.
+    """An HTTP client for one host at its allowed `addresses`, until `deadline` (event loop time).
 
-    It keeps what the result needs: `local`, `certificate_ends` (ms), a `warning` about TLS, and `elapsed_ns`
-    from each connect to the headers of its answer, without attempts that had to be repeated.
+    It collects the check's `local`, `certificate_ends` (ms) and TLS `warning`. `elapsed_ns` sums the time
+    from each connect to the response headers, leaving out attempts that had to be repeated.
     """
 
     def __init__(
@@ -50,7 +50,7 @@ class Client:
         self.elapsed_ns = 0
 
     async def get(self, url: Url, headers: Sequence[tuple[str, str]]) -> Response:
-        """Returns the answer, whose body can be read until the next request. Raises CheckFailed, OSError."""
+        """Sends a GET. The body can be read until the next request. Raises CheckFailed and OSError."""
         first_refusal = None
         while True:
             try:
@@ -107,7 +107,7 @@ class Client:
         issuer = None
         if sent and len(known) < _MAX_INTERMEDIATES:
             try:
-                # The rest of the time is for the page, and keeps a silent authority from being a timeout.
+                # Keep half of the time for the page, so that a silent authority does not cause a timeout.
                 deadline = self._deadline - self._left_s() / 2
                 issuer = await find_issuer(known[-1] if known else sent[0], sent[1:], self._resolve, deadline)
             except IssuerUnreachable:

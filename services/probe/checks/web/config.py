@@ -1,4 +1,4 @@
-"""An HTTP check as the agents' file has it: which page to get, and what counts as up."""
+"""The configuration of an HTTP check in the agents' file: which page to get, and what counts as up."""
 
 from __future__ import annotations
 
@@ -29,9 +29,9 @@ Texts = Annotated[
 
 
 class Http(StrictModel):
-    """A GET; check name "http:/PATH" or "https:/PATH".
+    """A check that sends an HTTP GET. Its results have the check name "http:/PATH" or "https:/PATH".
 
-    A port other than the usual one is part of the name: "http:8080/health". A query never is.
+    A non-default port is part of the name, as in "http:8080/health". The query string never is.
     """
 
     kind: Literal["http", "https"]
@@ -42,7 +42,7 @@ class Http(StrictModel):
     certificate_days: Annotated[int, between(0, rules.MAX_CERTIFICATE_DAYS)] = 14
     ca_file: str | None = None
     ca_pem: Annotated[str, AfterValidator(rules.read_certificates)] | None = None
-    """The certificates themselves, in place of `ca_file`."""
+    """The trusted CA certificates as PEM text, in place of `ca_file`."""
     contains: Texts = ()
     not_contains: Texts = ()
     follow_redirects: bool | None = None
@@ -61,7 +61,7 @@ class Http(StrictModel):
 
     @property
     def usual_port(self) -> int:
-        """80 or 443."""
+        """The scheme's default port: 80 or 443."""
         return KINDS[self.kind].usual_port
 
     @property
@@ -84,17 +84,17 @@ class Http(StrictModel):
 
     @property
     def has_explicit_statuses(self) -> bool:
-        """Whether `status` was given, even if as the default."""
+        """Whether the configuration sets `status`, even if to its default value."""
         return "status" in self.model_fields_set
 
     @property
     def follows_redirects(self) -> bool:
-        """Whether redirects are followed. Unless `follow_redirects` says, whoever has given `status` has the
-        first answer judged by it: a redirect to a login page stays down where 200 is asked for."""
+        """Whether redirects are followed: by default, only if `status` is not set. A check that asks for 200
+        therefore stays down on a redirect to a login page. `follow_redirects` overrides the default."""
         return not self.has_explicit_statuses if self.follow_redirects is None else self.follow_redirects
 
     def request_headers(self) -> tuple[RequestHeader, ...]:
-        """The headers to send, with their secrets as they are now. Raises SecretUnavailable."""
+        """Returns the headers to send, reading their secrets afresh. Raises SecretUnavailable."""
         return tuple(header.resolve() for header in self.headers)
 
     def locate(self, host: str) -> tuple[str, int]:
@@ -102,13 +102,14 @@ class Http(StrictModel):
         return self.host or host, self.port or self.usual_port
 
     def list_instances(self, host: str) -> list[str]:
-        """How this check of `host` may be written as a target of blackbox_exporter, the usual way first."""
+        """Returns the `instance` labels that blackbox_exporter may have for this check, the usual first."""
         address, port = f"[{host}]" if ":" in host else host, self.port or self.usual_port
         instances = []
         for server in [address] * (port == self.usual_port) + [f"{address}:{port}"]:
             instances.append(f"{self.kind}://{server}{self.path}")
             if self.path == "/":
                 instances.append(f"{self.kind}://{server}")
-            if self.kind == "http":  # the exporter's default; without a path it would be a ping or a port
+            # The exporter defaults to http. Without a path, the label would look like a ping or a TCP check.
+            if self.kind == "http":
                 instances.append(server + self.path)
         return instances

@@ -1,7 +1,7 @@
 """One connection, with or without TLS.
 
-TLS runs on buffers instead of asyncio's transport, which keeps the certificates of a failed handshake to
-itself: they say where a missing intermediate certificate is to be had.
+TLS runs on memory buffers, because asyncio's transport hides the certificates of a failed handshake. Those
+certificates say where to download a missing intermediate certificate.
 """
 
 from __future__ import annotations
@@ -15,18 +15,18 @@ _READ_BYTES = 32_768
 
 
 class Connection:
-    """Owns the `connected`, non-blocking socket. Its methods raise OSError, of which SSLError is a kind."""
+    """A connection that owns the non-blocking socket `connected`. Methods raise OSError or SSLError."""
 
     def __init__(self, connected: socket.socket) -> None:
         self._socket = connected
         self._loop = asyncio.get_running_loop()
         self._has_read = False
         self.tls: ssl.SSLObject | None = None
-        with contextlib.suppress(OSError):  # some systems refuse it once the peer has hung up
+        with contextlib.suppress(OSError):  # some systems refuse the option once the peer has closed
             connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     async def start_tls(self, context: ssl.SSLContext, name: str) -> ssl.SSLObject:
-        """Shakes hands with the server that is to be `name`."""
+        """Performs the TLS handshake with `name` as the expected server name, and returns the session."""
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self.tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=name)
         while True:
@@ -36,7 +36,7 @@ class Connection:
                 if not await self._exchange_records():
                     raise ssl.SSLEOFError from None
             else:
-                return self.tls  # our last message leaves with the request
+                return self.tls  # our last handshake message is sent together with the request
 
     async def send(self, data: bytes) -> None:
         """Sends all of `data`."""
@@ -46,7 +46,7 @@ class Connection:
         await self._loop.sock_sendall(self._socket, data)
 
     async def receive(self) -> bytes:
-        """Returns the next bytes; none once the server has closed, even without TLS's close_notify."""
+        """Returns the next bytes, or b"" once the server has closed, even without TLS's close_notify."""
         if self.tls is None:
             return await self._receive_raw()
         while True:
@@ -67,11 +67,11 @@ class Connection:
 
     async def _receive_raw(self) -> bytes:
         if self._has_read:
-            # A server that always has more would otherwise keep the event loop, and the timeout, waiting.
+            # Yield, or a server that never stops sending would block the event loop and the timeout.
             await asyncio.sleep(0)
         self._has_read = True
         return await self._loop.sock_recv(self._socket, _READ_BYTES)
 
     def close(self) -> None:
-        """Hangs up at once."""
+        """Closes the socket at once, without a TLS shutdown."""
         self._socket.close()

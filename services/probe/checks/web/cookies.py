@@ -10,7 +10,7 @@ from typing import NamedTuple
 from services.probe.checks.web.url import Url
 
 _MAX_COOKIES, _MAX_COOKIE_BYTES = 180, 4_096
-"""As in Chromium."""
+"""The limits on the number of cookies and on the size of each, as in Chromium."""
 _CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 
 
@@ -20,14 +20,14 @@ class _Cookie(NamedTuple):
 
 
 class CookieJar:
-    """Begins with the cookies of the Cookie header `configured`, which the server may replace."""
+    """One run's cookies, starting from the `configured` Cookie header. The server may replace them."""
 
     def __init__(self, configured: str = "") -> None:
         self._configured = configured
         self._cookies: dict[tuple[str, str], _Cookie] = {}
 
     def store(self, url: Url, line: str) -> None:
-        """Does what the Set-Cookie header `line` of an answer from `url` says, if a browser would."""
+        """Stores or deletes a cookie as a browser would, given a Set-Cookie header `line` from `url`."""
         pair, *rest = line.split(";")
         name, value = (part.strip(" \t") for part in (pair.split("=", 1) if "=" in pair else ("", pair)))
         attributes = {key.strip().lower(): text.strip() for key, _, text in (a.partition("=") for a in rest)}
@@ -72,7 +72,7 @@ def _has_expired(attributes: dict[str, str]) -> bool:
     if re.fullmatch(r"-?[0-9]{1,20}", attributes.get("max-age", "")):
         return int(attributes["max-age"]) <= 0
     date = attributes.get("expires", "")[:100]
-    if re.search(r"\b(16|19)\d\d\b", date):  # `http2time` knows no time before 1970
+    if re.search(r"\b(16|19)\d\d\b", date):  # `http2time` cannot parse dates before 1970
         return True
     try:
         ends = http2time(date)

@@ -1,4 +1,4 @@
-"""A GET over HTTP/1.1. Answers are read as leniently as browsers read them, which the libraries do not."""
+"""A GET over HTTP/1.1. It parses responses as leniently as browsers do, which HTTP libraries do not."""
 
 from __future__ import annotations
 
@@ -28,10 +28,8 @@ _CHUNK_SIZE = re.compile(rb"([0-9a-fA-F]+) *(?:;.*)?", re.DOTALL)
 
 
 async def get(connection: Connection, url: Url, headers: Iterable[tuple[str, str]]) -> Response:
-    """Sends the request and returns the final answer, once its headers are there.
-
-    Raises CheckFailed and OSError.
-    """
+    """Sends a GET, and returns the final (not 1xx) response as soon as its headers have arrived. Raises
+    CheckFailed and OSError."""
     lines = [f"GET {url.target} HTTP/1.1", f"Host: {url.authority}"]
     lines += [f"{name}: {value}" for name, value in headers]
     await connection.send("\r\n".join([*lines, "Connection: close", "", ""]).encode("latin-1"))
@@ -55,7 +53,7 @@ async def get(connection: Connection, url: Url, headers: Iterable[tuple[str, str
 
 
 def _parse_head(head: bytes) -> tuple[int, bool, dict[str, list[str]]]:
-    """Returns the status, whether the version is at least 1.1, and the headers. `head` follows "HTTP"."""
+    """Parses the head after "HTTP" into the status, whether the version is at least 1.1, and the headers."""
     first, *lines = _FOLD.sub(b" ", head).splitlines() or [b""]
     match = _STATUS_LINE.match(first)
     if match is None or int(match[3]) < 100:
@@ -72,7 +70,7 @@ class _Reader:
         self._connection = connection
         self._buffer = bytearray()
         self.left: int | None = None
-        """The bytes that are left of the body or the chunk; None: all until the server closes."""
+        """How many bytes of the body or chunk remain. None means to read until the server closes."""
 
     async def _fill(self) -> bool:
         data = await self._connection.receive()
@@ -95,7 +93,7 @@ class _Reader:
             if len(self._buffer) >= MAX_HEAD_BYTES:
                 raise CheckFailed("headers not valid")
             if not await self._fill():
-                # Without TLS, browsers take the close for the blank line.
+                # Without TLS, browsers accept a closed connection in place of the blank line.
                 if self._connection.tls is None and self._buffer.endswith(b"\n"):
                     return self._take(len(self._buffer))
                 raise CheckFailed("not http")

@@ -29,26 +29,24 @@ from services.probe.checks.web.url import Url
 
 _STREAM = 1
 _WINDOW = 2**30
-"""More than is ever read, so the window needs no updates."""
+"""The flow control window (bytes). It is larger than anything that is read, so it needs no updates."""
 _FRAME_HEADER_BYTES, _GOAWAY = 9, 7
 _MAX_FRAME_BYTES = 16_384
 _CONFIGURATION = H2Configuration(
     validate_inbound_headers=False, normalize_inbound_headers=False, validate_outbound_headers=False
 )
 
-# At the debug level it logs every header, and so the secrets.
+# At the debug level, hpack logs every header, including secrets.
 logging.getLogger("hpack").setLevel(logging.WARNING)
 
 
 class TryHttp1(Exception):
-    """The server has not begun with the request, and browsers would send it again."""
+    """The server refused the HTTP/2 request without processing it, so it should be retried over HTTP/1.1."""
 
 
 async def get(connection: Connection, url: Url, headers: Iterable[tuple[str, str]]) -> Response:
-    """Sends the request and returns the final answer, once its headers are there.
-
-    Raises CheckFailed, TryHttp1 and OSError.
-    """
+    """Sends a GET, and returns the final (not 1xx) response as soon as its headers have arrived. Raises
+    CheckFailed, TryHttp1 and OSError."""
     stream = _Stream(connection)
     fields = [(":method", "GET"), (":authority", url.authority), (":scheme", "https"), (":path", url.target)]
     await stream.send_request([(a.encode(), b.encode("latin-1")) for a, b in (*fields, *headers)])
@@ -64,7 +62,7 @@ async def get(connection: Connection, url: Url, headers: Iterable[tuple[str, str
     if not (len(status) == 3 and status.isascii() and status.isdigit()):
         raise CheckFailed("http2 error")
     if "transfer-encoding" in received or any(name != name.lower() for name, _ in event.headers):
-        raise CheckFailed("http2 error")  # what a proxy passes on from HTTP/1.1, and Chromium refuses
+        raise CheckFailed("http2 error")  # Chromium refuses these HTTP/1.1 leftovers from a proxy
     refuse_contradictions({"location": received.get("location", [])})
     return Response(int(status), received, announced_length(received), stream.read_body)
 
@@ -84,7 +82,7 @@ class _Stream:
         }
         self._protocol.local_settings = Settings(client=True, initial_values=settings)
         self._protocol.decoder.max_header_list_size = MAX_HEAD_BYTES
-        # Its Huffman code takes quadratic time, and the server decides how long cookies and paths are.
+        # hpack's Huffman coding takes quadratic time, and the server controls cookie and path lengths.
         encoder: Any = self._protocol.encoder
         encoder.encode = partial(encoder.encode, huffman=False)
         self._protocol.initiate_connection()
@@ -96,13 +94,13 @@ class _Stream:
         await self._connection.send(self._protocol.data_to_send())
 
     async def next_event(self) -> Event | None:
-        """None: the server has closed."""
+        """Returns the next HTTP/2 event, or None once the server has closed the connection."""
         while not self._events:
             frame = await self._read_frame()
             if frame is None:
                 return None
             if frame[3] == _GOAWAY:
-                # A server that reloads says this and still answers, but h2 would refuse every later frame.
+                # A reloading server sends GOAWAY and still answers, but h2 would refuse every later frame.
                 last_stream, error = int.from_bytes(frame[9:13]), int.from_bytes(frame[13:17])
                 if error == ErrorCodes.HTTP_1_1_REQUIRED or (not error and last_stream < _STREAM):
                     return StreamReset(stream_id=_STREAM, error_code=ErrorCodes.REFUSED_STREAM)
@@ -120,7 +118,7 @@ class _Stream:
             if end > _FRAME_HEADER_BYTES + _MAX_FRAME_BYTES:
                 raise CheckFailed("http2 error")
             if reply := self._protocol.data_to_send():
-                with contextlib.suppress(ConnectionError):  # it may have answered and closed already
+                with contextlib.suppress(ConnectionError):  # the server may have answered and closed already
                     await self._connection.send(reply)
             if not (data := await self._connection.receive()):
                 return None

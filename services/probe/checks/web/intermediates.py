@@ -1,7 +1,7 @@
-"""Finds the intermediate certificates that a server has left out, as browsers do: at the address that the
+"""Downloads the intermediate certificates that a server has left out, as browsers do, from the URL that the
 certificate names (Authority Information Access, RFC 5280).
 
-Nothing here has been verified yet. So the address rules apply, and what is found is never trusted as a root.
+That certificate is still unverified, so the address rules apply, and a download is never trusted as a root.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from services.probe.checks.web.response import CheckFailed
 from services.probe.checks.web.url import Url, join_url
 
 Resolve = Callable[[str, int], Awaitable[Iterable[Address]]]
-"""Returns the addresses of a host and port. Raises AddressRefused and LookupFailed."""
+"""A function from a host and port to its allowed addresses. Raises AddressRefused and LookupFailed."""
 
 _MAX_BYTES = 65_536
 _MAX_URLS, _MAX_REQUESTS = 2, 3
@@ -37,11 +37,11 @@ _KEEP_S, _KEEP_NOTHING_S = 3_600, 60
 _UNREADABLE = (ValueError, UnsupportedAlgorithm, x509.InvalidVersion, x509.DuplicateExtension)
 
 _downloads: dict[Url, tuple[float, list[x509.Certificate]]] = {}
-"""What each address had, and until when (monotonic seconds) it is not asked again."""
+"""The download cache: for each URL, when the entry expires (monotonic seconds) and its certificates."""
 
 
 class IssuerUnreachable(Exception):
-    """The agent could not ask for the certificate. A customer's browser may well be able to."""
+    """The agent could not download the issuer's certificate, though a customer's browser may be able to."""
 
 
 async def find_issuer(
@@ -49,8 +49,8 @@ async def find_issuer(
 ) -> bytes | None:
     """Returns a valid intermediate certificate that has signed `certificate`; None if there is none.
 
-    All are DER. Of those that the server has `sent` the last counts, because OpenSSL has tried the first.
-    Raises IssuerUnreachable.
+    All certificates are DER. If no download fits, tries the chain that the server `sent` from its end,
+    because OpenSSL has tried the first match. Raises IssuerUnreachable if a download failed and none fits.
     """
     try:
         child = x509.load_der_x509_certificate(certificate)
@@ -98,7 +98,7 @@ def _pick_issuer(child: x509.Certificate, candidates: Iterable[x509.Certificate]
 
 
 def _parse(data: bytes) -> list[x509.Certificate]:
-    """Authorities publish DER, PEM or a PKCS #7 bundle."""
+    """Parses certificates in the formats that authorities publish: DER, PEM or PKCS #7. Empty if invalid."""
     with contextlib.suppress(*_UNREADABLE):
         return [x509.load_der_x509_certificate(data)]
     for load in (x509.load_pem_x509_certificates, pkcs7.load_der_pkcs7_certificates):
@@ -117,7 +117,7 @@ async def _download_cached(url: Url, resolve: Resolve | None, deadline: float) -
     except IssuerUnreachable:
         if not certificates:
             raise
-        keep_s = _KEEP_NOTHING_S  # the authority's outage is not the vendor's
+        keep_s = _KEEP_NOTHING_S  # keep the old copy: the authority's outage is not the vendor's
     _downloads.pop(url, None)
     _downloads[url] = time.monotonic() + keep_s, certificates
     if len(_downloads) > _MAX_CACHED:
@@ -126,7 +126,7 @@ async def _download_cached(url: Url, resolve: Resolve | None, deadline: float) -
 
 
 async def _download(url: Url, resolve: Resolve | None, deadline: float) -> bytes:
-    """Returns nothing if the server says that it has nothing. Raises IssuerUnreachable."""
+    """Downloads `url`. Returns b"" for a 404, a 410 or an unusable body. Raises IssuerUnreachable."""
     if resolve is None:
         raise IssuerUnreachable
     with contextlib.suppress(OSError, CheckFailed, AddressRefused, LookupFailed):

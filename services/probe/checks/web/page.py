@@ -1,4 +1,4 @@
-"""Loads the page of a check: follows redirects with their cookies, and reads the body where it counts."""
+"""Loads the page of a check: follows redirects with their cookies, and reads the body if it matters."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ _UNREAD = Body(b"", "complete")
 
 
 class Page(NamedTuple):
-    """The last answer, and the URLs that were `visited`. `challenge` is the reason, if it is a bot challenge.
+    """A loaded page: the last response, and the URLs `visited`. `challenge` is set for a bot challenge.
 
-    `leads_away` says that it redirects to another origin: to `destination`, if that is on the web.
+    `leads_away` means that the page redirects to another origin, at `destination` if that is HTTP(S).
     """
 
     response: Response
@@ -40,7 +40,7 @@ class Page(NamedTuple):
 
 
 async def load_page(config: Http, client: Client, url: Url, deadline: float) -> Page:
-    """`deadline` is in the event loop's time. Raises CheckFailed, SecretUnavailable and OSError."""
+    """Loads `url` by `deadline` (event loop time). Raises CheckFailed, SecretUnavailable and OSError."""
     headers = {name.lower(): (name, value) for name, value in _HEADERS}
     headers |= {one.name.lower(): (one.name, one.value) for one in config.request_headers()}
     jar = CookieJar(headers.pop("cookie", ("", ""))[1])
@@ -78,7 +78,7 @@ def has_text_rules(config: Http) -> bool:
 
 
 def needs_no_body(response: Response) -> bool:
-    """Browsers wait for no body of a redirect, and a stream of events may be silent for long."""
+    """Whether `response` is a redirect, whose body browsers skip, or an event stream, which may be silent."""
     return redirects.is_redirect(response) or response.media_type == "text/event-stream"
 
 
@@ -94,7 +94,7 @@ async def _read_what_counts(config: Http, response: Response, deadline: float) -
 
 
 def _refresh_target(page: Page) -> Url | None:
-    """None also where the page only reloads itself."""
+    """Returns the URL to which the page refreshes. None if it does not refresh, or only reloads itself."""
     response, url = page.response, page.visited[-1]
     is_shown = (
         response.status == 200 and response.media_type == "text/html" and page.body.ending == "complete"

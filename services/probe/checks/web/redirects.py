@@ -9,7 +9,7 @@ from services.probe.checks.web.response import CheckFailed, Response
 from services.probe.checks.web.url import Url, join_url
 
 MAX_REQUESTS = 20
-"""Where Chromium gives up."""
+"""The most requests in one chain of redirects, which is also where Chromium gives up."""
 _STATUSES = (301, 302, 303, 307, 308)
 _MAINTENANCE = (
     r"(?:(?:under|site|scheduled|en)[-_]?)?(?:maintenance|wartung(?:s(?:arbeiten|seite|modus))?|manutenzione)"
@@ -20,12 +20,12 @@ _MAINTENANCE_HOST = re.compile(rf"{_MAINTENANCE}\.[^.]+\.")
 
 
 def is_redirect(response: Response) -> bool:
-    """Whether a browser goes elsewhere. Without a Location it shows the answer."""
+    """Whether a browser would follow `response` as a redirect, which requires a Location header."""
     return response.status in _STATUSES and bool(response.header("location"))
 
 
 def redirect_target(url: Url, response: Response) -> Url | None:
-    """Where the redirect from `url` leads; None if that is not on the web. Raises CheckFailed."""
+    """Returns the URL to which `response` redirects, or None if it is not HTTP(S). Raises CheckFailed."""
     try:
         return join_url(url, response.header("location"))
     except ValueError:
@@ -33,9 +33,9 @@ def redirect_target(url: Url, response: Response) -> Url | None:
 
 
 def may_follow(visited: Sequence[Url], target: Url) -> bool:
-    """Whether `target` is in an origin that was visited, or is the step from http to https on the same host.
+    """Whether `target` is in an origin that was visited, or upgrades from http to https on the same host.
 
-    So the configured headers reach no other host, and go in clear only where they were configured to.
+    This keeps the configured headers from other hosts, and from plain HTTP unless the check is set up for it.
     """
     if target.host.removesuffix(".") != visited[0].host.removesuffix("."):
         return False
@@ -44,7 +44,7 @@ def may_follow(visited: Sequence[Url], target: Url) -> bool:
 
 
 def leads_to_maintenance(first: Url, last: Url) -> bool:
-    """Whether `last` is named like a maintenance page, and `first`, which was asked for, is not."""
+    """Whether the final URL `last` looks like a maintenance page and the requested `first` does not."""
     if last.host != first.host and _MAINTENANCE_HOST.match(last.host):
         return True
     return bool(_MAINTENANCE_PATH.search(last.path)) and not re.search(_MAINTENANCE, first.path.lower())

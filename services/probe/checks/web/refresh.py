@@ -1,4 +1,4 @@
-"""A page that sends the browser on by itself: with a Refresh header, or `<meta http-equiv="refresh">`."""
+"""Detects a page that redirects the browser with a Refresh header or `<meta http-equiv="refresh">`."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _INERT = ("noscript", "template", "textarea", "title")
 
 
 def refresh_location(response: Response, page: bytes) -> str:
-    """Where the browser goes from `page` at once, as in a Location header; empty if it stays."""
+    """Returns the URL to which `page` refreshes at once, as in a Location header. Empty if there is none."""
     instruction, start = response.header("refresh"), page[:_SEARCHED_BYTES]
     if not instruction and _HINT.search(start):
         parser = _RefreshParser()

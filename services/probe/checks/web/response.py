@@ -1,4 +1,4 @@
-"""An answer, whichever version of HTTP brought it, and the ways in which there is none."""
+"""The response type shared by HTTP/1.1 and HTTP/2, and the error for a check that fails."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from typing import NamedTuple
 from services.probe.checks.check_result import Outcome
 
 MAX_HEAD_BYTES = 256 * 1_024
-"""What Chromium allows for status line and headers."""
+"""The size limit for the status line and headers together, as in Chromium."""
 _UNAMBIGUOUS = ("location", "content-disposition")
 
 
 class CheckFailed(Exception):
-    """The check is not up. The message is the stable reason: never a part of a request or an answer."""
+    """The check is not up. The message is a stable reason that never quotes the request or the response."""
 
     def __init__(self, reason: str, outcome: Outcome = "down") -> None:
         super().__init__(reason)
@@ -21,10 +21,9 @@ class CheckFailed(Exception):
 
 
 class Response(NamedTuple):
-    """`headers` has names in lower case, and bytes as Latin-1. `length` is the body's, if it was announced.
-
-    `read` returns the next piece of the body, and nothing at its end. It raises CheckFailed and OSError.
-    """
+    """An HTTP response. `headers` has lower-case names and Latin-1 values. `length` is the announced size of
+    the body, if any. `read` returns the next piece of the body, or b"" at its end. It raises CheckFailed and
+    OSError."""
 
     status: int
     headers: dict[str, list[str]]
@@ -32,23 +31,23 @@ class Response(NamedTuple):
     read: Callable[[], Awaitable[bytes]]
 
     def header(self, name: str) -> str:
-        """The last value of the header, or nothing."""
+        """Returns the last value of the header `name` (in lower case), or "" if it is absent."""
         return self.headers.get(name, [""])[-1]
 
     @property
     def media_type(self) -> str:
-        """Like "text/html"; empty if there is none."""
+        """The Content-Type without parameters, such as "text/html". Empty if the header is absent."""
         return self.header("content-type").partition(";")[0].strip().lower()
 
 
 def list_values(headers: dict[str, list[str]], name: str) -> list[str]:
-    """The members of a header that is a list with commas, in lower case."""
+    """Returns the items of the comma-separated header `name`, in lower case."""
     values = (part.strip().lower() for line in headers.get(name, ()) for part in line.split(","))
     return [value for value in values if value]
 
 
 def group_headers(fields: Iterable[tuple[bytes, bytes]]) -> dict[str, list[str]]:
-    """Returns the values of each header."""
+    """Groups raw header fields by lower-case name, decoding them as Latin-1."""
     headers: dict[str, list[str]] = {}
     for name, value in fields:
         headers.setdefault(name.decode("latin-1").lower(), []).append(value.strip(b" \t").decode("latin-1"))
@@ -56,13 +55,13 @@ def group_headers(fields: Iterable[tuple[bytes, bytes]]) -> dict[str, list[str]]
 
 
 def refuse_contradictions(headers: dict[str, list[str]]) -> None:
-    """Raises CheckFailed for the contradictions that browsers take for a forged answer."""
+    """Raises CheckFailed for conflicting duplicate headers, which browsers treat as a forged response."""
     lengths = set(list_values(headers, "content-length"))
     if len(lengths) > 1 or any(len(set(headers.get(name, ()))) > 1 for name in _UNAMBIGUOUS):
         raise CheckFailed("headers not valid")
 
 
 def announced_length(headers: dict[str, list[str]]) -> int | None:
-    """The Content-Length. Browsers ignore one that is no number."""
+    """Returns the Content-Length, or None if it is absent or not a number. Browsers also ignore a bad one."""
     text = next(iter(list_values(headers, "content-length")), "")
     return int(text) if text.isascii() and text.isdigit() and len(text) < 20 else None

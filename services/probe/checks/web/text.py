@@ -1,4 +1,4 @@
-"""Whether a body has a text: in its source, or as a person reads it on the page."""
+"""Searches a response body for a text, both in its source and as a person would read it on the page."""
 
 from __future__ import annotations
 
@@ -39,12 +39,12 @@ _TAG = re.compile(r"<[a-zA-Z/!][^<>]*>")
 _ENDLESS_NUMBER = re.compile(r"&#[0-9]{100,}")
 _JSON_ESCAPES = re.compile(r'(?:\\u[0-9a-fA-F]{4}|\\["\\/nrt])+')
 _INVISIBLE = re.compile("[\u00ad\u200b\u2060]")
-# Normalising a run of accents takes quadratic time, so it is done in pieces. None ends before a usual accent.
+# Normalising a run of accents takes quadratic time, so text is split, but never before a common accent.
 _PIECE = re.compile(r".{1,100}[^\0-\x7f]{0,30}[\u0300-\u036f\u3099\u309a]{0,3}", re.DOTALL)
 
 
 class BodyText:
-    """`text in BodyText(...)` minds upper and lower case, but not the kind or number of blanks."""
+    """A decoded body to search with `in`. Case matters, but the kind and amount of white space does not."""
 
     def __init__(self, data: bytes, content_type: str) -> None:
         self._content_type = content_type.lower()
@@ -76,12 +76,12 @@ def _normalize(text: str) -> str:
 
 
 def _decode(data: bytes, content_type: str) -> str:
-    """A byte order mark counts before the header, and the header before what the document says of itself."""
+    """Decodes a body by its byte order mark, else the Content-Type's charset, else its own declaration."""
     codec = next((codec for mark, codec in _MARKS if data.startswith(mark)), None)
     codec = codec or _find_codec(_CHARSET.search(content_type))
     if codec is None and "json" not in content_type.lower():
         codec = _find_codec(_DECLARATION.search(data[:_DECLARED_WITHIN].decode("latin-1")))
-        if codec and codec.startswith("utf-16"):  # it cannot be, since the declaration was read as ASCII
+        if codec and codec.startswith("utf-16"):  # impossible: the declaration was readable as ASCII
             codec = "utf-8"
     if codec is not None:
         return data.decode(codec, errors="replace")

@@ -1,4 +1,4 @@
-"""What the agent accepts in TLS: what Chromium accepts. Certificates are always verified."""
+"""The agent's TLS policy: it accepts whatever Chromium accepts, and always verifies certificates."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from services.probe.checks.web.response import CheckFailed
 
-# Chromium's suites for TLS 1.2. Level 1 allows keys of 1,024 bits, as it does, but no signature with SHA-1.
+# Chromium's suites for TLS 1.2. Like Chromium, level 1 allows 1,024-bit keys but no SHA-1 signatures.
 _CIPHERS = (
     "ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-RSA-AES128-GCM-SHA256:ECDHE-ECDSA-AES256-GCM-SHA384:"
     "ECDHE-RSA-AES256-GCM-SHA384:ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305:"
@@ -21,7 +21,7 @@ _CIPHERS = (
     "@SECLEVEL=1"
 )
 _OP_LEGACY_SERVER_CONNECT = 0x4
-"""`ssl` has a name for it from Python 3.12 on."""
+"""OpenSSL's option to allow servers without RFC 5746. `ssl` exports it only from Python 3.12 on."""
 
 ISSUER_UNKNOWN = "tls: certificate issuer unknown"
 _ANOTHER_NAME = "tls: certificate for another name"
@@ -39,10 +39,10 @@ _CERTIFICATE_REASONS = {
 
 
 class TlsOptions(NamedTuple):
-    """Everything that makes one context differ from another.
+    """The options from which an SSL context is built.
 
-    The authorities are those of `ca_file` or `ca_pem`, else the system's. `intermediates` (DER) may complete
-    a chain but never end one. `is_legacy` accepts a server without RFC 5746.
+    The trusted authorities come from `ca_file` or `ca_pem`, or else from the system. `intermediates` (DER)
+    may complete a chain but never be its root. `is_legacy` accepts a server without RFC 5746.
     """
 
     ca_file: str | None = None
@@ -53,11 +53,11 @@ class TlsOptions(NamedTuple):
 
 
 def client_context(options: TlsOptions, name: str) -> ssl.SSLContext:
-    """The context for a handshake with `name`, after which `inspect_session` is due. Raises CheckFailed."""
+    """Returns the SSL context for `name`. Call `inspect_session` after the handshake. Raises CheckFailed."""
     try:
         written_at_ns = Path(options.ca_file).stat().st_mtime_ns if options.ca_file else 0
         return _build_context(options, "_" not in name, written_at_ns)
-    except (OSError, ValueError):  # also what ssl raises where there is no certificate in it
+    except (OSError, ValueError):  # also raised by `ssl` if the file has no certificate
         raise CheckFailed("agent: ca_file not readable", "unknown") from None
 
 
@@ -69,7 +69,7 @@ def _build_context(options: TlsOptions, checks_name: bool, _written_at_ns: int) 
     context.set_alpn_protocols(["h2", "http/1.1"] if options.offers_http2 else ["http/1.1"])
     context.hostname_checks_common_name = False
     context.check_hostname = checks_name
-    # Set outright: from Python 3.13 on the default is stricter than browsers are.
+    # Replace the default flags: from Python 3.13 on they are stricter than browsers are.
     context.verify_flags = ssl.VERIFY_X509_TRUSTED_FIRST
     if options.intermediates:
         context.load_verify_locations(cadata=b"".join(options.intermediates))
@@ -86,14 +86,15 @@ def certificate_reason(error: ssl.SSLCertVerificationError) -> str:
 
 
 def certificate_chain(session: ssl.SSLObject | None, verified: bool) -> list[bytes]:
-    """The certificates (DER) that the server sent, or those that were `verified`, its own first."""
+    """Returns the chain (DER) that the server sent, or the `verified` chain. The server's own comes first."""
     inner: Any = getattr(session, "_sslobj")  # noqa: B009 - the methods are public from Python 3.13 on
     chain = inner.get_verified_chain() if verified else inner.get_unverified_chain()
     return [ssl.PEM_cert_to_DER_cert(certificate.public_bytes()) for certificate in chain or ()]
 
 
 def inspect_session(session: ssl.SSLObject, options: TlsOptions, name: str) -> tuple[int | None, str | None]:
-    """Returns when the certificate ends (ms), and a warning. Raises CheckFailed if a browser may refuse."""
+    """Returns the certificate's expiry (ms) and a warning, if any. Raises CheckFailed if a browser might
+    refuse the session."""
     certificate: dict[str, Any] = session.getpeercert() or {}
     if "_" in name and not _covers(certificate, name):
         raise CheckFailed(_ANOTHER_NAME)
@@ -115,7 +116,7 @@ def inspect_session(session: ssl.SSLObject, options: TlsOptions, name: str) -> t
 
 
 def _covers(certificate: dict[str, Any], name: str) -> bool:
-    """OpenSSL lets no wildcard stand for a label with an underscore, but browsers do."""
+    """Whether the certificate covers `name`. Unlike in OpenSSL, a wildcard matches a label with "_" too."""
     parent = name.partition(".")[2]
     accepted = (name, f"*.{parent}") if "." in parent else (name,)
     names = certificate.get("subjectAltName", ())
@@ -127,7 +128,7 @@ def _inspect_key(certificate: bytes) -> str | None:
     try:
         key = x509.load_der_x509_certificate(certificate).public_key()
     except (ValueError, UnsupportedAlgorithm, x509.InvalidVersion):
-        return None  # this parser is stricter than OpenSSL, which has verified it
+        return None  # this parser is stricter than OpenSSL, which has already verified the certificate
     if isinstance(key, rsa.RSAPublicKey):
         return "tls: short key" if key.key_size < 2_048 else None
     if isinstance(key, ec.EllipticCurvePublicKey) and key.curve.name in ("secp256r1", "secp384r1"):

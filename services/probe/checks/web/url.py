@@ -1,4 +1,4 @@
-"""Where a request goes, and where a Location header or a certificate points to."""
+"""The URL of a request, and the resolving of URLs found in Location headers and certificates."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from services.probe.checks.host_names import ascii_host
 _USUAL_PORTS = {"http": 80, "https": 443}
 _SCHEME = re.compile(r"([a-zA-Z][a-zA-Z0-9+.-]*):")
 _MAX_AUTHORITY = 1_024
-"""More than any host and port. Reading an internationalised name takes quadratic time."""
+"""The length limit for host and port, since parsing an internationalised name takes quadratic time."""
 _UNESCAPED = "!$%&'()*+,/:;=?@[]^|\\"
 
 
 class Url(NamedTuple):
-    """`host` is in lower case and has no brackets. `target` is the path with the query, in ASCII."""
+    """An HTTP(S) URL. `host` is lower-case, without brackets. `target` is the path and query, in ASCII."""
 
     scheme: str
     host: str
@@ -24,7 +24,7 @@ class Url(NamedTuple):
     target: str
 
     def __repr__(self) -> str:
-        """Leaves out the query, which may have a token."""
+        """Returns the URL without its query, which may contain a token."""
         return f"{self.scheme}://{self.authority}{self.path}"
 
     @property
@@ -40,9 +40,9 @@ class Url(NamedTuple):
 
 
 def join_url(base: Url, reference: str) -> Url | None:
-    """Reads `reference`, bytes as Latin-1, as a browser at `base` does. None: it is neither http nor https.
+    """Resolves `reference` (bytes read as Latin-1) against `base`, as a browser does.
 
-    Raises ValueError if it is no URL.
+    Returns None if the result is neither http nor https. Raises ValueError if it is not a valid URL.
     """
     path, mark, query = re.sub(r"[\t\r\n]", "", reference).strip(" ").partition("#")[0].partition("?")
     path = path.replace("\\", "/")
@@ -71,7 +71,7 @@ def join_url(base: Url, reference: str) -> Url | None:
 
 
 def _remove_dot_segments(path: str) -> str:
-    """Unlike `urljoin`, keeps empty segments: "/a//b" is another page than "/a/b"."""
+    """Resolves "." and ".." in `path`. Unlike `urljoin`, keeps empty segments: "/a//b" is not "/a/b"."""
     kept: list[str] = []
     segments = path.split("/")[1:]
     for segment in segments:

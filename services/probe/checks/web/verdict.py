@@ -10,16 +10,16 @@ from services.probe.checks.web.text import BodyText
 
 
 def judge_page(config: Http, page: Page) -> str | None:
-    """Returns the warning of a check that is up, if there is one. Raises CheckFailed if it is not up."""
+    """Judges `page` by the check's rules. Returns a warning or None if up; otherwise raises CheckFailed."""
     status, ending = page.response.status, page.body.ending
     is_accepted = accepts_status(config, status)
     if page.challenge:
-        if status >= 400 and is_accepted and not has_text_rules(config):  # the check expects just this
+        if status >= 400 and is_accepted and not has_text_rules(config):  # the check expects this status
             return page.challenge
         raise CheckFailed(page.challenge, "unknown")
     if not is_accepted:
         raise CheckFailed(f"status {status}" + (" after a redirect" if len(page.visited) > 1 else ""))
-    # A text that the page must have says more than the name of its URL.
+    # A required text is better evidence of maintenance than the wording of the URL.
     is_judged_by_name = page.leads_away or not config.contains
     if is_judged_by_name and leads_to_maintenance(page.visited[0], page.destination or page.visited[-1]):
         raise CheckFailed("redirect to a maintenance page")
@@ -33,7 +33,7 @@ def judge_page(config: Http, page: Page) -> str | None:
 
 
 def _is_whole_document(page: Page) -> bool:
-    """A browser shows it, although it goes on waiting."""
+    """Whether the body ends with `</html>`. A browser then shows the page, even while it waits for more."""
     return (page.body.data or b"")[-100:].rstrip().lower().endswith(b"</html>")
 
 
