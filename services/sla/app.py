@@ -40,10 +40,10 @@ from shared.web.api_wrapper import wrap_api
 
 _IDLE_EVERY_S = 0.25
 _STUCK_AFTER_S = 30.0
-"""A loop that has made no progress for so long is not alive."""
+"""/live fails once a worker's loop has made no progress for this long."""
 _SWITCH_EVERY_S = 0.0005
-"""How long the event loop waits for the thread that applies events, at each of its steps. Python's usual 5 ms
-add up to missed heartbeats."""
+"""Python's thread switch interval: how long the event loop may wait at each step for the thread that applies
+events. With the default of 5 ms, the waits add up to missed heartbeats."""
 
 
 def build_app(settings: SlaSettings, kafka: KafkaSettings) -> AsgiFastStream:
@@ -132,8 +132,8 @@ def _respond(ok: bool, **more: object) -> Response:
 def target_states(
     uptime: UptimeWorker, only: str | None = None, named: Collection[str] = ()
 ) -> list[dict[str, Any]]:
-    """The targets of this instance: the state of each, since when, and the last slot that was decided.
-    With `only`, those in that state; with `named`, those among them."""
+    """Returns this instance's targets, each with its state, the start of that state and its last decided
+    slot. `only` keeps just the targets in that state, and `named` just those with these ids."""
     targets = [
         {
             "target": target,

@@ -24,7 +24,7 @@ def twelfth_rate(subscription: SubscriptionHistory, day: date) -> Fraction:
 
 
 def quarter_terms(self: SubscriptionView, month: date) -> TermsVersion | None:
-    """The terms of the month's quarter if that is judged as a whole; else None."""
+    """Returns the terms of `month` if they measure uptime by the quarter, and otherwise None."""
     return self.terms_of(month) if self.period(month).length == "quarter" else None
 
 
@@ -37,5 +37,5 @@ def months_of_quarter(month: date) -> list[date]:
 
 
 def ends_quarter(view: SubscriptionView, month: date) -> bool:
-    """Whether the month is the last one of its quarter that has a window."""
+    """Whether `month` is the last of its quarter in which the subscription is in service with a target."""
     return [each for each in months_of_quarter(month) if has_window(view, each)][-1:] == [month]

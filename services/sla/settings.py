@@ -16,10 +16,10 @@ class SlaSettings(Settings):
     host: str = "127.0.0.1"
     port: int = Field(default=28082, ge=1, le=65_535)
     url: str = ""
-    """Where the console finds the service; empty is this machine, at the port."""
+    """The URL at which the console reaches the service. If empty, it is this machine, on `port`."""
     uptime_snapshot_every_s: float = Field(default=2.0, gt=0)
     snapshot_every_s: float = Field(default=60.0, gt=0)
     checkpoints: bool = True
-    """Whether the service writes the checkpoints from which `garant explain` goes on."""
+    """Whether the service writes checkpoints, from which `garant explain` can start its replay."""
     instance: str = Field(default="", max_length=200, pattern="^[A-Za-z0-9._-]*$")
-    """The name of this instance: a restarted one gets its partitions back at once. No two have the same."""
+    """A unique name for this instance, with which it gets its partitions back at once after a restart."""

@@ -1,1 +1,1 @@
-"""Replays the journal for people: why a credit was granted, with the proof. Running services do without."""
+"""Replays the journal to prove why a credit was granted. Live processing does not use this package."""

@@ -1,4 +1,4 @@
-"""Asks billing which of the renewed deadlines in a preview of credits it would apply."""
+"""Asks billing which of the renewed claim deadlines in a preview of credits it would apply."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from services.sla.audit.credit_preview import CreditPreview
 
 
 def confirm_deadlines(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
-    """Returns the preview with the deadlines that billing would book. A customer who has had a chance to
-    claim a credit gets no new time. Where billing cannot be asked, the renewed deadlines stay."""
+    """Returns the preview with the claim deadlines that billing would book. A customer who has already had a
+    chance to claim a credit gets no new time. If billing cannot be asked, the preview is unchanged."""
     renewed = {one.subscription for one in preview.revisions if one.journal in preview.renewals}
     revisions = [
         [encode(one).decode(), (day := preview.renewals.get(one.journal)) and str(day)]

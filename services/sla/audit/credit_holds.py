@@ -1,5 +1,5 @@
-"""What a preview of credits needs from billing: that it has published its subscriptions, which credits it
-would hold, and which would become payable."""
+"""Asks billing, for a preview of credits, whether it has published its subscriptions, which credits it would
+hold, and which would become payable."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ _WAIT_S = 30.0
 
 
 def wait_for_subscriptions(billing: ServiceClient, wait_s: float = _WAIT_S) -> int | None:
-    """Waits until billing has published what it knows of subscriptions: a preview only sees what is on Kafka.
-    Returns how many events are still missing, and None where billing cannot be asked."""
+    """Waits until billing has published its subscription changes, since a preview only sees what is on Kafka.
+    Returns how many events are still unpublished, or None if billing cannot be asked."""
     deadline = time.monotonic() + wait_s
     try:
         while True:
@@ -32,8 +32,8 @@ def wait_for_subscriptions(billing: ServiceClient, wait_s: float = _WAIT_S) -> i
 
 
 def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
-    """Returns the preview with the credits marked that billing would hold today, and with what would
-    become payable. Where billing cannot be asked, `knows_holds` stays False."""
+    """Returns the preview, marked with the credits that billing would hold today and the amounts that would
+    become payable. If billing cannot be asked, `knows_holds` stays False."""
     preview = confirm_deadlines(billing, preview)
     revisions = [
         [each.account, each.credit, each.currency, format_amount(each.amount)] for each in preview.revisions

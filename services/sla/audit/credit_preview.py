@@ -1,5 +1,5 @@
-"""The credits that would follow from events, before these are published: the SLA projection applies them to
-a copy of the present history. Nothing is published or stored."""
+"""Previews the credits that events would cause, before the events are published. The SLA projection applies
+them to a copy of the present history. Nothing is published or stored."""
 
 from __future__ import annotations
 
@@ -42,22 +42,24 @@ from shared.terms.credit_periods import is_credit_promised, period_dates, period
 from shared.terms.rules import left_out_ms
 
 ChangeKind = Literal["new", "changed", "withdrawn", "temporary", "expected"]
-"""What becomes of a credit:
+"""The kind of change to a credit. Two kinds need explaining:
 
-- temporary: one event raises it, and a later one takes that back.
-- expected: its month is not closed yet. It is granted then, if the targets are up from now on.
+- temporary: one event raises the credit, and a later one takes that back.
+- expected: the credit's month is still open. It is granted at the close, if the targets stay up from now on.
 """
 
 
 class CreditChange(Struct, frozen=True):
-    """A credit's total `before` and `after` the events, and the `highest` between them (hundredths).
+    """A credit's total `before` and `after` the previewed events, and its `highest` in between (hundredths).
 
-    `month` is like "2026-11"; of a longer period, its last. `is_due_to_gaps`: it would be smaller if the
-    unmeasured time of its period had been up. `held`: billing would hold it, for that reason or for a daily
-    limit. `has_ended`: its subscription has, so no invoice will deduct it. `needs_claim`: the customer has to
-    ask for it, by the local date `claim_until` if there is one; `is_expired`: nobody has, and that date is
-    over. `forfeits`: what is left of it at the subscription's end is written off. `payable`: how much becomes
-    payable because these conditions change; below zero, how much waits for a claim again.
+    - `month` is like "2026-11". For a longer period, it is the last month.
+    - `is_due_to_gaps`: the credit would be smaller if its period's unmeasured time had been up.
+    - `held`: billing would hold the credit, because of such gaps or a daily limit.
+    - `has_ended`: the subscription has ended, so no invoice will deduct the credit.
+    - `needs_claim`: the customer has to ask for the credit, by the local date `claim_until` if that is set.
+    - `is_expired`: that date has passed without a claim.
+    - `forfeits`: any rest of the credit is written off when the subscription ends.
+    - `payable`: how much becomes payable as these conditions change. If negative, it needs a claim again.
     """
 
     account: str
@@ -81,20 +83,20 @@ class CreditChange(Struct, frozen=True):
     forfeits: bool = False
     payable: int = 0
     is_promised: bool = True
-    """False under built-in terms that never applied; billing holds such a credit."""
+    """False if the credit comes from built-in terms that the vendor never promised. Billing holds it."""
     limited_by: str | None = None
-    """The "cap" or the "minimum", where `after` is less than the credit earns."""
+    """The rule, "cap" or "minimum", that makes `after` less than the earned amount. None if neither does."""
     deducted: int = 0
-    """How much of a credit that falls was already deducted or paid out."""
+    """For a credit that decreases, how much of it was already deducted or paid out."""
 
     @property
     def is_automatic(self) -> bool:
-        """Whether the customer gets all of it without asking, also after the subscription's end."""
+        """Whether the customer gets the whole credit without a claim, even after the subscription ends."""
         return not (self.needs_claim or self.forfeits)
 
     @property
     def pays_more(self) -> bool:
-        """Whether the customer gets more without asking, also after the subscription's end."""
+        """Whether the customer gets more money without a claim, even after the subscription ends."""
         return self.is_promised and self.is_automatic and max(self.difference, self.payable) > 0
 
     @property
@@ -107,13 +109,13 @@ class CreditChange(Struct, frozen=True):
 
     @property
     def overpaid(self) -> int:
-        """How much of the decrease the customer has already received. An excess that an earlier correction
-        left does not count again."""
+        """How much of the decrease the customer has already received. An overpayment left by an earlier
+        correction is not counted again."""
         return max(min(self.deducted, self.before) - self.after, 0)
 
 
 class TerminationChange(Struct, frozen=True, order=True):
-    """The period that ends with the closed `month` would give a right to terminate, or no longer."""
+    """A right to terminate that the events would give or take away, for the period that ends with `month`."""
 
     account: str
     subscription: str
@@ -122,8 +124,8 @@ class TerminationChange(Struct, frozen=True, order=True):
 
 
 class CurrencyTotal(Struct):
-    """What the changes in one currency add up to (hundredths). `held` and `on_claim` are parts of
-    `difference`; what is `expected` of open periods is not."""
+    """The sum of the previewed changes in one currency (hundredths). `difference` includes `held` and
+    `on_claim`, but not the amount `expected` for open periods."""
 
     currency: str
     difference: int = 0
@@ -131,18 +133,22 @@ class CurrencyTotal(Struct):
     expected: int = 0
     on_claim: int = 0
     payable: int = 0
-    """What becomes payable of credits that had to be claimed, or were written off."""
+    """The amount that becomes payable from credits that needed a claim or were written off."""
     unclaimed_again: int = 0
     overpaid: int = 0
     """The part of the decreases that was already deducted or paid out."""
 
 
 class CreditPreview(Struct, frozen=True):
-    """`changes` are in the order of customers and months, `revisions` in that in which billing would get
-    them. `rejected` says why events would be rejected. `unrecorded` events were published but not in the
-    journal yet; they are taken into account. `knows_holds`: billing was asked what it would hold.
-    `quota_warnings` are those that customers would be emailed, one for each subscription. `renewals` are
-    the new last days for claims that billing would be offered, by the position of each revision."""
+    """The effects that some events would have on credits, if they were published.
+
+    - `changes` are sorted by account and month, and `revisions` in the order in which billing would get them.
+    - `rejected` has the reasons why events would be rejected.
+    - `unrecorded` counts the published events that are not in the journal yet. The preview includes them.
+    - `knows_holds` says whether billing was asked which credits it would hold.
+    - `quota_warnings` would be emailed to customers, one for each subscription.
+    - `renewals` are the new claim deadlines that billing would be offered, by each revision's position.
+    """
 
     changes: list[CreditChange] = []
     revisions: list[CreditGranted] = []
@@ -155,8 +161,8 @@ class CreditPreview(Struct, frozen=True):
 
     @property
     def credited(self) -> set[str]:
-        """The subscriptions that would get more credit, which needs no claim. Forfeiting credit counts too,
-        because billing refunds what an earlier invoice had room for."""
+        """The subscriptions that would get more credit without a claim. Credit that is forfeited at the end
+        counts too, because billing refunds as much as an earlier invoice had room for."""
         return {change.subscription for change in self.changes if replace(change, forfeits=False).pays_more}
 
     @property
@@ -178,7 +184,7 @@ class CreditPreview(Struct, frozen=True):
 
     @property
     def expects_quarter(self) -> bool:
-        """Whether a change is expected of an open quarter or year."""
+        """Whether any expected change belongs to an open quarter or year, rather than a month."""
         return any(one.kind == "expected" and period_length(one.period) != "month" for one in self.changes)
 
     @property
@@ -195,14 +201,14 @@ class CreditPreview(Struct, frozen=True):
 def preview_credits(
     settings: KafkaSettings, events: Sequence[Event], now: int | None = None
 ) -> CreditPreview:
-    """Returns what would follow if `events` were published in this order at `now` (ms). Raises an
-    OperatorError where the journal cannot be read."""
+    """Returns the changes to credits if `events` were published in this order at `now` (ms). Raises
+    OperatorError if the journal cannot be read."""
     with open_histories(settings) as histories:
         return preview_on(histories, events, now or time.time_ns() // 1_000_000)
 
 
 def preview_on(histories: PresentHistories, events: Sequence[Event], now: int) -> CreditPreview:
-    """The same with histories that are open. Only the partitions that the events concern are read."""
+    """Previews `events` on histories that are already open. Reads only the partitions that they concern."""
     accounts = [getattr(event, "account", None) for event in events]
     homes = [None if account is None else histories.partition_of(account) for account in accounts]
     partitions = {home for home in homes if home is not None}
@@ -227,17 +233,17 @@ def preview_on(histories: PresentHistories, events: Sequence[Event], now: int) -
 
 
 def preview_partition(projection: SlaProjection, events: Sequence[Event], now: int) -> CreditPreview:
-    """Applies `events` to the projection of one partition, which is of no other use afterwards."""
+    """Previews `events` on one partition. This changes `projection`, so discard it afterwards."""
     history = projection.history
     if not any(getattr(event, "batch", None) for event in events):
-        projection.release_corrections()  # an import that is under way is not these events' doing
+        projection.release_corrections()  # keep a running import's effects out of the preview
     expected_before, rights_before = _expected_credits(history, events, now), rights_to_terminate(history)
     emitted, renewals = list[EmittedEvent](), dict[JournalPosition, date]()
     for event in events:
         caused, renewed = apply_entry(projection, history.position + 1, encode_entry(now, encode(event)))
         emitted += [each for each, _ in caused]
         renewals |= renewed
-    emitted += projection.release_corrections()  # they would follow once the wait for another batch is over
+    emitted += projection.release_corrections()  # they apply anyway once the wait for another batch ends
     revisions = [each for each in emitted if isinstance(each, CreditGranted)]
     by_credit: dict[str, list[CreditGranted]] = defaultdict(list)
     for revision in revisions:
@@ -273,12 +279,13 @@ def _renew(change: CreditChange, until: date | None) -> CreditChange:
 
 
 def _is_expired(change: CreditChange, today: date) -> bool:
-    """Only billing knows whether a credit that exists already was claimed."""
+    """Whether a new credit's claim deadline has passed. Only billing knows if an existing one was claimed."""
     return not change.before and date.fromisoformat(change.claim_until or "9999-12-31") < today
 
 
 def _emailed_warnings(history: History, emitted: Iterable[EmittedEvent], now: int) -> list[QuotaWarned]:
-    """Support tells only of the highest threshold that stays reached, in a year that is not over."""
+    """Returns the quota warnings that support would email: for each subscription, the highest threshold that
+    is still reached, in a quota year that is not over."""
     today, last = calendar.local_date(now, history.terms.zone), {}
     for event in emitted:
         if type(event) is QuotaWarned and history.terms.is_promised_on(event.year_starts_on):
@@ -290,8 +297,8 @@ def _emailed_warnings(history: History, emitted: Iterable[EmittedEvent], now: in
 
 
 def _granted_change(history: History, revisions: Sequence[CreditGranted]) -> CreditChange | None:
-    """What the revisions of one credit amount to; None if it ends where it began, never rose, and keeps its
-    conditions. A revision without an amount is one that changes these."""
+    """Sums up the revisions of one credit. Returns None if its total ends where it began, never rose, and its
+    conditions are unchanged. A revision with an amount of 0 is a change of conditions."""
     last = revisions[-1]
     before, highest = revisions[0].total - revisions[0].amount, max(each.total for each in revisions)
     kind: ChangeKind = "new" if not before else "changed" if last.total else "withdrawn"

@@ -14,7 +14,7 @@ from shared.calendar import zone
 from shared.locales.durations import format_duration
 from shared.locales.locale import format_offset
 
-if TYPE_CHECKING:  # that module loads pydantic and the logs, without which a replay starts sooner
+if TYPE_CHECKING:  # that module loads pydantic and logging, which would slow the start of a replay
     from services.sla.figures.excluded_downtime import ExcludedDowntime
 
 

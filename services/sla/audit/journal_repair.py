@@ -1,7 +1,7 @@
-"""Adds skipped records to the end of the journal, while the SLA service runs or not.
+"""Appends skipped records to the journal, whether or not the SLA service is running.
 
-Nothing in the journal is changed. The new entries name their records and the number of this repair, so that
-the projection applies each once, also where two people repair at the same time.
+No existing entry is changed. The new entries name their source records and the number of this repair, so that
+the projection applies each only once, even if two people repair at the same time.
 """
 
 from __future__ import annotations
@@ -29,11 +29,11 @@ from shared.settings import KafkaSettings
 from shared.topics import JOURNAL, Topic
 
 _OPENING = (events.SubscriptionStarted, events.TicketOpened)
-"""Without one of these, all later events about its subscription or ticket are rejected."""
+"""The events that open a subscription or ticket. Without them, all later events about it are rejected."""
 
 
 class AddedEntry(Struct, frozen=True):
-    """An entry that a repair adds. One that is added `again` is in the journal already, but before a skipped
+    """An entry that a repair adds. `again` means that the journal has it already, but ahead of a skipped
     event that it depends on or replaces. `problem` says why the record is a dead letter, if it is one."""
 
     journal_partition: int
@@ -45,15 +45,15 @@ class AddedEntry(Struct, frozen=True):
 
 
 class RepairPlan(Struct, frozen=True):
-    """`waiting` are the records that the SLA service has not reached yet, and will record by itself."""
+    """The entries that a repair adds, and the `waiting` records that the SLA service has yet to reach."""
 
     added: list[AddedEntry]
     waiting: list[MissingEntry]
 
 
 class _Recorded(Struct):
-    """A journal partition: the offset of each record's last entry, which of those a repair has added, and how
-    many repairs there were."""
+    """A summary of a journal partition: the offset of each source record's last entry, the records that a
+    repair has added, and the number of repairs."""
 
     offsets: dict[RecordId, int] = {}
     repaired: set[RecordId] = set()
@@ -61,7 +61,7 @@ class _Recorded(Struct):
 
 
 def plan_repair(settings: KafkaSettings, now_ms: int) -> RepairPlan:
-    """Finds what is to be added. Raises JournalCorrupted, and like `read_topic`."""
+    """Finds the entries that a repair has to add. Raises JournalCorrupted, and the errors of `read_topic`."""
     ranges = partition_offsets(settings, JOURNAL, *INPUT_TOPICS)
     missing = compare_inputs(partial(read_partition, settings), ranges.__getitem__, now_ms).missing
     added: list[AddedEntry] = []
@@ -78,8 +78,8 @@ def plan_repair(settings: KafkaSettings, now_ms: int) -> RepairPlan:
 
 
 async def apply_repair(settings: KafkaSettings, plan: RepairPlan, now_ms: int) -> None:
-    """Writes the entries of `plan`. Where that fails halfway, the next plan has the rest. Raises what the
-    client raises."""
+    """Writes the entries of `plan` to the journal. If this fails halfway, the next plan has the rest. Raises
+    the Kafka client's errors."""
     async with service_broker(settings, "repair") as broker:
         for one in {
             (one.source.topic, one.source.partition, one.source.offset): one for one in plan.added
@@ -118,7 +118,7 @@ def _read_recorded(settings: KafkaSettings, number: int) -> _Recorded:
 
 
 def _read_in_order(settings: KafkaSettings) -> Iterator[tuple[Topic, KafkaRecord]]:
-    """All records of the input topics, in the order in which the journal writer records those that wait."""
+    """Yields all records of the input topics, in the order in which the journal writer records a backlog."""
     for topic, ranges in partition_offsets(settings, *INPUT_TOPICS).items():
         partitions = [read_ranges(settings, topic, {number: found}) for number, found in ranges.items()]
         for record in heapq.merge(*partitions, key=lambda record: record.timestamp or 0):
@@ -128,7 +128,8 @@ def _read_in_order(settings: KafkaSettings) -> Iterator[tuple[Topic, KafkaRecord
 def _plan_partition(
     number: int, records: Iterable[tuple[Topic, KafkaRecord]], skipped: set[RecordId], recorded: _Recorded
 ) -> Iterator[AddedEntry]:
-    """Yields the `skipped` records, and the later ones about the same subject that would come before them."""
+    """Yields entries for the `skipped` records, and repeats later records about the same subject, which would
+    otherwise come before them in the journal."""
     added_at: dict[Hashable, float] = {}
     opened_at: dict[Hashable, float] = {}
     for topic, record in records:
@@ -139,7 +140,8 @@ def _plan_partition(
         entry, problem = read_entry(record, topic)
         event = _decode(entry.data)
         subject = _subject_of(event)
-        # What has an id of its own is rejected the second time, unless it was rejected the first time.
+        # An event with its own id is rejected as a duplicate, so add it again only if it was rejected the
+        # first time, because its subscription or ticket was missing.
         depends_on = opened_at if isinstance(event, (*_OPENING, events.WorkLogged)) else added_at
         if offset is None or (subject is not None and offset < depends_on.get(subject, -1)):
             source = Source(*place, recorded.repairs + 1)
@@ -160,7 +162,7 @@ def _decode(data: bytes) -> events.Event | None:
 
 
 def _subject_of(event: events.Event | None) -> Hashable:
-    """What the events have in common whose order matters; None for an event that stands alone."""
+    """Returns a key that is equal for events whose order matters. None if the event depends on no other."""
     if isinstance(event, events.TicketEvent):
         return "ticket", event.ticket
     if isinstance(event, events.SubscriptionEvent | events.UsageCharged):

@@ -18,14 +18,14 @@ from shared.kafka.cloudevents import origin_scope
 from shared.topics import JOURNAL, Topic
 
 ReadPartition = Callable[[Topic, int], Iterable[Record]]
-"""Yields the records of a topic's partition from its beginning."""
+"""A function that yields the records of a topic's partition from its beginning."""
 RecordId = tuple[str, int, int]
 """The topic, partition and offset of a record."""
 
 
 class MissingEntry(Struct, frozen=True):
-    """A record that a journal partition lacks. If it was `skipped`, the SLA service will never record it;
-    otherwise the service has not come so far. `type_name` is "" for a record that is no event."""
+    """A record that a journal partition lacks. If it was `skipped`, the SLA service will never record it.
+    Otherwise the service has not reached it yet. `type_name` is "" if the record is not an event."""
 
     topic: str
     partition: int
@@ -49,7 +49,8 @@ class UnexpectedEntry(Struct, frozen=True):
 
 
 class InputComparison(Struct, frozen=True):
-    """`compared` counts the records of the input topics, `entries` those of the journal that name one."""
+    """The differences between the input topics and the journal. `compared` counts the input records, and
+    `entries` the journal entries that name a source record."""
 
     compared: int
     entries: int
@@ -58,7 +59,7 @@ class InputComparison(Struct, frozen=True):
 
 
 class InputRecord(Struct, gc=False):
-    """What is compared of a record. `recorded_in` has a bit for each journal partition that has it."""
+    """A summary of an input record. `recorded_in` has a bit set for each journal partition that has it."""
 
     digest: bytes
     type_name: str
@@ -71,10 +72,10 @@ class InputRecord(Struct, gc=False):
 def compare_inputs(
     read: ReadPartition, partitions: Callable[[Topic], Iterable[int]], settled_ms: int
 ) -> InputComparison:
-    """Returns what the journal lacks, and what it has without a cause.
+    """Finds the input records that the journal lacks, and the journal entries that match no input record.
 
-    Records from `settled_ms` on may be on their way, and are only missing if they were skipped. Keeps a
-    digest of each record of the input topics in memory. Raises JournalCorrupted, and what `read` raises.
+    Records from `settled_ms` on may still be in flight, and count as missing only if they were skipped. Keeps
+    a digest of each input record in memory. Raises JournalCorrupted, and the errors of `read`.
     """
     inputs = _read_inputs(read, partitions)
     numbers = list(partitions(JOURNAL))
@@ -102,7 +103,7 @@ def compare_inputs(
                 doubtful.append(
                     (UnexpectedEntry(number, record.offset, *place, name, found is not None), digest)
                 )
-    # Records that were published while the journal was read have their entries already.
+    # Read the inputs again: a record published while the journal was read may already have its entry.
     later = _read_inputs(read, partitions) if doubtful else {}
     unexpected = [
         one
@@ -158,8 +159,8 @@ def _find_missing(
     highest: dict[tuple[int, str, int], int],
     settled_ms: int,
 ) -> list[MissingEntry]:
-    """Of records with the same origin and the same event, one is enough. One that only has the origin of an
-    earlier one, or a lower one, is dropped by the SLA service, and is missing."""
+    """Returns the records that the journal lacks. Of duplicates with the same origin and event, one is
+    enough. Any other event with a repeated or lower origin is missing, as the SLA service drops it."""
     topics = {topic.name: topic for topic in INPUT_TOPICS}
     recorded_in: dict[tuple[str, Origin, bytes], int] = {}
     for (topic, _, _), one in inputs.items():
@@ -178,7 +179,7 @@ def _find_missing(
                 )
                 is_dropped = not remember_origin(origins.setdefault(number, {}), scope, one.origin)
                 is_recorded = recorded_in[same] >> number & 1
-                recorded_in[same] |= 1 << number  # its repeats are not missing as well
+                recorded_in[same] |= 1 << number  # report it only once, not for each duplicate
             skipped = is_dropped or offset < highest.get((number, topic, partition), -1)
             if not is_recorded and (skipped or one.timestamp_ms < settled_ms):
                 missing.append(MissingEntry(topic, partition, offset, number, one.type_name, skipped))

@@ -1,4 +1,4 @@
-"""When the targets of a subscription were not measured, by the history as it is now."""
+"""Finds the times in which a subscription's targets were unmeasured, according to the present history."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from shared.settings import KafkaSettings
 def find_gaps(
     kafka: KafkaSettings, account: str, subscription: str, dates: tuple[date, date], now: int
 ) -> list[ObservedSpan]:
-    """The gaps from the first of the local `dates` up to the second, the longest first. Raises an
-    OperatorError where the journal cannot be read, or lacks the subscription."""
+    """Returns the unmeasured spans from the first of the local `dates` up to the second, the longest first.
+    Raises OperatorError if the journal cannot be read or lacks the subscription."""
     with open_histories(kafka) as histories:
         history = histories.read(histories.partition_of(account), now)[0].history
     if subscription not in history.subscriptions:
@@ -38,7 +38,7 @@ def find_gaps(
 
 
 def _states(view: SubscriptionView, target: str, start: int, end: int) -> list[TimelineSpan]:
-    """Time in which requests decide is measured, even without probes."""
+    """Returns the target's states from `start` to `end`. Time decided by request counts is not a gap."""
     timeline = view.timeline(target)
     counts = counts_between(timeline, start, end, view.zone, view.terms_of)
     return apply_counts([spans_between(timeline, start, end, view.bridge_ms)], [counts], [])[0]

@@ -1,6 +1,6 @@
 """Replays the partitions of a journal with the code that the SLA service runs, on all cores.
 
-Each partition is a complete history, so they need not know of one another.
+Each partition is a complete history, so the partitions are replayed independently.
 """
 
 from __future__ import annotations
@@ -28,26 +28,26 @@ if TYPE_CHECKING:  # a file is replayed without a Kafka client
     from shared.settings import KafkaSettings
 
 BATCH = 500
-"""Entries that are replayed before their events are passed on."""
+"""How many entries are replayed before their events are yielded."""
 _WORTH_A_PROCESS = 20_000
-"""A process takes about a second to start: as long as replaying so many entries."""
+"""The fewest entries that justify a process. They take about a second to replay, as does starting one."""
 
 
 class Replayed(Struct, frozen=True):
-    """What was replayed of a partition since the last one of these. The first has no entries yet."""
+    """The progress of a partition's replay since the previous report. The first report has no entries."""
 
     partition: int
     entries: int
     events: Sequence[bytes]
-    """The emitted events as they are published."""
+    """The emitted events, encoded exactly as they are published."""
     position: int
     """The offset of the last entry that was applied, -1 before the first."""
     digest: bytes
     """The running digest after these events."""
     checkpoints: CheckedCheckpoints | None = None
-    """In the last one of a partition, if its checkpoints were checked."""
+    """The result of checking the checkpoints, if requested. Only a partition's last report has it."""
     late: tuple[list[LateFact], str] | None = None
-    """The late facts and their time zone, at the end of a replay from the beginning that has any."""
+    """The late facts, if any, and their time zone. Set only at the end of a replay from the beginning."""
 
 
 def new_history(partition: int) -> History:
@@ -63,11 +63,11 @@ def replay_partitions(
     checkpoints_at: KafkaSettings | None = None,
     with_late: bool = True,
 ) -> Iterator[tuple[int, Replayed | None]]:
-    """Replays the partitions in `remaining`, which says how many entries are to be replayed of each.
+    """Replays the partitions in `remaining`, which maps each to the number of entries left to replay.
 
-    Yields what is replayed with its partition, each partition in order but several at a time, and None at the
-    end of a partition. `begin` returns the history that the replay of a partition goes on from. A replay from
-    the beginning also checks the checkpoints on the Kafka `checkpoints_at`, and finds late facts if
+    Yields (partition, progress) in order for each partition, with the partitions interleaved. A progress of
+    None ends a partition. `begin` returns the history from which a partition's replay starts. A replay from
+    the beginning also checks the checkpoints in the Kafka cluster `checkpoints_at`, and finds late facts if
     `with_late`. Raises JournalCorrupted, ProcessKilled, and the errors of `journal` and `begin`.
     """
     partitions = sorted(remaining)
@@ -79,7 +79,7 @@ def replay_partitions(
 
 
 def useful_processes(tasks: int, entries: int) -> int:
-    """Returns how many processes are worth starting to replay `entries` in so many `tasks`."""
+    """Returns how many processes are worth starting to replay `entries` entries split into `tasks` tasks."""
     return max(1, min(CORES, tasks, entries // _WORTH_A_PROCESS))
 
 
@@ -121,8 +121,8 @@ def replay_batches(
     applied: Callable[[Record], None] | None = None,
     facts: Facts | None = None,
 ) -> Iterator[tuple[int, list[tuple[EmittedEvent, bytes]]]]:
-    """Applies what follows `history` in its partition. Yields, for up to 500 entries at a time, their number
-    and the events that they cause. Calls `applied` after each entry, and adds it to `facts`."""
+    """Applies the journal entries that follow `history`, and yields (entry count, emitted events) for each
+    batch of up to 500. Each entry is also added to `facts` and passed to `applied`."""
     projection = SlaProjection(history)
     records = journal.read_partition(history.partition, history.position + 1)
     while batch := list(islice(records, BATCH)):

@@ -30,7 +30,7 @@ from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS, UPTIME_CHANGES, Top
 
 
 class PresentHistories:
-    """Reads the histories of the installation that `settings` name, through the connection `reader`. Raises
+    """Reads the up-to-date history of each journal partition, using the Kafka connection `reader`. Raises
     JournalMissing, and the errors of `read_topic`."""
 
     def __init__(self, settings: KafkaSettings, reader: OffsetLookup) -> None:
@@ -57,7 +57,7 @@ class PresentHistories:
         }
 
     def subscribed_targets(self) -> dict[tuple[str, str], set[str]]:
-        """By account and subscription, the targets that it has at any time."""
+        """Returns every target that each subscription ever has, by (account, subscription)."""
         targets: dict[tuple[str, str], set[str]] = {}
         for event in map(_decode, self._subscription_records):
             if isinstance(event, SubscriptionStarted | SubscriptionChanged) and isinstance(
@@ -106,7 +106,7 @@ class PresentHistories:
 
 @contextmanager
 def open_histories(settings: KafkaSettings) -> Iterator[PresentHistories]:
-    """Connects to Kafka. Whatever fails there within the block is raised as an OperatorError."""
+    """Connects to Kafka and yields the histories. Kafka errors within the block become an OperatorError."""
     try:
         with open_reader(settings) as reader:
             yield PresentHistories(settings, reader)

@@ -1,5 +1,5 @@
-"""Calculates a credit again from history, which may know more than its last revision: a change that leaves
-the amount as it is causes no event."""
+"""Calculates a credit again from the history. The result may be more current than the credit's last revision,
+because a change that leaves the amount as it is causes no event."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ from shared.calendar import day_start
 from shared.terms.credit_periods import credit_day, period_dates, read_period
 
 _ALWAYS_REVISED = GrantedCredit(0, Amount(-1))
-"""No credit has this total, so the projection emits even one of 0."""
+"""A placeholder with an impossible total, which forces the projection to emit a revision, even one of 0."""
 
 
 def recalculate(view: SubscriptionView, credit: str) -> Credit | None:
-    """The credit with this id as history gives it now. Only its total and its calculation are of use."""
+    """Recalculates the credit with this id, or returns None. Rely only on its total and its calculation."""
     if (key := key_of(view, credit)) is None:
         return None
     subscription, dates = copy_credits(view.subscription), period_dates(key.period)
@@ -53,7 +53,7 @@ def judge_period(view: SubscriptionView, period: str) -> tuple[str | None, date 
 
 
 def key_of(view: SubscriptionView, credit: str) -> CreditKey | None:
-    """The key of the credit with this id; None where the subscription can have no such credit."""
+    """Returns the key of the credit with this id, or None if the subscription cannot have such a credit."""
     cause, _, name = credit.removeprefix(f"{view.subscription.subscription}/").partition("/")
     if cause == "response":
         ticket = (view.subscription.late_tickets or {}).get(name)

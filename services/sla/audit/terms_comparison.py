@@ -36,17 +36,17 @@ if TYPE_CHECKING:  # a file is replayed without a Kafka client
 
 
 class Progress(Protocol):
-    """Shows how far a replay is."""
+    """A progress display for a replay."""
 
     def expect(self, total: int) -> None:
-        """Sets how many events there are."""
+        """Sets the total number of events to replay."""
 
     def advance(self, events: int) -> None:
         """Counts events that have been replayed."""
 
 
 class TermsUnusable(OperatorError):
-    """The terms could not be published either."""
+    """The terms cannot be compared, because they would also be refused if they were published."""
 
 
 class Figures(Struct):
@@ -61,16 +61,16 @@ class Figures(Struct):
 
 
 OPTIONAL_FIGURES = ("late_credits", "missed_resolutions", "termination_rights")
-"""Those that only some terms can have."""
+"""The names of the figures that occur only under some terms."""
 
 
 Key = tuple[str, str, str]
-"""Month like "2026-11", account and currency."""
+"""The key of a comparison's row: a month like "2026-11", an account and a currency."""
 FiguresByKey = dict[Key, Figures]
 
 
 class Comparison(Struct, frozen=True):
-    """The figures of a month, account and currency: as they were, and as they would have been."""
+    """The figures of one month, account and currency, under the real terms and under the compared terms."""
 
     month: str
     account: str
@@ -108,8 +108,8 @@ class OverruledTerms(TermsVersions, kw_only=True):
 
 
 def overrule_terms(published: TermsPublished, plan: str | None = None) -> TermsVersion:
-    """Returns the terms as they overrule others; with `plan`, as if every subscription had that plan. Raises
-    TermsUnusable."""
+    """Returns the terms version that overrules the published terms in a comparison. With `plan`, every
+    subscription is treated as having that plan. Raises TermsUnusable."""
     terms = published.terms
     if plan is not None:
         if plan not in terms.plans:
@@ -127,7 +127,7 @@ def overrule_terms(published: TermsPublished, plan: str | None = None) -> TermsV
 
 
 def _for_everybody(terms: Terms, plan: str) -> Terms:
-    """The sections of `plan` as the base. Gaps are bridged by the base's rule under every plan."""
+    """Returns the terms with `plan` as the base. `bridge_hours` stays the base's, as under every plan."""
     own = terms.for_plan(plan)
     if own.uptime is None:
         return own
@@ -163,8 +163,8 @@ def compare_terms(
 def sum_up_partition(
     journal: Journal, partition: int, overruling: TermsVersion | None
 ) -> Iterator[int | FiguresByKey]:
-    """Replays a partition, with `overruling` terms if there are any. Yields the number of entries as it goes
-    on, and at last the figures. Raises TermsUnusable where the time zone is another one."""
+    """Replays a partition, with the `overruling` terms if given. Yields entry counts as progress, and finally
+    the figures. Raises TermsUnusable if those terms have a different time zone."""
     history = History(partition=partition)
     if overruling is not None:
         history.terms = OverruledTerms(overruling=overruling)
@@ -175,7 +175,7 @@ def sum_up_partition(
         for event, _ in emitted:
             _count(history, event, credits, missed)
         yield entries
-    zone = history.terms.zone  # only now: the first terms may have come after the first subscription
+    zone = history.terms.zone  # read after the replay: the first terms may follow the first subscription
     if overruling is not None and history.subscriptions and overruling.terms.zone != zone:
         raise TermsUnusable(
             f"The time zone is {zone} and cannot be changed to {overruling.terms.zone}. Set zone to {zone}; "
@@ -210,7 +210,7 @@ def _count(
             currency = history.subscriptions[event.subscription].currency
             received_at = history.tickets[event.ticket].received_at
             missed[event.ticket] = _month(history, received_at), event.account, currency
-        case ResponseMet():  # also where news of a response in time came late
+        case ResponseMet():  # a timely response may have been reported after the miss
             missed.pop(event.ticket, None)
 
 

@@ -33,9 +33,9 @@ class ProcessKilled(OperatorError):
 
 
 def prepare_processes(modules: Sequence[str]) -> Any:
-    """Starts the process that all others are forked from, unless it runs. It imports `modules`, which takes a
-    second, in the background. It holds 45 MB, so it ends after two idle minutes. Returns the context for new
-    processes."""
+    """Starts the fork server unless it is running, and returns the multiprocessing context for new processes.
+    The server imports `modules` in the background, which takes a second. It uses 45 MB, so it ends after two
+    idle minutes."""
     global _idle_timer
     # Unlike fork, this is safe with threads; unlike spawn, modules are imported once for all processes.
     context = multiprocessing.get_context("forkserver")
@@ -62,12 +62,11 @@ def _stop_if_idle(modules: Sequence[str]) -> None:
 def run_tasks(
     tasks: Sequence[Task[T]], processes: int = CORES, modules: Sequence[str] = _MODULES
 ) -> Iterator[tuple[int, T | None]]:
-    """Runs `tasks` in up to `processes` processes, and begins them in order.
+    """Runs `tasks` in up to `processes` processes, starting them in order.
 
-    Yields each result as soon as it is there, with the number of its task, and None after the last one of a
-    task. A task that is ahead of its reader waits, so results do not pile up in memory. Raises the error of
-    the first task that fails, and ProcessKilled; then no process is left. `modules` are what the tasks need:
-    they are imported once for all processes.
+    Yields (task number, result) as results arrive, and (task number, None) when a task ends. A task waits for
+    its reader, so results do not pile up in memory. Raises the first failed task's error, or ProcessKilled,
+    after ending all processes. The `modules` that the tasks need are imported once for all processes.
     """
     if processes == 1:
         for number, task in enumerate(tasks):

@@ -1,4 +1,4 @@
-"""Replays a journal partition with all its customers, and notes what of it is one account's."""
+"""Replays a journal partition with all its customers, and collects the part that belongs to one account."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from shared.topics import SUBSCRIPTION_EVENTS
 
 
 class Line(NamedTuple):
-    """An event, and when and at which offset the journal recorded it."""
+    """An event for an evidence file, with the time and the offset at which the journal recorded it."""
 
     recorded_at: int
     offset: int
@@ -32,45 +32,45 @@ class Line(NamedTuple):
 
 
 class StatedLine(Line):
-    """A change of state or an observation that is not the probes' own."""
+    """A state change or observation that came from a person or another program, not from the probes."""
 
 
 class AccountHistory(Struct):
     """An account's part of a journal partition."""
 
     history: History
-    """Of the whole partition."""
+    """The history of the whole partition, including other accounts."""
     subscriptions: list[SubscriptionHistory] = []
     lines: list[Line] = []
-    """The accepted events of its subscriptions and tickets."""
+    """The accepted events of the account's subscriptions and tickets."""
     terms: list[Line] = []
-    """The accepted terms."""
+    """The accepted `TermsPublished` events."""
     ignored: set[int] = set()
-    """The offsets of all entries that were rejected, were repeats, or were held. In a file without the other
-    customers, some of them would be accepted."""
+    """The offsets of all rejected, duplicate or held entries. Some of them would be accepted in a file
+    without the other customers."""
     conclusions: set[int] = set()
-    """The offsets of the entries at which its months and credits were due, or changed."""
+    """The offsets of the entries at which the account's months or credits were due or changed."""
     released: dict[int, list[HeldEvent]] = {}
     """Corrections and counts that were held, by the offset of the entry at which they took effect."""
 
 
 def partitions_of(journal: Journal, account: str) -> list[int]:
-    """The partitions with the account's events: one, unless the first rules spread its subscriptions."""
+    """Returns the account's journal partitions: just one, unless version 1 of the rules used several."""
     partitions = journal.partition_sizes()
     if len(partitions) == 1:
         return list(partitions)
     routes = JournalRoutes(len(partitions))
     for partition in partitions:
         for entry in journal.read_partition(partition):
-            if RULES in entry.headers:  # the first rules wrote no such header
+            if RULES in entry.headers:  # version 1 of the rules wrote no such header
                 break
             routes.note_entry(entry)
     return sorted({routes.partitions_for(SUBSCRIPTION_EVENTS, one, account)[0] for one in partitions})
 
 
 def replay_account(journal: Journal, partition: int, account: str, results: Results) -> AccountHistory:
-    """Replays a partition, and adds what follows for the account to `results`. Raises JournalCorrupted, and
-    the errors of `journal`."""
+    """Replays a partition, and adds the events emitted for the account to `results`. Raises JournalCorrupted,
+    and the errors of `journal`."""
     history = History(partition=partition)
     projection, own, due = SlaProjection(history), AccountHistory(history), NEVER
     for record in journal.read_partition(partition):
@@ -103,8 +103,8 @@ def replay_account(journal: Journal, partition: int, account: str, results: Resu
 
 
 def join_parts(parts: Sequence[AccountHistory]) -> AccountHistory:
-    """An account's parts as one. Each partition records terms and targets at times of its own, so they are
-    always taken from the first."""
+    """Merges an account's histories from several partitions. Each partition records terms and targets at
+    different times, so those are always taken from the first part."""
     first, *others = parts
     if not others:
         return first
@@ -112,13 +112,15 @@ def join_parts(parts: Sequence[AccountHistory]) -> AccountHistory:
         first,
         subscriptions=[one for own in parts for one in own.subscriptions],
         lines=sorted((line for own in parts for line in own.lines), key=lambda line: line[:2]),
-        conclusions=set(range(first.history.position + 1)),  # those of the others may be at any offset
+        conclusions=set(range(first.history.position + 1)),  # other parts may conclude at any offset
     )
 
 
 def replay_contracts(own: AccountHistory) -> Iterator[tuple[Line, AccountHistory]]:
-    """Yields each event that changes a contract or the terms, with both as they stood right after it.
-    The second value is one object, which changes from step to step."""
+    """Yields each event that changes a subscription or the terms, with the account's history right after it.
+
+    That history is always the same object, which is updated at each step.
+    """
     then = AccountHistory(History())
     projection = SlaProjection(then.history)
     for offset, line in enumerate(sorted([*own.terms, *own.lines], key=lambda line: line[:2])):

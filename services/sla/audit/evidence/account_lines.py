@@ -1,4 +1,4 @@
-"""An account's own events and the terms, without what they say about anybody else."""
+"""Selects an account's own events and the terms for its evidence, without details about anybody else."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from shared import calendar
 
 
 def name_targets(parts: Sequence[AccountHistory]) -> dict[str, str]:
-    """Numbers the account's targets. Their ids are the vendor's own, and may name another customer."""
+    """Maps the account's target ids to "server-1", "server-2" and so on: an id may name another customer."""
     targets = dict.fromkeys(
         target
         for own in parts
@@ -27,7 +27,7 @@ def name_targets(parts: Sequence[AccountHistory]) -> dict[str, str]:
 
 
 def plans_by_version(parts: Sequence[AccountHistory], before: date = date.max) -> dict[int, set[str | None]]:
-    """By the number of a version of the terms, the account's plans under it on the days `before` a date."""
+    """Returns the plans that the account had under each terms version, by its number, on days `before`."""
     plans: dict[int, set[str | None]] = {}
     for own in parts:
         terms = own.history.terms
@@ -37,7 +37,7 @@ def plans_by_version(parts: Sequence[AccountHistory], before: date = date.max) -
             if isinstance(line.event, events.SubscriptionCancelled)
         }
         for subscription in own.subscriptions:
-            # Quota years begin until a backdated end is recorded, and they stay.
+            # Until a backdated end is recorded, new quota years still begin, and they are kept.
             ends_on, told_on = subscription.ends_on or date.max, cancelled_on.get(subscription.subscription)
             changes = subscription.plans.days if subscription.plans else []
             for day in (subscription.starts_on, *changes, *(one.effective_on for one in terms.versions)):
@@ -47,11 +47,12 @@ def plans_by_version(parts: Sequence[AccountHistory], before: date = date.max) -
 
 
 def terms_lines(own: AccountHistory, plans: Mapping[int, set[str | None]] | None = None) -> Iterator[Line]:
-    """Each version of the terms, named for its date: its name may contain a plan's. It has only the plans
-    that the account ever had under it, and any other `plans`.
+    """Yields each version of the terms, renamed after its date, since its own name may contain a plan's. A
+    version keeps only the plans that the account ever had under it, and those listed in `plans`.
 
-    A plan that the account gets later repeats the publication, so that the first line keeps its bytes. But a
-    repeat cannot be backdated: a plan for days before the first terms were recorded joins all their lines.
+    If the account gets another plan later, the publication is repeated, so that the first line keeps its
+    bytes. A repeat cannot be backdated, so a plan for days before the first terms were recorded is added to
+    all lines of those terms.
     """
     recorded_on = [calendar.local_date(line.recorded_at, own.history.terms.zone) for line in own.terms]
     stages: dict[int, list[set[str | None]]] = {}
@@ -74,7 +75,7 @@ def terms_lines(own: AccountHistory, plans: Mapping[int, set[str | None]] | None
     for number, line in enumerate(own.terms, 1):
         event = line.event
         assert isinstance(event, events.TermsPublished)  # noqa: S101
-        event = replace(event, only_affected=False, plan_changes=None)  # they tell of other customers
+        event = replace(event, only_affected=False, plan_changes=None)  # they reveal other customers
         day = event.effective_on
         on_date[day] += 1
         version = f"{day}" if on_date[day] == 1 else f"{day}.{on_date[day]}"
@@ -86,8 +87,8 @@ def terms_lines(own: AccountHistory, plans: Mapping[int, set[str | None]] | None
 
 
 def account_lines(own: AccountHistory, targets: Mapping[str, str], plans: object = None) -> Iterator[Line]:  # noqa: ARG001
-    """The events of the account's subscriptions and tickets. `plans` is ignored: a later event can bring
-    any plan that they name into force."""
+    """Yields the events of the account's subscriptions and tickets, with target and work ids anonymised.
+    `plans` is ignored, because a later event can bring any plan that the events name into force."""
     subscriptions: set[str] = set()
     entries: dict[tuple[str, str], str] = {}
     for line in own.lines:

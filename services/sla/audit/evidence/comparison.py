@@ -43,14 +43,15 @@ _WIDENING = (
     | events.TermsPublishedV2
     | events.TermsPublishedV3
 )
-"""These can give an account more targets or time, terms by their time zone. Old lines come in with them."""
+"""The events that can add targets or time to an account (terms by their zone), and so bring in old lines."""
 
 ZONE_SHIFT_MS = 2 * HOUR
-"""By how much another version of tzdata is taken to move a local time at most."""
+"""The most by which another version of tzdata is assumed to shift a local time."""
 
 
 class Change(NamedTuple):
-    """A sentence about a line or a figure; `subject` is None where nothing could excuse the change."""
+    """A difference between two signed files. `subject` is the line or figure concerned, or None if no
+    difference in software versions could excuse the change."""
 
     text: str
     subject: ReplayLine | SignedOutage | SignedVerdict | SignedCredit | None = None
@@ -59,13 +60,13 @@ class Change(NamedTuple):
 
 
 def find_changes(earlier: SignedFile, later: SignedFile) -> list[str]:
-    """A sentence for each thing that is gone or changed. Raises like `compare_files`."""
+    """Returns a sentence for each signed item that `later` lacks or changes. Raises like `compare_files`."""
     return [one.text for one in compare_files(earlier, later)]
 
 
 def compare_files(earlier: SignedFile, later: SignedFile) -> list[Change]:
-    """All that is gone or changed. Raises OperatorError, which calls `earlier` "it", if the files cannot be
-    compared."""
+    """Returns everything in `earlier` that is missing or changed in `later`. Raises OperatorError if the
+    files cannot be compared. Its message refers to `earlier` as "it"."""
     signed = earlier.figures
     if later.history is None:
         raise OperatorError("It can be compared only with an evidence file. Give one as FILE.")
@@ -88,13 +89,14 @@ def compare_files(earlier: SignedFile, later: SignedFile) -> list[Change]:
 
 
 def find_revised(earlier: SignedFile, later: SignedFile) -> list[str]:
-    """A sentence for each signed figure that no longer stands at the end of the later file."""
+    """Returns a sentence for each figure in `earlier` that has a different value by the end of `later`."""
     changes = _changed_figures(earlier.figures, later.history, later.history) if later.history else ()
     return [one.text for one in changes]
 
 
 def _false_probes(signed: MonthlyList, later: SignedFile, then: History) -> Iterator[str]:
-    """Probes never go back on an outage that they saw end. A state that claims to would not count as late."""
+    """Reports lines that pose as probe results but shorten a signed outage, to avoid counting as late facts.
+    Real probes never revise an outage that they saw end."""
     probed = defaultdict[str, Timeline](Timeline)
     for number, line in enumerate(later.lines, 1):
         event = decode_event(line.event)
@@ -198,7 +200,7 @@ def _only_adds_plans(line: ReplayLine, new: events.Event) -> bool:
 
 
 def _facts(lines: Sequence[ReplayLine]) -> Iterator[tuple[int, events.Event, bytes]]:
-    """The index, event and identity of each line that later files must keep. Terms may gain plans."""
+    """Yields (index, event, key) for each line that later files must keep. The key ignores added plans."""
     for number, line in enumerate(lines):
         event = bare = decode_event(line.event)
         if isinstance(event, events.TermsPublished):

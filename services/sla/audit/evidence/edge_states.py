@@ -1,4 +1,4 @@
-"""The states that an account's results depend on, although they began outside its time in service."""
+"""Edge states: the target states that began outside an account's time in service but affect its results."""
 
 from __future__ import annotations
 
@@ -10,19 +10,19 @@ from services.sla.projections.measures.timeline import Timeline, record_state
 
 
 class EdgeStates:
-    """Follows one target through the journal. Once the file has its state at an instant, that is kept true:
-    a later event that changes it adds a line."""
+    """Tracks one target's states at the edges of an account's time in service. Once the evidence file has the
+    state at an instant, each later event that changes that state adds a line."""
 
     def __init__(self) -> None:
         self.timeline = Timeline()
         self._probed = Timeline()
-        """Without what others have stated, so that a statement before an edge cannot hide an outage."""
+        """The timeline from the probes alone, so that a state published by others cannot hide an outage."""
         self._edges: set[int] = set()
         self._written: dict[tuple[int, bool], State] = {}
-        """By the instant, and whether statements count."""
+        """The states already in the file, by instant and by whether states not from probes count."""
 
     def report(self, at: int, state: State | None, is_stated: bool, is_written: bool = False) -> None:
-        """Notes a change of state, or without a `state` an observation."""
+        """Records a change of state at `at`, or only an observation up to `at` if `state` is None."""
         for timeline in (self.timeline,) if is_stated else (self.timeline, self._probed):
             timeline.through = max(timeline.through, at)
             if state is not None:
@@ -33,9 +33,9 @@ class EdgeStates:
     def missing(
         self, spans: Iterable[tuple[int, int]], now: int, bridge_ms: int
     ) -> Iterator[tuple[int, State, bool]]:
-        """Yields what the file lacks for these times in service: an instant, its state, and whether that is
-        stated. A span that starts by `now` (ms) and is not observed gets the last known state, because an
-        outage goes on in silence."""
+        """Yields (instant, state, is_stated) for each edge state of the service `spans` that the file lacks.
+        `is_stated` means that it is not from the probes. An unobserved span that starts by `now` (ms) gets
+        the last known state, because an outage continues while no results arrive."""
         for start, end in spans:
             for timeline in self._probed, self.timeline:
                 if timeline.states and start <= max(now, timeline.observed_until):
@@ -51,8 +51,8 @@ class EdgeStates:
 
 
 def _edges(timeline: Timeline, start: int, end: int, bridge_ms: int) -> Iterator[int]:
-    """The start, and both sides of a gap across an edge: they decide whether the gap counts as down.
-    Nothing is needed from further away than the longest gap that can."""
+    """Yields the instants whose states a span needs: its start, and both sides of a gap across either edge.
+    Those decide whether the gap counts as down. Nothing further away than `bridge_ms` is needed."""
     changed_at, states = timeline.changed_at, timeline.states
     yield min(start, timeline.observed_until)
     for at in start, end - 1:

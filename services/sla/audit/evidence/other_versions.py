@@ -1,7 +1,7 @@
-"""Tells whether other versions can explain why two signed files differ.
+"""Decides whether different versions of Garant, Python or tzdata can explain why two signed files differ.
 
-The vendor chooses which versions a file names. So they never make a difference disappear, and they excuse
-only what they could have caused.
+The vendor chooses which versions a file names. So versions never make a difference disappear, and they excuse
+only the differences that they could have caused.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from shared.calendar import day_start, tzdata_version
 
 
 def explain_by_versions(earlier: SignedFile, later: SignedFile, changes: Sequence[Change]) -> str | None:
-    """How to go on, if versions can explain all of `changes`; None if they cannot."""
+    """Returns advice for the customer if different versions can explain all `changes`, and otherwise None."""
     signed, installed, advice = earlier.figures.tzdata, tzdata_version(), []
     may_be_python = earlier.figures.rules is None and later.figures.rules is not None
     if may_be_python and _may_be_hour_24(changes, earlier):
@@ -44,7 +44,7 @@ def explain_by_versions(earlier: SignedFile, later: SignedFile, changes: Sequenc
 
 
 def _may_be_hour_24(changes: Sequence[Change], earlier: SignedFile) -> bool:
-    """Whether events that were written with the next midnight are gone, and all else follows from that. The
+    """Whether all `changes` could come from the rejection of events with a time written as 24:00:00. The
     probes never wrote such an event."""
     gone = [one.subject for one in changes if isinstance(one.subject, ReplayLine)]
     history = apply_lines(SlaProjection(History()), (line for line in earlier.lines if line not in gone))
@@ -64,8 +64,9 @@ def _may_be_hour_24(changes: Sequence[Change], earlier: SignedFile) -> bool:
 
 
 def _may_be_zone(changes: Sequence[Change], earlier: SignedFile, later: SignedFile, are_same: bool) -> bool:
-    """A zone can change any verdict or credit. It moves an outage or a target's line into a file, or out of
-    it, only around the midnight at which a subscription or the terms change."""
+    """Whether other time zone rules could explain all `changes`. They can change any verdict or credit, but
+    add or remove an outage or a target's line only near a midnight at which a subscription or the terms
+    change."""
     events = [decode_event(line.event) for line in later.lines if line.recorded_at <= earlier.figures.through]
     days = (getattr(one, name, None) for one in events for name in ("starts_on", "effective_on", "ends_on"))
     edges = {day_start(day, later.figures.zone) for day in days if day and day.year > 1}

@@ -1,4 +1,4 @@
-"""Makes the replay file of one account, and checks that it leads to what the whole journal does."""
+"""Makes one account's replay file, and checks that it gives the same results as the whole journal."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ class Evidence(Struct, frozen=True):
     credits: tuple[events.Credit, ...]
     """The last revision of each credit that the file leads to."""
     targets: dict[str, str]
-    """By the id of a target, what the file calls it. For staff."""
+    """The name that the file uses for each target, by target id. It is meant for staff only."""
 
 
 class _FileLine(Struct, frozen=True, omit_defaults=True):
@@ -64,7 +64,7 @@ class _FileLine(Struct, frozen=True, omit_defaults=True):
 
 
 def make_evidence(journal: Journal, account: str) -> Evidence:
-    """Returns the account's replay file. It replays a whole partition: a service calls `fetch_evidence`.
+    """Returns the account's replay file. This replays a whole partition, so services use `fetch_evidence`.
 
     Raises NoHistory, EvidenceDiffers, JournalCorrupted, and the errors of `journal`.
     """
@@ -97,14 +97,14 @@ def make_evidence(journal: Journal, account: str) -> Evidence:
 
 
 def _with_own_batches(lines: list[Line]) -> Iterator[Line]:
-    """Counts that took effect at one entry get a batch of their own: the journal's batch may include other
-    customers' targets, and without any a replay would restate the month for each count."""
+    """Puts the request counts that took effect at one entry into a new batch. The journal's batch may include
+    other customers' targets, and without a batch a replay would restate the month for each count."""
     for (recorded_at, offset, kind), group in groupby(lines, key=lambda line: (*line[:2], type(line))):
         yield from (kind(recorded_at, offset, one) for one in batch_counts([line.event for line in group]))
 
 
 def _encode_line(line: Line) -> bytes:
-    """Every change of state says whether it is stated: an edge state can be out of order like a statement."""
+    """Encodes a line. Each state change gets a `stated` flag, as edge states can be out of order too."""
     is_stated = isinstance(line, StatedLine)
     stated = is_stated if is_stated or isinstance(line.event, events.TargetStateChanged) else None
     return encode(_FileLine(Instant(line.recorded_at), Raw(encode(line.event)), stated)) + b"\n"

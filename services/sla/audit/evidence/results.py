@@ -1,4 +1,4 @@
-"""Where a history has led: the last revision of each credit, month, deadline and quota year."""
+"""The final results of a history: the last revision of each credit, month, deadline and quota year."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ from services.sla.projections.engine.sla_projection import SlaProjection
 
 
 class Results(Struct):
-    """The last events of their kind."""
+    """The last emitted event for each credit, month, ticket deadline and quota year."""
 
     credits: dict[str, events.Credit] = {}
     months: dict[tuple[str, str], events.MonthClosed] = {}
-    """By subscription and month."""
+    """The last revision of each closed month, by subscription and month."""
     deadlines: dict[str, events.ResponseDue] = {}
-    """By ticket."""
+    """The last first-response deadline of each ticket."""
     responses: dict[str, events.ResponseMet | events.ResponseMissed | events.ResponseLate] = {}
-    """By ticket."""
+    """The last verdict on each ticket's first response."""
     quota: dict[tuple[str, date], events.QuotaOpened | events.QuotaUsed] = {}
-    """By subscription and the first day of the year."""
+    """The last event of each quota year, by subscription and the year's first day."""
     resolutions: dict[str, events.ResolutionDue | events.ResolutionMet | events.ResolutionMissed] = {}
-    """By ticket."""
+    """The last resolution deadline or verdict of each ticket."""
 
     def add(self, event: events.EmittedEvent) -> None:
         """Takes note of the next event that the projection has emitted."""
@@ -47,8 +47,8 @@ class Results(Struct):
 def apply_entry(
     projection: SlaProjection, offset: int, data: bytes, entry: events.DecodedEntry | None
 ) -> tuple[list[events.EmittedEvent], bool]:
-    """Applies a journal record, which decodes to `entry`. Returns the events that it causes, and whether its
-    own event counts: it is neither rejected nor a repeat."""
+    """Applies a journal record that decodes to `entry`. Returns the emitted events, and whether the record's
+    own event was accepted, that is, neither rejected nor a duplicate."""
     sources = projection.history.sources.copy()
     emitted = [event for event, _ in projection.apply(offset, data, entry)]
     is_new = entry is not None and (entry.source is None or projection.history.sources != sources)
@@ -56,13 +56,13 @@ def apply_entry(
 
 
 def differences(one: Results, other: Results) -> list[str]:
-    """Names all that has come out differently. The revisions on the way there do not count."""
+    """Returns the names of the figures whose final values differ. Earlier revisions do not count."""
     first, second = _figures(one), _figures(other)
     return [name for name in first | second if first.get(name) != second.get(name)]
 
 
 def _figures(results: Results) -> dict[str, object]:
-    """A credit that was taken back is as good as none, and so is a month without time in service."""
+    """Returns the figures to compare, by name. Withdrawn credits and months out of service are omitted."""
     figures: dict[str, object] = {}
     for name, credit in results.credits.items():
         if credit.total:

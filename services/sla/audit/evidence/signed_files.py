@@ -1,4 +1,4 @@
-"""Reads what a customer has kept: an evidence file, a monthly list, or the statement that carries one."""
+"""Reads a signed file that a customer has kept: evidence, a monthly list, or a statement with that list."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from shared.user_input.text_files import decode_text
 
 
 class SignedFile(Struct, frozen=True):
-    """A file with a good signature of the key with the id `key`. Only evidence has `lines` and `history`."""
+    """A file with a valid signature. `key` is the key's id. Only evidence has `lines` and `history`."""
 
     key: str
     figures: MonthlyList
@@ -33,18 +33,18 @@ class SignedFile(Struct, frozen=True):
 
 
 class _Versions(Struct):
-    """What the last line of an evidence file names beside its event."""
+    """The versions of the rules and of tzdata that the last line of an evidence file names."""
 
     rules: int | None = None
     tzdata: Annotated[str, Meta(pattern=TZDATA_VERSION)] | None = None
 
 
 def read_signed_file(data: bytes, keys: Sequence[Ed25519PublicKey]) -> SignedFile:
-    """Raises BadSignature, and TextUnreadable or OperatorError if the file cannot be read."""
+    """Verifies and parses a signed file. Raises BadSignature, TextUnreadable and OperatorError."""
     text = decode_text(_attached_list(data) if data.startswith(b"%PDF-") else data)
     if not text.lstrip().startswith("{"):
         raise OperatorError("It is not an evidence file, a statement or a signed list.")
-    # An editor's encoding and line ends are no forgery. Only the bytes that pass the check are used.
+    # An editor may change the encoding and line ends, which is not forgery. Only verified bytes are used.
     rows = filter(None, map(bytes.strip, text.encode().splitlines()))
     content, key = verify(b"".join(row + b"\n" for row in rows), keys)
     try:

@@ -1,4 +1,4 @@
-"""What the journal says about an account's targets, cut to the time in which the account had them.
+"""Selects the journal's events about an account's targets, cut to the time in which the account had them.
 
 Lines are only ever added. A backdated subscription brings older entries in, and nothing takes one out.
 """
@@ -37,18 +37,18 @@ _Maintenance = events.MaintenanceAnnounced | events.MaintenanceCancelled
 
 CORRECTED = "Corrected by a person"
 IMPORTED = "Imported from a former monitor"
-"""In the place of a correction's reason, which staff write for one another."""
+"""This text, or `CORRECTED`, replaces a correction's reason, which staff write only for one another."""
 
 
 class _Version(NamedTuple):
-    """The times in service by target, as they were known after an event."""
+    """Each target's times in service, as they were known right after the event `cause`."""
 
     cause: Line
     times: dict[str, Spans]
     bridge_ms: int
     """The longest gap in the measurements that any terms count as down."""
     by_requests: bool = False
-    """Whether any terms of the account measure by requests. No other account learns the vendor's traffic."""
+    """Whether any of the account's terms measure by requests. Only then may it see the vendor's traffic."""
     subscriptions: frozenset[str] = frozenset()
 
 
@@ -58,8 +58,8 @@ def target_lines(
     subscriptions: Sequence[SubscriptionHistory],
     names: Mapping[str, str],
 ) -> list[Line]:
-    """The events about the targets of `subscriptions`, each under its name in `names`. Only the lines of one
-    entry are in order. Raises the errors of `journal`."""
+    """Returns the events about the targets of `subscriptions`, with the targets renamed by `names`. Lines are
+    in order only within one journal entry. Raises the errors of `journal`."""
     versions = list(_times_in_service(own, {one.subscription for one in subscriptions}))
     targets = _Targets(versions, names)
     for line in merge(_read_lines(journal, own), (one.cause for one in versions), key=lambda line: line[:2]):
@@ -72,8 +72,8 @@ def target_lines(
 
 
 def _read_lines(journal: Journal, own: AccountHistory) -> Iterator[Line]:
-    """Every entry of the partition. A rejected or repeated one only advances the clock. Corrections that
-    were held come where they took effect: a file has only a part of their batch."""
+    """Yields every entry of the partition, with rejected and duplicate ones replaced by a clock advance. Held
+    corrections appear where they took effect, because a file has only a part of their batch."""
     recorded_at, watch = 0, ProbeWatch()
     for record in journal.read_partition(own.history.partition):
         if record.offset > own.history.position:
@@ -102,11 +102,11 @@ def _times_in_service(own: AccountHistory, subscriptions: set[str]) -> Iterator[
 
 
 class _Targets:
-    """Collects the lines. Hourly observations are left out until something may depend on them."""
+    """Collects the targets' lines. Hourly observations are left out until a result may depend on them."""
 
     def __init__(self, versions: Iterable[_Version], names: Mapping[str, str]) -> None:
         self._versions = deque([_Version(Line(0, -1, events.ClockAdvanced()), {}, 0), *versions])
-        """The current version and all later ones. An entry is visible within the times of any of them."""
+        """The current and later versions of the times in service. An entry within any of them is shown."""
         self._names = names
         self._by_requests = any(one.by_requests for one in self._versions)
         self._visible = self._merge_versions()
@@ -115,20 +115,20 @@ class _Targets:
         self._lines: list[Line] = []
         self._through: dict[tuple[str, type[Line]], int] = {}
         self._unwritten: dict[tuple[str, type[Line]], Line] = {}
-        """The entry that has last extended `_through`."""
+        """For each target, the entry that last extended `_through`, until its observation is written."""
         edges = {
             at for one in self._versions for spans in one.times.values() for span in spans for at in span
         }
         self._turns = sorted({*edges, NEVER})
-        """The instants at which an outage may end once they are observed."""
+        """The instants at which an outage may end, once the observations reach them."""
         self._is_needed = False
-        """Whether an unwritten observation has passed one of them, or prolongs an outage."""
+        """Whether an unwritten observation has passed an instant in `_turns`, or prolongs an outage."""
         self._announced: set[tuple[str, str]] = set()
-        """Maintenance whose last announcement is visible."""
+        """The target name and id of each maintenance whose last announcement is shown in the file."""
         self._excluded: dict[tuple[str, str, tuple[int, int]], events.DowntimeExcluded | None] = {}
         """By target, id and version, the exclusion that is in force in a file of that version."""
         self._shown_since: dict[tuple[str, str, str], tuple[int, ...]] = {}
-        """When each maintenance and exclusion first came into a file, which is the order of their numbers."""
+        """When each maintenance and exclusion first came into a file. They are numbered in this order."""
 
     def add(self, line: Line) -> None:
         event, public = line.event, list[events.Event]()
@@ -162,7 +162,7 @@ class _Targets:
                 insort(self._turns, getattr(event, name))
 
     def write_observations(self) -> None:
-        """Writes how far the targets have been observed."""
+        """Adds lines for the unwritten observations, which say up to when each target was observed."""
         together: dict[tuple[type[Line], int, int, int], list[str]] = {}
         for (target, kind), line in self._unwritten.items():
             key = kind, line.recorded_at, line.offset, self._through[target, kind]
@@ -203,7 +203,7 @@ class _Targets:
         in_service = bool(clip(self._versions[0].times.get(target, []), at, at + 1))
         self._states[target].report(at, event.state, isinstance(line, StatedLine), in_service)
         if clip(self._visible[target], at, at + 1):
-            # The file names monitors that alone saw an outage, but no checks: those tell of our servers.
+            # Name the monitors that alone saw an outage, but no checks: those describe the vendor's servers.
             votes = event.because if find_lone_monitors(event.because) else ()
             because = tuple(dict.fromkeys(replace(vote, check=MONITOR_CHECK) for vote in votes))
             yield replace(event, target=self._names[target], because=because)
@@ -211,10 +211,10 @@ class _Targets:
             self._observe(line, target, at)
 
     def _write_edges(self, line: Line) -> None:
-        """Edge states depend only on what was known at the entry, so no later event moves one."""
+        """Adds the missing edge states. They use only what was known at `line`, so later events move none."""
         times = {target: spans for target, spans in self._versions[0].times.items() if spans}
         known = [(self._states[target].timeline.known_until, spans[0][0]) for target, spans in times.items()]
-        # Silence can only prolong an outage, and there is none until something is known of a time in service.
+        # Missing results can only prolong an outage, and none exists until a time in service has some data.
         now = max((max(until, line.recorded_at) for until, start in known if until >= start), default=-NEVER)
         for target, spans in times.items():
             for at, state, is_stated in self._states[target].missing(spans, now, self._versions[0].bridge_ms):
@@ -224,7 +224,7 @@ class _Targets:
         self._next_start = min(starts, default=NEVER)
 
     def _correct(self, event: events.DowntimeCorrected) -> Iterator[events.Event]:
-        """Each version adds pieces for the time that no earlier one has shown."""
+        """Yields the anonymised correction, cut to the times in service. Each piece is yielded only once."""
         add_correction(self._states[event.target].timeline, event)
         reason = IMPORTED if event.imported else CORRECTED
         public = replace(event, target=self._names[event.target], reason=reason, author="", batch=None)
@@ -236,12 +236,12 @@ class _Targets:
                 hidden = cut_out(hidden, since, until)
 
     def _count(self, event: events.RequestsCounted) -> Iterator[events.Event]:
-        """A count stays whole: its numbers are those of the whole interval, and pieces would round anew."""
+        """Yields the count if the account may see it. It is never cut: pieces would round differently."""
         if self._by_requests and clip(self._visible[event.target], event.since, event.until):
             yield replace(event, target=self._names[event.target])
 
     def _maintain(self, line: Line, event: _Maintenance) -> Iterator[events.Event]:
-        """A visible announcement is shown with whatever cancels or replaces it."""
+        """Yields an announcement that overlaps a time in service, and its cancellation or replacement."""
         key = self._names[event.target], event.maintenance
         was_visible = key in self._announced
         if isinstance(event, events.MaintenanceAnnounced):
@@ -254,8 +254,9 @@ class _Targets:
             yield replace(event, target=key[0])
 
     def _exclude(self, line: Line, event: ExclusionEvent) -> Iterator[events.Event]:
-        """Yields what the event changes for the account, so a replacement for others is a withdrawal. Where
-        a later version shows more, such as a new subscription, a second line replaces the first."""
+        """Yields the exclusion as it affects this account: a replacement that is only for others becomes a
+        withdrawal. If a later version shows more, such as a new subscription, a second line replaces the
+        first."""
         target, new, is_written = self._names[event.target], None, False
         for version in self._versions:
             key = target, event.exclusion, version.cause[:2]

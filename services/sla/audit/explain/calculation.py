@@ -29,7 +29,7 @@ class UnknownRule(OperatorError):
 
 
 class CalculationStep(Struct, frozen=True):
-    """One line of the sum. `exact` is its amount as a fraction of the currency unit, like "240/73"."""
+    """One line of a credit's calculation. `exact` is its amount as a fraction, like "240/73" for CHF 3.29."""
 
     what: str
     how: str
@@ -75,8 +75,8 @@ def calculation_steps(credit: Credit) -> tuple[CalculationStep, ...]:
 
 
 def _started_day(credit: Credit, number: int, day: dict[str, Any]) -> CalculationStep:
-    """Returns the step for 24 hours of downtime. In an outage they earn the daily rate of the date on which
-    they begin, in a month that of its first date."""
+    """Returns the step for one started 24 hours of downtime. An outage credit uses the daily rate of the date
+    on which those hours begin, and a monthly credit the rate of the month's first date."""
     date = f"begun on {day['date']}" if credit.cause == "outage" else f"at the rate of {day['date']}"
     return CalculationStep(f"24 hours no. {number}, {date}", _describe_rate(credit, day), str(_rate(day)))
 
@@ -135,7 +135,7 @@ def earned_amount(credit: Credit) -> str:
 
 
 def describe_limit(credit: Credit) -> str:
-    """How the minimum or a cap has lowered a credit; empty where neither has."""
+    """Returns a sentence on how the minimum or a cap has lowered a credit, or "" if neither has."""
     currency, earned = credit.currency, f"It earns {credit.currency} {earned_amount(credit)}"
     if minimum := credit.calculation.get("minimum"):
         return f"{earned}, which is not above the minimum of {currency} {minimum}."
@@ -153,7 +153,7 @@ def describe_limit(credit: Credit) -> str:
 
 
 def word_rate(day: dict[str, Any], word: Callable[[str, int, bool], str]) -> str:
-    """Writes a daily rate so that it can be multiplied. `word` writes one part of the rate, given the part's
+    """Formats a daily rate as one factor of a product. `word` formats each part of the rate, given the part's
     amount, its number of days, and whether it is usage."""
     fixed = word(day["price"], day["term_days"], False)
     if "usage" not in day:

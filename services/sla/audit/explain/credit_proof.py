@@ -37,9 +37,9 @@ from shared.topics import REJECTED
 def prove_credit(
     settings: KafkaSettings, credit: str, full_replay: bool, report: Callable[[str], None]
 ) -> Explanation:
-    """Explains the credit with this id. Where a long replay begins that was not asked for, `report` is told.
+    """Explains the credit with this id. Passes a notice to `report` if it must fall back to a long replay.
 
-    Raises UnknownCredit, CreditNotInJournal, JournalCorrupted, and like `read_topic`.
+    Raises UnknownCredit, CreditNotInJournal, JournalCorrupted, and the errors of `read_topic`.
     """
     notes = []
     if not full_replay:
@@ -66,12 +66,13 @@ def explain_divergence(
     settings: KafkaSettings, revisions: Sequence[CreditRevision], replay: ReplayedCredit
 ) -> Explanation | None:
     """Explains a credit by the present rules, if its revisions differ from `replay` only because an earlier
-    release ran on a newer Python. Raises CreditNotInJournal if those rules do not grant it."""
+    release ran on a newer Python; else returns None. Raises CreditNotInJournal if the rules do not grant
+    it."""
     last, published = revisions[-1].credit, [one.data for one in revisions]
     if replay.revisions == published:
         return None
     found = None
-    with suppress(PermissionMissing):  # for sla.rejected
+    with suppress(PermissionMissing):  # this Kafka user may not be allowed to read sla.rejected
         found = find_divergence(
             KafkaJournal(settings), last.journal.partition, read_topic(settings, REJECTED)
         )
@@ -107,8 +108,8 @@ def explain_divergence(
 
 
 def explain_from_checkpoints(settings: KafkaSettings, credit: str, account: str | None = None) -> Explanation:
-    """Explains a credit that a replay from checkpoints agrees with. Raises CheckpointUnusable for any other,
-    and like `read_topic`."""
+    """Explains a credit by a replay from checkpoints. Raises CheckpointUnusable if that replay does not
+    confirm the credit, and the errors of `read_topic`."""
     try:
         return explain_present(settings, *replay_from_checkpoints(settings, credit, account))
     except PermissionMissing as error:

@@ -60,7 +60,7 @@ OVER_LIMIT = "up to the limit: the downtime beyond it counts"
 
 
 class CreditNotInJournal(OperatorError):
-    """The journal does not cause a credit that is on the topic."""
+    """A credit was published on Kafka, but replaying the journal does not grant it."""
 
 
 class TargetPeriod(Struct, frozen=True):
@@ -74,8 +74,8 @@ class TargetPeriod(Struct, frozen=True):
 
 
 class StatedTime(Struct, frozen=True):
-    """Time of a target whose state no probe has decided: a person has `corrected` it, or it is `imported`
-    from a former monitor."""
+    """A time in which a target's state did not come from probes: a person has `corrected` it, or it was
+    `imported` from a former monitor."""
 
     target: str
     starts_at: Instant
@@ -94,27 +94,27 @@ class MaintenanceLine(Struct, frozen=True):
 
 
 class Explanation(Struct, frozen=True):
-    """Everything about one credit."""
+    """Everything that explains one credit: the promise, what happened, the calculation and the proof."""
 
     credit: Credit
-    """Its last revision, with the calculation that history gives now."""
+    """The credit's last revision, with its calculation redone from the present history."""
     zone: str
     promise: Promise
     starts_at: Instant
     ends_at: Instant
-    """Of the outage, or of the period's part in the service window; of a ticket, its deadline."""
+    """The end of the outage, or of the period's time in service. For a ticket, the deadline."""
     down_ms: int
     is_ongoing: bool
     """Whether the outage had not ended yet when the credit was granted."""
     counted_ms: int
     """The part of `down_ms` that this credit is for."""
     figures: MonthFigures | None
-    """Those of the period; None for an outage or a ticket."""
+    """The uptime figures of the credit's period. None for an outage or a ticket."""
     target_periods: tuple[TargetPeriod, ...]
     corrections: tuple[events.DowntimeCorrected, ...]
     maintenance: tuple[MaintenanceLine, ...]
     terms: Terms
-    """Those that decided about the credit."""
+    """The terms under which the credit was calculated."""
     terms_used: dict[str, str]
     steps: tuple[CalculationStep, ...]
     revisions: tuple[RevisionLine, ...]
@@ -124,38 +124,39 @@ class Explanation(Struct, frozen=True):
     changes: tuple[JournalledEvent, ...]
     """The changes of state at which downtime began or ended, with the probe results that caused them."""
     checkpoints: tuple[int, ...] = ()
-    """The offsets at which the replay went on from a checkpoint, whose state it took on trust."""
+    """The offsets at which the replay started from a checkpoint, whose state it did not verify."""
     replay_notes: tuple[str, ...] = ()
-    """Why no checkpoint was used, and what the replay found out about them; sentences for people."""
+    """Sentences for people on why no checkpoint was used, and on whether the checkpoints were correct."""
     measured_ms: int = 0
-    """The time of the period that its uptime is a share of."""
+    """The time against which the period's uptime percentage is calculated."""
     forgiven_ms: int = 0
-    """Downtime that is not in `down_ms`, because of the terms' minimum or step of an outage."""
+    """Downtime left out of `down_ms`, because the terms ignore short outages or round outages down."""
     stated_times: tuple[StatedTime, ...] = ()
-    """Where the `corrections` apply."""
+    """The times in which a correction, not the probes, decides a target's state."""
     late_facts: tuple[LateFact, ...] = ()
-    """Those that changed the credit or its downtime, up to its last revision."""
+    """The late facts that changed the credit or its downtime, up to its last revision."""
     fee: tuple[FeeLine, ...] = ()
     cap: CapDetails | None = None
     ticket: TicketLateness | None = None
     requests: tuple[RequestSum, ...] = ()
     idle_ms: int = 0
-    """The time out of service that counts as up."""
+    """The part of the period in which the subscription was not in service, if the terms count it as up."""
     standing_ms: int = 0
-    """The time in standing maintenance windows."""
+    """The time in the recurring maintenance windows of the terms."""
     over_limit_ms: int = 0
-    """The downtime in maintenance that counts because the limit was used up."""
+    """The downtime during maintenance that counts because the terms' maintenance limit was used up."""
     as_granted: dict[str, Any] = {}
-    """The values in the last revision's calculation that history has changed since, for the same amount."""
+    """The original values of the calculation's fields that have changed since without changing the amount."""
     newer_python: str = ""
-    """What differs, and how to go on, if an earlier release published other revisions on a newer Python."""
+    """If an earlier release published other revisions on a newer Python, the differences and what to do."""
     exclusions: tuple[ExcludedDowntime, ...] = ()
     exclusion_ms: int = 0
     """The time from `starts_at` to `ends_at` that does not count because of the `exclusions`."""
     target: str | None = None
-    """The target that decides, where each is judged alone. Figures, outages and evidence are then its own."""
+    """The worst target, if targets are judged separately. The figures, outages and evidence then cover only
+    this target."""
     claim_from: date | None = None
-    """The date on which the last outage ended, where the time for a period's claim runs from that date."""
+    """The date on which the last outage ended, if the deadline to claim the credit runs from that date."""
 
 
 def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) -> Explanation:
@@ -177,7 +178,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
     of_all_targets, (target, claim_from) = view, judge_period(view, credit.period)
     if credit.cause == "response":
         ticket, version = find_lateness(history, credit)
-        start = end = shown_from = shown_until = int(ticket.due_at)  # so no target has a part in it
+        start = end = shown_from = shown_until = int(ticket.due_at)  # an empty span, so no target is shown
         down_ms, is_ongoing, figures = 0, False, None
     elif (dates := period_dates(credit.period)) is None:
         start, end, down_ms, outage = _find_outage(view, credit, revisions)
@@ -198,8 +199,8 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
             idle_ms = idle_time(view, dates[0], uptime)[1] if figures.window_ms else 0
         if figures.met is not None:
             forgiven_ms = _downtime(availability_between(view, start, end)) - down_ms
-    terms = replace(version.terms, plans={})  # what other customers were promised is not this one's business
-    # A correction that has shortened an outage only touches it.
+    terms = replace(version.terms, plans={})  # hide the plans promised to other customers
+    # A correction that has shortened an outage is adjacent to it, so a margin of 1 ms is needed to find it.
     corrections = tuple(_corrections(view, replay, start, end, margin=1 if figures is None else 0))
     exclusions = tuple(find_excluded(view, start, end))
     whole = [start, end]
@@ -260,7 +261,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
 
 
 def _gives_deadline(day: date | None, terms: Terms, credit: Credit) -> bool:
-    """Whether the credit's deadline runs from `day`. A credit can have kept a later one from before."""
+    """Whether the credit's claim deadline runs from `day`. It may have kept a later deadline instead."""
     claim, stated = terms.credits.claim, credit.calculation.get("claim", {})
     return bool(day and claim and credit.total and str(claim.deadline(day)) == stated.get("until"))
 
@@ -284,7 +285,7 @@ def _downtime(spans: list[Span], states: Sequence[int] = DOWN_STATES) -> int:
 def _find_outage(
     view: SubscriptionView, credit: Credit, revisions: Sequence[CreditRevision]
 ) -> tuple[int, int, int, Outage | None]:
-    """Returns the outage's start and end, its downtime (ms), and what history has of it now.
+    """Returns the outage's start, end and downtime (ms), and the `Outage` if the history still has it.
 
     The first three are taken from the last calculation that granted something, because an outage that was
     removed by a correction is no longer in the history.
@@ -336,7 +337,7 @@ def _last_evidence(
     }
     votes, before = tuple[events.Evidence, ...](), None
     for _, change in sorted(changes.items()):
-        # A change that takes an ending back repeats the state without its votes.
+        # A change that withdraws the end of a state repeats that state without its votes.
         if change.state == _STATE[state] and (change.because or change.state != before):
             votes = change.because
         before = change.state
@@ -386,8 +387,8 @@ def _corrections(
 def _stated_times(
     view: SubscriptionView, replay: ReplayedCredit, start: int, end: int
 ) -> Iterator[StatedTime]:
-    """Yields who has the last word on which time: the corrections alone decide that, with "up" for an import.
-    They are taken from the timeline, which may know later ones than the events that were read."""
+    """Yields the times in which a correction or an import decides a target's state. The corrections come from
+    the timeline, which may have later ones than the events that were read. Here "up" marks an import."""
     for target in _targets(view, start, end):
         imported = {
             (one.event.at, one.event.starts_at, one.event.ends_at)

@@ -1,4 +1,4 @@
-"""Derives the sums that a calculation only states: the fee, the fee of its cap, and the used part of that."""
+"""Breaks down the amounts that a calculation only states: the fee, the cap's fee, and the cap's used part."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _DAY = timedelta(days=1)
 
 
 class FeeLine(Struct, frozen=True):
-    """The fee from `first` to `last`: `price` / `months` x `days` / `of_days`, which is `exact`."""
+    """The fee for the dates from `first` to `last`: `exact` = `price` / `months` x `days` / `of_days`."""
 
     first: date
     last: date
@@ -32,7 +32,7 @@ class FeeLine(Struct, frozen=True):
     days: int
     of_days: int
     billed_from: date | None
-    """The start of the billing period that has `of_days`; None where those are the calendar month's."""
+    """The start of the billing period that `of_days` counts. None if it counts a calendar month."""
     exact: str
     is_usage: bool = False
     """Whether `price` is a month's usage fee, and `of_days` are that month's days in service."""
@@ -55,14 +55,14 @@ class CapDetails(Struct, frozen=True):
 
 
 def derive_fee(view: SubscriptionView, credit: Credit) -> tuple[FeeLine, ...]:
-    """The fee that a credit is a percentage of; empty for any other credit."""
+    """Returns the parts of the fee that a credit is a percentage of. Empty for any other kind of credit."""
     month = month_of_period(credit.period, view.zone)
     first, end = period_dates(credit.period) or (month, next_month(month))
     return tuple(_fee_lines(view, credit.calculation, first, end))
 
 
 def derive_cap(view: SubscriptionView, credit: Credit) -> CapDetails | None:
-    """The cap that has lowered a credit, if one has."""
+    """Returns the details of the cap that has lowered a credit, or None if no cap has."""
     cap, own, subscription = credit.calculation.get("cap"), key_of(view, credit.credit), view.subscription
     if cap is None or own is None:
         return None

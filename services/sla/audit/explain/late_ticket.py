@@ -13,25 +13,25 @@ from shared.terms.versions import TermsVersion
 
 
 class TicketLateness(Struct, frozen=True):
-    """A ticket's deadline, and how late its first response counts."""
+    """A ticket's first-response deadline, and by how much the response was late."""
 
     ticket: str
     received_at: Instant
     due_at: Instant
     around_the_clock: bool
-    """False where only support hours count."""
+    """Whether all hours count towards the delay, rather than only support hours."""
     endings: dict[str, Instant]
-    """When it was "answered", "closed" and "withdrawn", as far as it was."""
+    """When the ticket was "answered", "closed" and "withdrawn". Only those that happened are present."""
     is_missed: bool
     late_by_ms: int
     late_until: str | None
-    """None where the ticket earns no credit any more."""
+    """The end of the delay that earns the credit. None if the ticket no longer earns a credit."""
     repeated: list[str]
-    """The tickets that earn a credit for repeated misses together."""
+    """The missed tickets that together earn the credit, if the terms pay only after repeated misses."""
 
 
 def find_lateness(history: History, credit: Credit) -> tuple[TicketLateness, TermsVersion]:
-    """The ticket of a late credit, and the terms under which it was recorded."""
+    """Returns the ticket behind a credit for a late response, and the terms under which it was recorded."""
     name = credit.credit.removeprefix(f"{credit.subscription}/response/")
     ticket, late = (
         history.tickets[name],

@@ -1,4 +1,4 @@
-"""How each location saw the targets of an outage while it lasted, coarse enough for a picture."""
+"""Summarises each location's probe results during an outage, coarsely enough for a chart."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from shared.settings import KafkaSettings
 from shared.topics import PROBE_RESULTS
 
 _STEPS = 400
-"""Into how many steps the time is divided."""
+"""The most steps into which a chart's time is divided."""
 _LONGEST = 14 * DAY
-"""How much of an outage is read (ms)."""
+"""The longest stretch of an outage for which probe results are read (ms)."""
 
 
 class LocationSpan(Struct, frozen=True):
-    """From one instant to another most results of a location had this `outcome`: up, down or unknown."""
+    """A span in which most results of a location had this `outcome`: up, down or unknown."""
 
     starts_at: Instant
     ends_at: Instant
@@ -32,7 +32,7 @@ class LocationSpan(Struct, frozen=True):
 
 
 class LocationResults(Struct, frozen=True):
-    """What a location saw of a target. Nothing is known between the spans."""
+    """One location's results for a target, as spans. Nothing is known about the time between the spans."""
 
     target: str
     location: str
@@ -42,8 +42,8 @@ class LocationResults(Struct, frozen=True):
 def find_location_results(
     settings: KafkaSettings, found: Explanation, reader: OffsetLookup
 ) -> tuple[LocationResults, ...]:
-    """Reads how each location saw the outage that `found` explains, by the checks that failed. Returns
-    nothing for a month, nor where Kafka no longer has the probe results."""
+    """Reads each location's results for the checks that failed in the outage that `found` explains. Returns
+    nothing for a period's credit, or if Kafka no longer has the probe results."""
     origins = [origin for change in found.changes if (origin := probe_origin(change)) is not None]
     if found.figures is not None or not origins:
         return ()
@@ -68,8 +68,8 @@ def find_location_results(
 def _read_results(
     settings: KafkaSettings, last_offsets: dict[int, int], since: int, until: int, reader: OffsetLookup
 ) -> Iterator[ProbeResult]:
-    """Yields the results from `since` until `until` (ms). Some may have been recorded much later, so each
-    partition is read at least up to its last offset that matters."""
+    """Yields the probe results from `since` until `until` (ms). Some may have been recorded much later, so
+    each partition is read at least up to its offset in `last_offsets`."""
     starts = offsets_since(settings, PROBE_RESULTS, since - MAX_CLOCK_AHEAD, reader)
     for partition in last_offsets.keys() & starts.keys():
         for record in read_partition(settings, PROBE_RESULTS, partition, starts[partition]):
@@ -80,8 +80,8 @@ def _read_results(
 
 
 def _join_slots(slots: dict[int, set[str]], since: int, until: int) -> Iterator[LocationSpan]:
-    """Divides the time into steps, and yields those with the same outcome as one span. A slot lasts until the
-    next one."""
+    """Divides the time into steps, and merges adjacent steps with the same outcome into one span. A slot's
+    outcome lasts until the next slot."""
     step = max(-(-(until - since) // _STEPS), MINUTE)
     interval = min((later - slot for slot, later in pairwise(sorted(slots))), default=step)
     steps: defaultdict[int, list[str]] = defaultdict(list)

@@ -1,5 +1,5 @@
 """Explains a credit with its present figures. A correction that leaves the amount alone causes no revision,
-so the replay that proves a credit can end before it."""
+so the replay that proves a credit can end before that correction."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ from shared.settings import KafkaSettings
 def explain_present(
     settings: KafkaSettings, revisions: Sequence[CreditRevision], replay: ReplayedCredit
 ) -> Explanation:
-    """Like `explain_credit`, but reads the journal to its end, and changes `replay` on the way. The proof and
-    the late facts stay those of the last revision. Also raises CheckpointUnusable, and like `read_topic`."""
+    """Explains a credit with the figures at the journal's end, but the proof and late facts of its last
+    revision. Changes `replay`. Raises like `explain_credit` and `read_topic`, and CheckpointUnusable."""
     proved, last = explain_credit(revisions, replay), revisions[-1].credit
     if proved.replay_agrees is False:
         return proved

@@ -22,7 +22,7 @@ from shared.settings import KafkaSettings
 from shared.topics import PROBE_RESULTS, Topic
 
 MAX_CHANGES = 12
-"""For how many changes of state probe results are read; a month may have hundreds."""
+"""The most state changes for which probe results are read. A month may have hundreds."""
 MAX_FAILURES = 6
 
 
@@ -59,7 +59,7 @@ class ArchivedRecords(Protocol):
 
 
 ReadArchive = Callable[[Topic, int, int], ArchivedRecords | None]
-"""Reads a partition of a topic from the day of an instant (ms) on; None if it is not archived."""
+"""A function that reads an archived (topic, partition) from the day of an instant (ms). None if absent."""
 
 
 def find_evidence(
@@ -85,8 +85,8 @@ def find_evidence(
 
 
 def probe_origin(change: JournalledEvent) -> Origin | None:
-    """Returns the probe result that caused a change; None if a person or another program published the
-    change."""
+    """Returns the position of the probe result that caused a change. None if a person or another program
+    published the change."""
     origin = parse_origin(change.origin) if change.origin else None
     return origin if origin is not None and origin.stream == PROBE_RESULTS.name else None
 
@@ -101,8 +101,8 @@ def _slots(change: JournalledEvent) -> tuple[str, int, int]:
 def _read_results(
     ranges: RangeReader, read_archive: ReadArchive | None, change: JournalledEvent, reader: OffsetLookup
 ) -> list[ProbeResult]:
-    """Returns every result in the slots that confirmed `change`, in the order in which they were recorded, up
-    to the one that decided it."""
+    """Returns the results of the slots that confirmed `change`, in the order in which they were recorded, up
+    to the deciding result."""
     if (origin := probe_origin(change)) is None:
         return []
     target, first, last = _slots(change)
@@ -141,7 +141,7 @@ def _read_values(
                 yield one.value or b""
             return
     start = offsets_since(ranges.settings, PROBE_RESULTS, since_ms, reader).get(partition)
-    # None also where another producer's origin names a partition that does not exist.
+    # `start` is also None if another producer's origin names a partition that does not exist.
     if start is None or start > last_offset:
         return
     end = min(last_offset + 1, ranges.ends(PROBE_RESULTS)[PROBE_RESULTS][partition])
