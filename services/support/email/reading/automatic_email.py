@@ -91,8 +91,8 @@ def is_reply_unwanted(headers: Headers) -> bool:
 
 
 def _word(headers: Headers, name: str, default: str = "") -> str:
-    """The header's value up to the first semicolon, in lower case, or `default` if the header is missing."""
+    """The header's value in lower case, without parameters or comment, or `default` if it is missing."""
     value = headers.first(name)
     if value is None:
         return default
-    return value.partition(";")[0].strip().lower() or ("yes" if default else "")
+    return value.partition(";")[0].partition("(")[0].strip().lower() or ("yes" if default else "")
