@@ -31,6 +31,7 @@ def list_questions() -> list[str]:
         *(f"support /tickets/{row['ticket']}" for row in SUPPORT.get_all("/tickets")),
         *("support /contacts", "support /quarantine", "support /rejections", "status /terms"),
         *("support /profile", "support /staff", "status /signing-keys", "status /subscribers"),
+        *("support /accounts/demo/domains", "support /signatures/olga", "support /notifications/opt-outs"),
         *(f"status /incidents/{row['incident']}" for row in incidents),
         *(f"status /maintenance/{row['maintenance']}" for row in STATUS.get("/maintenance")),
     ]

@@ -35,11 +35,13 @@ def live_through_story(garant: Garant, folder: Path) -> None:
     _sell_by_usage(garant, month)
     _publish_terms(garant, folder, month)
     _write_to_support(garant, folder)
+    _organise_support(month)
     _tell_the_public(garant)
     _close_incidents(garant, folder)
     _import_subscribers(garant, folder)
     _publish_what_is_rejected(garant, folder)
     _set_up_company(garant, folder)
+    _let_people_leave(garant)
     garant("customer", "emails", "--statements", "on", "--credits", "on")
     garant("demo", "break")
     garant("demo", "mend")
@@ -57,6 +59,8 @@ def _settle_batch(garant: Garant) -> None:
     garant("seller", "issuer", "other")
     garant("credit", "batch", "make", "--key", "b-1")
     (batch,) = BILLING.get_all("/credit-batches")
+    options = {"format": "xero", "notation": "dmy", "account_code": "200", "taxes": {"CH": "VAT 8.1%"}}
+    BILLING.request("POST", f"/credit-batches/{batch['batch']}/downloads", options)
     garant("credit", "batch", "settle", batch["batch"])
     garant("seller", "issuer", "garant")
 
@@ -100,7 +104,8 @@ def _decide_credits(garant: Garant, month: date) -> None:
     )
     paid, deducted = (_largest_credit(one) for one in ("gartenbau-zingg", "studio-bernasconi"))
     garant("credit", "settle", paid["credit"], paid["open"], "--key", "s-1", "--reason", "Paid by bank")
-    garant("credit", "settle", deducted["credit"], "5.00", "--key", "s-2", "--document", "ERP-4711")
+    document = ("--document", "ERP-4711", "--document-date", str(month))
+    garant("credit", "settle", deducted["credit"], "5.00", "--key", "s-2", *document)
 
 
 def _wait_for_revision(revision: int) -> None:
@@ -171,7 +176,15 @@ def _write_to_support(garant: Garant, folder: Path) -> None:
     trace = folder / "trace.txt"
     trace.write_text("Seite 3: Überlauf\n")
     garant("ticket", "note", ticket, "It is the page break.", "--attach", str(trace))
-    garant("ticket", "log", ticket, "25")
+    garant("ticket", "log", ticket, "25", "--description", "Traced the export")
+
+
+def _organise_support(month: date) -> None:
+    """The reminder is due in ten years, so that it still waits in the tests."""
+    (ticket,) = SUPPORT.get("/tickets", account="demo")
+    SUPPORT.post(f"/tickets/{ticket['ticket']}/reminder", {"at": f"{add_months(month, 120)}T08:00:00Z"})
+    SUPPORT.post("/accounts/demo/domains", {"domain": "branch.demo.example"})
+    SUPPORT.put("/signatures/olga", {"text": "Olga\nSeeblick support"})
 
 
 def _tell_the_public(garant: Garant) -> None:
@@ -206,6 +219,15 @@ def _set_up_company(garant: Garant, folder: Path) -> None:
     garant("staff", "invite", "rita@vendor.example", "--role", "billing", "--name", "Rita")
     garant("location", "add", "own-monitor", "--monitor", "json", "--not-trusted", "--silent-after", "0")
     garant("evidence", "huber-metallbau", "--output", str(folder / "evidence.jsonl"))  # makes the signing key
+
+
+def _let_people_leave(garant: Garant) -> None:
+    """A contact and a staff member each opt out of some emails, and another contact is erased."""
+    contact = ("--account", "demo", "--address")
+    garant("contact", "put", "quiet", *contact, "quiet@demo.example", "--no-incident-emails")
+    garant("contact", "put", "gone", *contact, "gone@demo.example")
+    garant("contact", "erase", "gone")
+    SUPPORT.put("/ticket-emails", {"address": "rita@vendor.example", "is_on": False})
 
 
 def _publish_what_is_rejected(garant: Garant, folder: Path) -> None:
