@@ -27,27 +27,27 @@ from shared.web.api_document import describe_errors
 from shared.web.limits import limit_bodies
 
 Check = Callable[[], list[str]]
-"""Returns what is wrong; an empty list means that all is well."""
+"""A health check. It returns a list of problems, which is empty if all is well."""
 IdempotencyKey = Annotated[str | None, Header(alias="Idempotency-Key", min_length=1, max_length=200)]
 """A request that is repeated with the same key is carried out once."""
 Author = Annotated[str | None, Header(alias="Garant-Author", min_length=1, max_length=200)]
-"""The staff id of the person who sends a request; None for a program. It is stored beside what was done, in a
-column `author`."""
+"""The staff id of the person who sends a request, or None for a program. The rows that the request inserts
+store this id in their `author` column."""
 Text = Annotated[str, StringConstraints(max_length=1_000, pattern=r"^[^\x00]*$")]
-"""Without the character 0, which PostgreSQL cannot store."""
+"""A string of at most 1,000 characters without NUL, which PostgreSQL cannot store."""
 AnyId = Annotated[Text, StringConstraints(min_length=1)]
 """An id in a path, a query or a body."""
 ShortText = Annotated[Text, StringConstraints(max_length=200)]
-"""For a column of 200 characters. `name: Text = Field(max_length=200)` would not do: the limit of the type
-overrides that of the field."""
+"""A string for a column of 200 characters. `name: Text = Field(max_length=200)` would not work, because the
+type's limit overrides the field's."""
 
 
 PORTAL_PREFIX = "/portal"
 
 
 def new_api(title: str) -> FastAPI:
-    """An API without routes. Its description is at /openapi.json; FastAPI's pages for it are off, because
-    they load scripts from other servers."""
+    """Creates an API without routes. Its OpenAPI document is at /openapi.json. FastAPI's documentation pages
+    are turned off, because they load scripts from other servers."""
     api = FastAPI(title=title, version="1", docs_url=None, redoc_url=None)
     api.add_exception_handler(RequestValidationError, _report_wrong_fields)
     answer_errors(api, {NotFound: 404, Conflict: 409, InvalidRequest: 422, Unavailable: 503})
@@ -56,7 +56,8 @@ def new_api(title: str) -> FastAPI:
 
 
 def _report_wrong_fields(_request: Request, error: Exception) -> Response:
-    """Responds which fields are wrong, and why. Leaves out their values, which may be personal or no JSON."""
+    """Returns a 422 response that says which fields are invalid, and why. It omits their values, which may be
+    personal data or not representable in JSON."""
     wrong = [
         {
             "loc": [_printable(part) for part in one["loc"]],
@@ -69,16 +70,15 @@ def _report_wrong_fields(_request: Request, error: Exception) -> Response:
 
 
 def _printable(part: object) -> object:
-    """Replaces half surrogate pairs, which a message may quote from a request and UTF-8 cannot encode."""
+    """Replaces lone surrogates, which a message may quote from a request and which UTF-8 cannot encode."""
     return part.encode("utf-8", "replace").decode() if isinstance(part, str) else part
 
 
 def guarded(token: Token, value: str) -> list[Any]:
-    """The dependencies of routes that require the header `Authorization: Bearer TOKEN`. `value` is the
-    token."""
+    """Returns the route dependencies that require the header `Authorization: Bearer <value>`."""
     bearer = HTTPBearer(auto_error=False, description=token.setting)
 
-    # A coroutine, because handing it to a thread would take longer than the check.
+    # This is a coroutine, because a switch to a thread would take longer than the check.
     async def allowed(shown: HTTPAuthorizationCredentials | None = Depends(bearer)) -> None:  # noqa: B008
         _check_bearer(token, value, "" if shown is None else shown.credentials)
 
@@ -86,8 +86,8 @@ def guarded(token: Token, value: str) -> list[Any]:
 
 
 def add_portal_routes(api: FastAPI, *routers: APIRouter) -> None:
-    """Adds routes below `/portal`, which the portal's token opens and no other. They must answer only what a
-    customer may see."""
+    """Adds routes below `/portal`, which accept only the portal's token. These routes must return only data
+    that a customer may see."""
     bearer = HTTPBearer(auto_error=False, description=PORTAL_TOKEN.setting, scheme_name="Portal")
 
     def allowed(shown: HTTPAuthorizationCredentials | None = Depends(bearer)) -> None:  # noqa: B008
@@ -98,7 +98,7 @@ def add_portal_routes(api: FastAPI, *routers: APIRouter) -> None:
 
 
 def _check_portal(shown: str) -> None:
-    try:  # each time: on one machine the portal creates the file, perhaps after this service has started
+    try:  # Read the token on every request: on one machine, the portal may create its file after we start.
         value = environment_token(PORTAL_TOKEN)
     except TokenMissing:
         value = ""
@@ -106,8 +106,8 @@ def _check_portal(shown: str) -> None:
 
 
 async def _note_author(author: Author = None) -> None:
-    """Lets the rows that this request inserts have their author (see `garant/client/author.py`). It has to
-    be a coroutine: what a dependency in a thread sets is lost."""
+    """Sets the author of the rows that this request inserts (see `garant/client/author.py`). This must be a
+    coroutine, because a dependency that runs in a thread loses the context variables that it sets."""
     set_author(author)
 
 
@@ -120,8 +120,8 @@ def guard_bodies(
 ) -> None:
     """Checks the token before a request's body is read, and limits bodies (see `limit_bodies`).
 
-    Requests to the paths in `signed` have a signature instead of the token; the value is their largest size
-    in bytes. `larger` has that of other paths, as regular expressions.
+    `signed` lists the paths whose requests carry a signature instead of the token. `larger` lists other
+    paths, as regular expressions. Both map a path to its maximum body size in bytes.
     """
     open_paths = signed or {}
 
@@ -144,7 +144,7 @@ def _check_bearer(token: Token, value: str, shown: str) -> None:
 
 
 def answer_errors(api: FastAPI, statuses: Mapping[type[Exception], int]) -> None:
-    """Makes exceptions whose message is for the caller responses with that message and the status given."""
+    """Makes `api` answer each exception type in `statuses` with that status and the exception's message."""
 
     def respond(status: int) -> Callable[[Request, Exception], JSONResponse]:
         headers = {"Retry-After": "5"} if status == 503 else None

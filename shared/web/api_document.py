@@ -33,7 +33,7 @@ class Problem(BaseModel):
 
 
 def describe_errors(api: FastAPI) -> None:
-    """Adds the errors that each route can return to the API's document."""
+    """Adds the errors that each route can return to the API's OpenAPI document."""
     framework = api.openapi
 
     def document() -> dict[str, Any]:

@@ -12,7 +12,7 @@ _wrapper: Callable[[str, ASGIApp], ASGIApp] | None = None
 
 
 def set_api_wrapper(wrapper: Callable[[str, ASGIApp], ASGIApp]) -> None:
-    """`wrapper` gets a service's name and application when it starts, and returns what is served."""
+    """Registers `wrapper`. It gets each starting service's name and app, and returns the app to serve."""
     global _wrapper
     _wrapper = wrapper
 

@@ -24,11 +24,11 @@ from starlette.concurrency import run_in_threadpool
 from garant.client.batch import BATCH_MOST, GET_BATCH, BatchedResponse
 
 _listing = Lock()
-"""FastAPI changes the filters of warnings while it lists routes, so two APIs of one process take turns."""
+"""Lets only one API of a process list its routes at a time: FastAPI changes the warning filters to do so."""
 
 
 class _Route(NamedTuple):
-    """`dependant` has its parameters, and the dependencies that the batch itself has not passed."""
+    """A GET route. `dependant` holds its parameters and the dependencies that the batch route has not run."""
 
     match: Callable[[str], re.Match[str] | None]
     context: RouteContext
@@ -36,13 +36,14 @@ class _Route(NamedTuple):
 
 
 def batch_routes(api: FastAPI) -> APIRouter:
-    """The route. It reaches the routes of `api` that answer JSON, each with its own dependencies, so that a
-    token opens no more than it does otherwise. Include it first: FastAPI tries routes one by one."""
+    """Returns a router with the batch route, which can call the JSON GET routes of `api`. Each call runs its
+    own dependencies, so a token gains no extra access. Include it first: FastAPI tries routes in order."""
     routes = APIRouter(tags=["batch"])
-    list_routes = cache(partial(_list_routes, api))  # at the first request, when all have been added
+    list_routes = cache(partial(_list_routes, api))  # called at the first request, when all routes exist
 
     async def prepare(batch: Request, address: str, stack: AsyncExitStack) -> Callable[[], Response]:
-        """What is left to do for a request in a thread. A coroutine does its work here."""
+        """Resolves one request's route and parameters, and returns a function that produces the response in a
+        thread. An async route is awaited here instead."""
         raw_path, _, query = address.partition("?")
         path = unquote(raw_path)
         found, route, dependant = _find_route(list_routes(), path)
@@ -67,8 +68,7 @@ def batch_routes(api: FastAPI) -> APIRouter:
         request: Request,
         get: Annotated[list[str], Query(max_length=BATCH_MOST, description="A path with its query")],
     ) -> Response:
-        """The responses to several GET requests, in their order. One that is refused leaves the others
-        alone."""
+        """The responses to several GET requests, in order. A refused request does not affect the others."""
         steps: list[Callable[[], Response] | Exception] = []
         async with AsyncExitStack() as stack:
             for address in get:
@@ -99,7 +99,7 @@ def _list_routes(api: FastAPI) -> list[_Route]:
 
 
 def _find_route(routes: list[_Route], path: str) -> tuple[dict[str, str], RouteContext, Dependant]:
-    """The first route that matches, after the ids in the path."""
+    """Returns the path parameters, context and dependant of the first route that matches. Raises a 404."""
     for route in routes:
         if found := route.match(path):
             return found.groupdict(), route.context, route.dependant
@@ -114,7 +114,7 @@ def _attempt(step: Callable[[], Response] | Exception) -> Response | Exception:
 
 
 def _serialize(route: RouteContext, result: object, response: Response) -> Response:
-    """Gives `response`, on which the route has set its headers, the body that FastAPI would send."""
+    """Serializes `result` as FastAPI would, into `response`, which already has the route's headers."""
     if isinstance(result, Response):
         return result
     value, errors = route.response_field.validate(result)
@@ -131,7 +131,7 @@ def _serialize(route: RouteContext, result: object, response: Response) -> Respo
 
 
 async def _refuse(request: Request, error: Exception) -> Response:
-    """The API's usual response to an error. Raises an error for which it has none."""
+    """Returns the API's usual response to `error`. Re-raises the error if the API has no handler for it."""
     handlers = request.app.exception_handlers
     handler = next((handlers[kind] for kind in type(error).__mro__ if kind in handlers), None)
     if handler is None:

@@ -23,19 +23,19 @@ HEADERS_S = 10.0
 """How long the headers of a request may take, from when the connection was opened or became free again."""
 HEADERS_BYTES = 64 * 1024
 _MAX_CONNECTIONS = 6_000
-"""More than a monitor opens when all of its alerts end at once."""
+"""The cap on open connections. It is more than a monitor opens when all of its alerts end at once."""
 
 MAX_BODY_BYTES = 2_000_000
-"""More than any body that our APIs accept: the longest text of a ticket, with each character escaped."""
+"""The default body limit. It fits the longest text of a ticket, even with every character escaped."""
 BODY_S = 30.0
 """How long a body may take to arrive."""
 _DRAIN_S = 5.0
-"""How long a client that was answered early may go on sending."""
+"""How long a client may keep sending its body after it has received an early response."""
 _CLOSE = (b"connection", b"close")
 
 
 def max_connections() -> int:
-    """Three quarters of the files that this process may open; it needs the others for its own work."""
+    """Returns the connection limit: 3/4 of the open-file limit, at most 6,000. Other work needs the rest."""
     files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     return _MAX_CONNECTIONS if files == resource.RLIM_INFINITY else min(_MAX_CONNECTIONS, files * 3 // 4)
 
@@ -48,7 +48,7 @@ class HttpConnection(HttpToolsProtocol):
     waiting_since: float | None = None
     _timeout: asyncio.TimerHandle | None = None
     _headers_bytes: int | None = None
-    """How much of incomplete headers was received; None between requests and in a body."""
+    """The bytes received while a request's headers are incomplete. None between requests and in a body."""
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
         super().connection_made(transport)
@@ -94,8 +94,8 @@ class HttpConnection(HttpToolsProtocol):
             self._timeout = None
 
     def _make_room(self) -> None:
-        """Closes the tenth of the connections that has waited longest for a request, also those whose client
-        does not read its answer. Who sends a request at once is served, however many others are open."""
+        """Closes the oldest tenth of the connections that wait for a request, even if a response is unread. A
+        client that sends its request promptly is thus served, however many connections are open."""
         connections = cast("set[HttpConnection]", self.connections)
         waiting = [one for one in connections if one.waiting_since is not None]
         waiting.sort(key=lambda one: one.waiting_since or 0.0)
@@ -109,12 +109,12 @@ def limit_bodies(
     max_bytes: Mapping[str, int] = MappingProxyType({}),
     within_s: float = BODY_S,
 ) -> ASGIApp:
-    """Wraps `app`, so that it can read a body only from callers who may send one, and only within the limits.
+    """Wraps `app`, so that it reads request bodies only from authorized callers, and only within limits.
 
-    `check_sender` is called before the first read; it raises an HTTPException (401) for others. A body of
-    more than MAX_BODY_BYTES raises 413, whether its length was announced or not; one that takes longer than
-    `within_s` raises 408. `max_bytes` has other sizes for paths that match a regular expression; a larger
-    body may take longer, too.
+    `check_sender` is called before the first read, and raises a 401 HTTPException for other callers. A body
+    of more than MAX_BODY_BYTES raises 413, whether its length was announced or not. A body that takes longer
+    than `within_s` raises 408. `max_bytes` sets other size limits for paths that match a regular expression.
+    A larger size limit extends the time limit in proportion.
     """
 
     async def application(scope: Scope, receive: Receive, send: Send) -> None:

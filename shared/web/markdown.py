@@ -11,22 +11,22 @@ from markdown_it.rules_inline import StateInline
 from markdown_it.token import Token
 from markupsafe import Markup
 
-# Jinja's urlize also links bare names and email addresses, and takes typographic quotes into the link.
+# Jinja's urlize is not used: it links bare names and emails, and takes typographic quotes into the link.
 _CHARACTER = r"""[^\s<>"`\\()\[\]{}|«»\u2039\u203a\u2018-\u201f…—]"""
 WEB_ADDRESS = re.compile(
     rf"(\bhttps?://\w(?:{_CHARACTER}|\({_CHARACTER}*\)|\[{_CHARACTER}*\])*(?<![.,;:!?'*]))", re.IGNORECASE
 )
-"""Brackets belong to an address only in pairs, and punctuation at its end belongs to the sentence."""
+"""Matches a URL in text. It includes brackets only in pairs, and leaves out trailing punctuation."""
 _AFTER_SCHEME = re.compile(rf"://[^\W_](?:{_CHARACTER}|\({_CHARACTER}*\))*(?<=[^\W_]|\))")
-"""An address up to its last letter, digit or bracket. A `*` or `_` after that may close an emphasis."""
+"""Matches a URL from `://` to its last letter, digit or `)`. A later `*` or `_` may close an emphasis."""
 _MAX_NESTING, _MAX_STEPS, _MAX_HTML_LENGTH = 40, 40_000, 200_000
-"""The budget of one text. Each level of a list nests twice, and a table's cell takes about three steps."""
+"""The limits for rendering one text. A list level nests twice, and a table cell takes about three steps."""
 _TOP_HEADING = 3
-"""The page has the `h1`, and the section around the text has the `h2`."""
+"""The level of a text's highest heading. The page has the `h1`, and the surrounding section the `h2`."""
 
 
 class UnrenderableText(ValueError):
-    """A text cannot be shown whole. `line` is that of a table's row with too many cells, or else 0."""
+    """A text cannot be rendered in full. `line` is the line of a table row with too many cells, or else 0."""
 
     def __init__(self, line: int = 0) -> None:
         super().__init__(
@@ -51,8 +51,8 @@ class _Parser(MarkdownIt):
         self._steps = 0
 
     def _count_step(self, state: StateBlock | StateInline, *_: int) -> bool:
-        """A rule that matches nothing, and stops the parser when the budget is spent. At its own limit of
-        nesting, the parser would drop the rest of the text."""
+        """A parser rule that matches nothing, and raises UnrenderableText when the budget is spent. The
+        parser's own nesting limit would silently drop the rest of the text."""
         self._steps += max(1, state.level // 2)  # nested text is read again at each level
         if state.level > _MAX_NESTING or self._steps + len(state.tokens) > _MAX_STEPS:
             raise UnrenderableText
@@ -67,7 +67,7 @@ class _Parser(MarkdownIt):
 
 
 def _keep_address(state: StateInline, silent: bool) -> bool:
-    """A rule that reads an address as text, so that "/__init__.py" in it does not become emphasis."""
+    """A parser rule that reads a URL as plain text, so that "/__init__.py" does not become emphasis."""
     if address := _AFTER_SCHEME.match(state.src, state.pos, state.posMax):
         state.pending += "" if silent else address[0]
         state.pos = address.end()
@@ -84,10 +84,11 @@ def render_markdown(text: str) -> Markup:
 
 
 def render_whole(text: str) -> Markup:
-    """The text as HTML that runs nothing and fetches nothing. Its highest heading becomes `h3`.
+    """Render Markdown as HTML that runs nothing and fetches nothing. The highest heading becomes `h3`.
 
     Raw HTML stays visible text, and so does a link that is not http, https or mailto. Pictures and web
-    addresses become links, and line breaks stay. Raises UnrenderableText."""
+    addresses become links, and line breaks stay. Raises UnrenderableText.
+    """
     parser = _Parser()
     tokens = parser.parse(text)
     inline = [child for token in tokens for child in token.children or ()]

@@ -20,9 +20,9 @@ from shared.web.retry_after import parse_retry_after
 
 _RENEW_BEFORE_S = 300.0
 _RETRY_S = 30.0
-"""The pause after a failed renewal, while the old token still holds."""
+"""The pause after a failed renewal, while the old token is still valid."""
 _LONGEST_PAUSE_S = 300.0
-"""The limit for Retry-After: without a token there is neither mail nor Kafka."""
+"""The longest Retry-After that is obeyed. It is short, because mail and Kafka stop without a token."""
 _UNSTATED_LIFETIME_S = 600.0
 _TOKEN = re.compile(r"[\x21-\x7e]+")
 
@@ -42,7 +42,7 @@ _ADVICE = {
 
 
 class TokenError(OperatorError):
-    """There is no access token. The message says what to change, and holds no secret."""
+    """No access token could be obtained. The message says what to change, and contains no secret."""
 
 
 class TokenRefused(TokenError):
@@ -69,7 +69,7 @@ class ClientCredentials(_Secret, frozen=True):
 
 
 class RefreshToken(_Secret, frozen=True):
-    """What a person has once allowed an application (RFC 6749 section 6). A public client has no secret."""
+    """A grant that a person once gave an application (RFC 6749 section 6). Public clients have no secret."""
 
     token_url: str
     client_id: str
@@ -92,7 +92,7 @@ Grant = ClientCredentials | RefreshToken | ServiceAccount
 
 
 class AccessToken(_Secret, frozen=True):
-    """A token, when it ends, and when to get the next one: both in seconds since 1970."""
+    """An access token with the times of its expiry and its renewal, both in seconds since 1970."""
 
     value: str
     expires_at: float
@@ -100,7 +100,7 @@ class AccessToken(_Secret, frozen=True):
 
 
 class AccessTokens:
-    """The access token of one grant, renewed before it expires. Any thread may ask; a renewal blocks.
+    """Caches the access token of one grant and renews it before it expires. Thread-safe; a renewal blocks.
 
     `prefix` begins the names of the settings in error messages, like `GARANT_SUPPORT_OAUTH_`. `ca_file` has
     the certificates to trust instead of the usual ones.
@@ -118,16 +118,16 @@ class AccessTokens:
         self.grant, self.prefix = grant, prefix
         self.ca_file, self.timeout_s, self._clock = ca_file, timeout_s, clock
         self.refresh_token = grant.refresh_token if isinstance(grant, RefreshToken) else ""
-        """The newest one: a provider may replace it at each renewal."""
+        """The newest refresh token. A provider may replace it at each renewal."""
         self._lock = threading.Lock()
         self._token: AccessToken | None = None
         self._use_basic = False
         self._paused_until = 0.0
 
     def get(self) -> AccessToken:
-        """A token that has not expired. While renewals fail, it is the old one for as long as that holds.
+        """Return a token that has not expired. If a renewal fails, return the old token while it is valid.
 
-        Raises TokenRefused, TokenUnavailable.
+        Raises TokenRefused or TokenUnavailable if there is no valid token.
         """
         with self._lock:
             old = self._token
@@ -143,19 +143,19 @@ class AccessTokens:
             return self._token
 
     def discard(self, token: AccessToken) -> None:
-        """Note that a server has refused this token: `get` asks for another, unless it has one already."""
+        """Forget a token that a server refused, so that `get` requests a new one. A newer token is kept."""
         with self._lock:
             if self._token is not None and self._token.value == token.value:
                 self._token = None
 
     def request_token(self) -> AccessToken:
-        """Ask the endpoint now. Only `get` calls it; override it to keep `refresh_token` somewhere."""
+        """Request a new token. Only `get` calls this method. Override it to persist `refresh_token`."""
         asked_at, form = self._clock(), self._form()
         if asked_at < self._paused_until:
             raise TokenUnavailable(f"{self._endpoint()} has asked for a pause (Retry-After): try again later")
         status, answer = self._post(form, basic=self._use_basic)
         if "client_secret" in form and (status == 401 or answer.get("error") == "invalid_client"):
-            # A client is registered for a secret in the form or in the header, and nothing says which.
+            # The provider expects the secret either in the form or in the header, and does not say which.
             other_status, other_answer = self._post(form, basic=not self._use_basic)
             if other_status == 200:
                 status, answer, self._use_basic = other_status, other_answer, not self._use_basic
@@ -213,7 +213,7 @@ class AccessTokens:
                 headers={"Accept": "application/json"},
                 timeout=self.timeout_s,
                 verify=self.ca_file or True,
-                allow_redirects=False,  # the secret would follow
+                allow_redirects=False,  # a redirect would pass the secret on
             )
         except requests.exceptions.SSLError:
             raise TokenUnavailable(
@@ -271,7 +271,7 @@ class AccessTokens:
 
 
 def _read_lifetime(stated: object) -> float:
-    """Seconds; some endpoints state them as text, some not at all."""
+    """Return a token's lifetime in seconds, at most a day. Endpoints may send it as text, or omit it."""
     try:
         seconds = float(str(stated))
     except ValueError:

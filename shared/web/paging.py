@@ -1,8 +1,7 @@
-"""Lists that come in pages.
+"""Pagination of lists.
 
-A route takes `limit` and `after`, and returns a plain list, to the end of which new rows are added. Where
-there is more, the header `Link` holds the address of the next page, relative to that of the request (RFC
-8288).
+A route takes `limit` and `after`, and returns a plain list in which new rows come last. If there are more
+rows, the `Link` header holds the URL of the next page, relative to the request's URL (RFC 8288).
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ T = TypeVar("T")
 
 
 class _Page(BaseModel):
-    """The query of a list. An unknown parameter is an error: ignored, it would return the whole list."""
+    """A list's query parameters. An unknown one is an error, as ignoring it would return the whole list."""
 
     model_config = ConfigDict(extra="forbid")
 
@@ -61,8 +60,8 @@ class _PageCutter:
         self._request, self._response = request, response
 
     def __call__(self, rows: Sequence[T], page: _Page, key: Callable[[T], object]) -> Sequence[T]:
-        """Returns the first `page.limit` rows. `key` returns a row's id or number, which the next page comes
-        `after`."""
+        """Returns the first `page.limit` rows. `key` returns a row's id or number, which the link to the next
+        page uses as `after`."""
         if len(rows) > page.limit:
             query = {**self._request.query_params, "after": str(key(rows[page.limit - 1]))}
             self._response.headers["Link"] = f'<?{urlencode(query)}>; rel="next"'
@@ -70,7 +69,7 @@ class _PageCutter:
 
 
 async def _new_cutter(request: Request, response: Response) -> _PageCutter:
-    """FastAPI would call the class itself in another thread."""
+    """Creates the cutter in a coroutine, because FastAPI would call the class itself in another thread."""
     return _PageCutter(request, response)
 
 

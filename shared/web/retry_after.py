@@ -10,8 +10,8 @@ _SECONDS = re.compile(r"[0-9]+(\.[0-9]+)?")
 
 
 def parse_retry_after(value: str | None, now_s: float, most_s: float = 3_600) -> float:
-    """The seconds that a server asks us to wait, as a number or until a date. The result is at most `most_s`,
-    so that a wrong header cannot stop a sender for good, and 0 if the header is missing or unreadable."""
+    """Returns the seconds to wait. The header may hold a number or a date. The result is at most `most_s`, so
+    that a wrong header cannot stop a sender for good. It is 0 if the header is missing or unreadable."""
     value = (value or "").strip()
     if _SECONDS.fullmatch(value):
         return min(float(value), most_s)

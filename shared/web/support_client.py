@@ -1,4 +1,4 @@
-"""Asks the support service, which sends all of our emails, for other services."""
+"""The client with which other services call the support service, which sends all of our emails."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ T = TypeVar("T")
 
 _TIMEOUT_S = 30.0
 REFUSED = (413, 422)
-"""What support answers where it does not accept a request as it is, and never will."""
+"""The HTTP statuses with which support rejects a request permanently, so that a retry cannot help."""
 
 
 class SupportAway(Exception):
-    """The support service accepts nothing now; the message says why, without an address."""
+    """The support service is unreachable or failing. The message says why, and contains no address."""
 
 
 class Refusal(NamedTuple):
@@ -29,8 +29,8 @@ class Refusal(NamedTuple):
 
 
 class SupportClient:
-    """Asks the support service at `url`; `token` gives its token. `settings` is the prefix of the settings
-    that have them, "GARANT_STATUS_SUPPORT". With `service` it asks another service in the same way."""
+    """Calls the support service at `url`, or another service that `service` names. `token` returns the bearer
+    token. `settings` prefixes the settings that errors name, like "GARANT_STATUS_SUPPORT"."""
 
     def __init__(self, url: str, token: Callable[[], str], settings: str, service: str = "support") -> None:
         self._url, self._token, self._settings, self._service = url, token, settings, service
@@ -38,7 +38,7 @@ class SupportClient:
     async def call(
         self, endpoint: Endpoint[T], /, *ids: str, body: object = None, **query: object
     ) -> T | Refusal:
-        """The answer of an endpoint, with `ids` in its path. Raises SupportAway."""
+        """Calls `endpoint` with `ids` in its path. Returns its answer or a Refusal. Raises SupportAway."""
         path = endpoint.path_to(*ids) + (f"?{urlencode(query, doseq=True)}" if query else "")
         status, answer = await self.request(endpoint.method, path, body)
         if status not in REFUSED:
@@ -49,14 +49,14 @@ class SupportClient:
             return Refusal(status, [])
 
     async def request(self, method: str, path: str, body: object = None) -> tuple[int, Any]:
-        """The status and the JSON of the answer: a good one, or one of REFUSED. Raises SupportAway for
-        others."""
+        """Sends a request and returns the response's status and JSON. Raises SupportAway unless the status is
+        a success or in REFUSED."""
         import asyncio  # commands import this module, and must start quickly
 
         return await asyncio.to_thread(self._send, method, path, body, _TIMEOUT_S)
 
     def get(self, endpoint: Endpoint[T], timeout_s: float) -> T:
-        """Like `call` for an endpoint without parameters, but it blocks."""
+        """Calls a GET endpoint without parameters, and blocks until it answers. Raises SupportAway."""
         return endpoint.read(self._send("GET", endpoint.path, None, timeout_s)[1])
 
     def _send(self, method: str, path: str, body: object, timeout_s: float) -> tuple[int, Any]:

@@ -1,5 +1,5 @@
-"""Signs webhook calls as Standard Webhooks are signed (standardwebhooks.com), so that receivers can check
-them with any library for these."""
+"""Signs webhook calls according to Standard Webhooks (standardwebhooks.com), so that receivers can verify
+them with any library for that standard."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from hashlib import sha256
 
 
 def signed_headers(secret: str, call: str, seconds: int, body: bytes) -> dict[str, str]:
-    """The headers of a call with the id `call`, posted at `seconds` since the epoch. `secret` is whsec_ and
-    base64. Raises ValueError for another secret."""
+    """Returns the signed headers for the webhook call with the id `call`, posted at Unix time `seconds`.
+    `secret` is "whsec_" followed by base64. Raises ValueError if the base64 is invalid."""
     key = base64.b64decode(secret.removeprefix("whsec_"), validate=True)
     signed = f"{call}.{seconds}.".encode() + body
     signature = base64.b64encode(hmac.new(key, signed, sha256).digest()).decode()

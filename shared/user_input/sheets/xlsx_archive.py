@@ -19,15 +19,15 @@ _PART_STEPS = 500
 _KEPT_ELEMENT_STEPS = 4
 _MAX_TAG_BYTES = 1_000_000
 _MAX_NAMES = 1_000
-"""Of different elements and attributes in a part, and of elements that are open at once."""
+"""The limit on a part's distinct element and attribute names, plus the elements that are open at once."""
 
 Attributes = dict[str, str]
 Handler = Callable[[str, Attributes, str], None]
 
 
 def open_archive(data: bytes, max_rows: int) -> io.BytesIO:
-    """The workbook, unless a quick look shows it to be too large. Raises TableUnreadable, and the errors of
-    `zipfile`."""
+    """Returns the workbook as a file object, after a quick check of its size. Raises TableUnreadable if the
+    file is too large or not a workbook, and lets the errors of `zipfile` through."""
     WorkBudget(len(data)).spend(data.count(b"PK\1\2") * _PART_STEPS)  # the entries of the zip's directory
     with ZipFile(io.BytesIO(data)) as archive:
         if sum(file.file_size for file in archive.infolist()) > MAX_UNPACKED_BYTES:
@@ -63,7 +63,7 @@ def _read_chunks(archive: ZipFile, name: str) -> Iterator[bytes]:
 
 
 class XmlPart:
-    """A part of the archive. Creating it pays for parsing it once, at `steps` for each element."""
+    """An XML file in the archive. The constructor charges `budget` for one parse: `steps` per element."""
 
     def __init__(self, archive: ZipFile, name: str, budget: WorkBudget, steps: int = 1) -> None:
         self._archive, self._name = archive, name
@@ -72,8 +72,8 @@ class XmlPart:
             budget.spend(steps * (xml.count(b"<") - xml.count(b"</") + len(xml) // 64))
 
     def parse(self, handlers: dict[str, Handler]) -> None:
-        """At the end of each element, calls the handler for its name with its parent's name, its attributes
-        and its text. Names have no prefix, whichever the namespace. Raises ValueError and ExpatError."""
+        """Parses the part. When an element ends, its handler gets the parent's name, the element's attributes
+        and its text. Element names lose their namespace prefix. Raises ValueError and ExpatError."""
         path: list[tuple[str, Attributes]] = [("", {})]
         texts: list[str] = []
         names: dict[str, str] = {}
@@ -104,7 +104,7 @@ class XmlPart:
 
 
 def read_elements(archive: ZipFile, name: str, budget: WorkBudget, *paths: str) -> list[list[Attributes]]:
-    """The attributes of the elements at each of `paths`, like "sheets/sheet", in the part `name`."""
+    """Returns the attributes of the elements at each of `paths` (like "sheets/sheet") in the part `name`."""
     found: dict[tuple[str, ...], list[Attributes]] = defaultdict(list)
     wanted = [tuple(path.split("/")) for path in paths]
 

@@ -1,4 +1,4 @@
-"""A number in a workbook as the text that its format shows: an amount, an ID, a date or a duration."""
+"""Converts a workbook's number to the text that its format shows: an amount, ID, date or duration."""
 
 from __future__ import annotations
 
@@ -20,7 +20,8 @@ _FORMAT_PART = re.compile(r'(0)|"([^"]*)"|\\(.)|\[[^\]]*\]|[_*].|(.)')
 
 
 class _Format(NamedTuple):
-    """`unit` is a currency or a unit of time. `pattern` is "S-{}{}{}" for a format that shows 42 as S-042."""
+    """A parsed number format. `unit` is a currency or a unit of time. `pattern` is "S-{}{}{}" for a format
+    that shows 42 as S-042."""
 
     digits: str
     unit: str | None
@@ -28,7 +29,7 @@ class _Format(NamedTuple):
 
 
 def make_formatter(number_format: str, epoch: datetime) -> Callable[[float], str]:
-    """The function that shows numbers in this format. Dates count their days from `epoch`."""
+    """Returns a function that formats a number by `number_format`. Dates count their days from `epoch`."""
     if not is_date_format(number_format):
         shown = _read_format(number_format)
         return lambda value: _read_number(value, shown)
@@ -72,7 +73,7 @@ def _read_number(value: float, shown: _Format) -> str:
 
 
 def _read_format(number_format: str) -> _Format:
-    """A bare $ is whichever currency the reader's computer has."""
+    """Parses a number format. A bare $ names no currency, because it stands for the computer's local one."""
     positive = number_format.partition(";")[0]
     digits = _LITERALS.sub("", positive).strip()
     parts = _FORMAT_PART.findall(positive)

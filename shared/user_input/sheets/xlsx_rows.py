@@ -1,4 +1,4 @@
-"""The rows of an Excel workbook's sheets, each cell as text that says what its owner sees in it.
+"""Reads the rows of an Excel workbook's sheets. Each cell becomes the text that a user sees in it.
 
 openpyxl's own reader is not used: it builds objects for every row, style and range, with no limit.
 """
@@ -35,13 +35,13 @@ _FORMAT_STEPS = 50
 _RANGE_STEPS = 10
 
 SheetRows = list[tuple[int, list[str]]]
-"""The number and the cells of each row that has any."""
+"""The row number and the cells of each row that is not empty."""
 
 
 def read_sheets(
     data: bytes, max_rows: int, max_columns: int, budget: WorkBudget | None = None
 ) -> dict[str, SheetRows]:
-    """The visible sheets by their titles. Raises TableUnreadable."""
+    """Returns the rows of each visible sheet, keyed by the sheet's title. Raises TableUnreadable."""
     try:
         with ZipFile(open_archive(data, max_rows)) as archive:
             workbook = _Workbook(archive, budget or WorkBudget(len(data)))
@@ -56,7 +56,7 @@ def read_sheets(
 
 
 class _Text:
-    """Collects the runs of a string, without their phonetic guides."""
+    """Collects the rich-text runs (pieces) of a string, and leaves out their phonetic guides."""
 
     def __init__(self, budget: WorkBudget) -> None:
         self._budget = budget
@@ -128,7 +128,7 @@ class _Workbook:
 
 
 class _SheetReader:
-    """Keeps the filled cells of one sheet as its elements end. Rows and cells may leave out their address."""
+    """Collects the filled cells of one sheet while its XML is parsed. Rows and cells may lack an address."""
 
     def __init__(self, workbook: _Workbook, max_rows: int, max_columns: int) -> None:
         self._workbook, self._max_rows, self._max_columns = workbook, max_rows, max_columns
@@ -187,7 +187,7 @@ class _SheetReader:
             self._cells = []
 
     def _fill_down(self, _parent: str, merged: Attributes, _text: str) -> None:
-        """A merged cell is stored in its first row alone, but stands beside all of them."""
+        """Copies a merged cell's value into the other rows that it spans. Only the first row stores it."""
         rows, budget = self._rows, self._workbook.budget
         budget.spend(_RANGE_STEPS)
         column, top, _, bottom = (one or 0 for one in range_boundaries(merged["ref"]))
