@@ -1,5 +1,5 @@
-"""Lets a stopped service resynchronise its database with Kafka, after one of them was restored. What that
-means is in the services' `restore_database.py`."""
+"""Resynchronises a stopped service's database with Kafka, after either of them was restored. Each service's
+`restore_database.py` has the steps."""
 
 from __future__ import annotations
 
@@ -18,15 +18,17 @@ Service = Literal["billing", "status", "support"]
 def align_database(
     kafka: KafkaSettings, service: Service, last_invoice: str | None = None, dumped_at: int | None = None
 ) -> str:
-    """Resynchronises the database of a stopped service with Kafka; returns what was done, in lines.
+    """Resynchronises the database of a stopped service with Kafka. Returns a report of what was done.
 
-    Billing's next invoice gets the number after `last_invoice`, if that is higher than its own last one.
+    Billing's next invoice gets the number after `last_invoice`, if that is higher than billing's last number.
     Without `last_invoice`, invoicing waits until somebody resumes it.
-    Raises NotAligned if the service still runs or if database and Kafka do not belong together,
-    InvalidRequest for a `last_invoice` that is none, DatabaseUnusable, RecordsMissing and PermissionMissing.
+
+    Raises NotAligned if the service still runs or if database and Kafka do not belong together, and
+    InvalidRequest if `last_invoice` is not a valid invoice number. Also raises DatabaseUnusable,
+    RecordsMissing and PermissionMissing.
     """
     home, context = HomeSettings().home, copy_context()
-    context.run(set_author, None)  # what is recorded again is not the work of whoever restores it
+    context.run(set_author, None)  # whoever restores is not the author of what is recorded again
     if service == "billing":
         return "\n".join(context.run(billing.align_stopped, kafka, home, last_invoice, dumped_at))
     if service == "status":

@@ -14,8 +14,8 @@ from shared.topics import Topic
 
 
 class ArchivedTopics:
-    """The topics in the archive at `location`, as they are now: a later run adds nothing to them. It is a
-    `TopicSource`. Raises ArchiveMissing, ArchiveDamaged and StorageFailed."""
+    """A `TopicSource` that reads the archive at `location`. It ignores records that are archived after it was
+    created. Raises ArchiveMissing, ArchiveDamaged and StorageFailed."""
 
     def __init__(self, location: str) -> None:
         self._location = location
@@ -58,8 +58,8 @@ class ArchivedTopics:
 
 
 def _ranges(topic: Topic, partition: ArchivedPartition) -> list[range]:
-    """Between the files of a topic that is not kept for ever, Kafka may have deleted records before a run
-    came."""
+    """Returns the offset ranges that the archive covers. A topic with limited retention can have gaps, where
+    Kafka deleted records before they were archived."""
     if topic.kept_ms is None:
         return [range(partition.end)]
     ranges: list[range] = []

@@ -1,7 +1,7 @@
-"""Leaves offsets of a partition without a record, as the transactions of other producers had left them.
+"""Recreates the holes (offsets without a record) that transactions left in an archived partition.
 
-The broker numbers records itself, so a hole takes a transaction again: fillers that are aborted, and the
-marker at its end. No reader of committed records sees either.
+The broker assigns offsets itself, so each hole needs a new transaction: aborted filler records, and the
+marker that ends the transaction. Consumers that read only committed records see neither.
 """
 
 from __future__ import annotations
@@ -20,27 +20,26 @@ from shared.settings import KafkaSettings
 
 _MARKER_TIMEOUT_S = 60.0
 _LONGEST_TRANSACTION = 1_000_000
-"""So many offsets are filled long before a transaction times out."""
+"""The most offsets that one transaction fills. This many are written long before it would time out."""
 
 
 class HoleFiller:
-    """Connects at the first hole, until `stack` is closed: most archives have none, and then neither broker
-    nor user need to allow transactions."""
+    """Fills holes with aborted transactions. It connects at the first hole, and disconnects when `stack`
+    closes. Most archives have no holes, and then need no support or permission for transactions."""
 
     def __init__(self, settings: KafkaSettings, stack: AsyncExitStack) -> None:
         self._settings, self._stack = settings, stack
         self._clients: tuple[AIOKafkaProducer, AIOKafkaConsumer] | None = None
 
     async def fill(self, partition: TopicPartition, start: int, end: int, timestamp: int) -> None:
-        """Returns once `partition`, which ends at offset `start`, ends at `end`. Raises what the client
-        raises."""
+        """Advances the end offset of `partition` from `start` to `end`. Raises the Kafka client's errors."""
         for first in range(start, end, _LONGEST_TRANSACTION):
             await self._abort(partition, first, min(first + _LONGEST_TRANSACTION, end), timestamp)
 
     async def _abort(self, partition: TopicPartition, start: int, end: int, timestamp: int) -> None:
         producer, consumer = self._clients = self._clients or await self._connect()
         await producer.begin_transaction()
-        # A hole of one offset is a marker alone. The client leaves it out where nothing was sent.
+        # A hole of one offset is only a marker, which the client would skip if nothing was sent.
         producer._txn_manager.maybe_add_partition_to_txn(partition)
         fillers = end - start - 1
         while fillers:

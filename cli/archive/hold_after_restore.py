@@ -8,8 +8,9 @@ from shared.settings import HomeSettings
 
 
 def hold_after_restore(dumped_at: int) -> str:
-    """Takes the dumps' time (ms), and returns what waits, in lines. Call it after `align_database`, with the
-    services stopped and their settings in the environment. Raises NotAligned and DatabaseUnusable."""
+    """Pauses sign-in links and invoicing, and returns a report of what is paused. `dumped_at` is the time of
+    the database dumps (ms). Call this after `align_database`, with the services stopped and their settings in
+    the environment. Raises NotAligned and DatabaseUnusable."""
     home = HomeSettings().home
     pause_sign_in(home, dumped_at, others=("billing", "status"))
     lines = ["Emailed sign-in links are paused, for customers too: see Today, or `garant archive review`."]

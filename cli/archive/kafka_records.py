@@ -12,7 +12,7 @@ from shared.topics import Topic
 
 
 class KafkaPartition(NamedTuple):
-    """A partition of which Kafka has the offsets from `first` up to, but not including, `end`."""
+    """A Kafka partition with its available offsets: from `first` up to, but not including, `end`."""
 
     settings: KafkaSettings
     topic: Topic
@@ -22,11 +22,11 @@ class KafkaPartition(NamedTuple):
 
     @property
     def name(self) -> str:
-        """The partition as the broker names it."""
+        """The partition's name on the broker: "TOPIC/NUMBER", with the topic's prefix."""
         return f"{self.settings.topic(self.topic)}/{self.partition}"
 
     def read(self, start: int, end: int) -> Iterator[ArchivedRecord]:
-        """Yields the records that it has from offset `start` up to `end`. Raises like `read_topic`."""
+        """Yields the records from offset `start` up to `end`. Raises the same errors as `read_topic`."""
         offsets = max(start, self.first), min(end, self.end)
         for one in read_ranges(self.settings, self.topic, {self.partition: offsets}):
             yield ArchivedRecord(one.offset, one.timestamp, one.key, one.value, tuple(one.headers))

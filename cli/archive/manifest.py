@@ -38,7 +38,7 @@ class ManifestDamaged(ArchiveDamaged):
 class ArchivedFile(Struct, frozen=True):
     """A file with the records of a partition from offset `first` up to, but not including, `end`.
 
-    The first of them was appended on `day` (UTC). `before` is the running digest before it.
+    The first record was appended on `day` (UTC). `before` is the running digest before that record.
     """
 
     path: str
@@ -52,10 +52,10 @@ class ArchivedFile(Struct, frozen=True):
 
 
 class ArchivedPartition(Struct, frozen=True):
-    """The records of a partition before offset `end`.
+    """The archived records of a partition, up to but not including offset `end`.
 
-    `digest` is the running digest after the last of them, and `last` that of this record alone, by which the
-    next run recognises the partition. Kafka had deleted the records before `kept_from` when this was written.
+    `digest` is the running digest after the last record. `last` is the digest of that record alone, by which
+    the next run recognises the partition. `kept_from` was Kafka's first offset when this was written.
     """
 
     topic: str
@@ -73,7 +73,7 @@ class ArchivedPartition(Struct, frozen=True):
 
     @property
     def name(self) -> str:
-        """The partition as messages name it."""
+        """The partition's name in messages: "TOPIC/NUMBER"."""
         return f"{self.topic}/{self.partition}"
 
 
@@ -89,7 +89,7 @@ class ArchivedSnapshot(Struct, frozen=True):
 
 
 class Manifest(Struct, frozen=True):
-    """What an installation can be restored from, with databases that were dumped before `began_at`.
+    """An archive's table of contents. A restore also needs database dumps made before `began_at`.
 
     `partition_counts` has the number of partitions of each topic, and `garant` the version that wrote it.
     `open_outages` has a `MonitorReported`, as JSON, for each outage whose end its monitor has not reported.
@@ -110,7 +110,7 @@ class Manifest(Struct, frozen=True):
 
 
 def utc_day(time_ms: int) -> date:
-    """Returns the date in UTC of an instant, by which files are named."""
+    """Returns the UTC date of an instant. Archive files are named after this date."""
     return datetime.fromtimestamp(plausible_instant(time_ms) / 1_000, UTC).date()
 
 
@@ -120,7 +120,7 @@ class _Format(Struct):
 
 
 def find_manifest(storage: Storage) -> Manifest | None:
-    """Returns the manifest; None if there is no archive yet. Raises ArchiveDamaged and StorageFailed."""
+    """Returns the manifest, or None if there is no archive yet. Raises ArchiveDamaged and StorageFailed."""
     data = storage.read(MANIFEST)
     if data is None:
         return None
@@ -148,5 +148,5 @@ def read_manifest(storage: Storage) -> Manifest:
 
 
 def write_manifest(storage: Storage, manifest: Manifest) -> None:
-    """Makes the files that the manifest lists the archive. Raises StorageFailed."""
+    """Writes the manifest, which commits the listed files to the archive. Raises StorageFailed."""
     storage.write(MANIFEST, msgspec.json.format(msgspec.json.encode(manifest), indent=1))

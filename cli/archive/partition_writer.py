@@ -12,10 +12,10 @@ from cli.archive.storage import ArchiveDamaged, Storage
 from shared.topics import PROBE_RESULTS, Topic
 
 MAX_FILE_BYTES = 64 * 1024 * 1024
-"""A day with more than this has several files."""
+"""The size at which a file is closed, so that the day continues in another file."""
 MAX_REWRITTEN_BYTES = 4 * 1024 * 1024
-"""A run that comes later on the same day writes a smaller file anew, with its records. So hourly runs do not
-leave a file for each hour."""
+"""Up to this size, a later run on the same day rewrites the last file with the new records added. Otherwise
+hourly runs would leave a file for each hour."""
 
 
 def record_file_path(topic: str, partition: int, day: date, first: int, end: int) -> str:
@@ -24,8 +24,6 @@ def record_file_path(topic: str, partition: int, day: date, first: int, end: int
 
 
 class _OpenFile(NamedTuple):
-    """A file that is being written."""
-
     day: date
     first: int
     before: str
@@ -33,7 +31,7 @@ class _OpenFile(NamedTuple):
 
 
 class PartitionWriter:
-    """Writes the records that come after those of `known` to a file for each day."""
+    """Appends new records to the archived partition `known`, in a file for each day."""
 
     def __init__(self, storage: Storage, topic: Topic, known: ArchivedPartition, start: int) -> None:
         self.end = start
@@ -43,7 +41,7 @@ class PartitionWriter:
         self._open: _OpenFile | None = None
 
     def add(self, record: ArchivedRecord) -> bool:
-        """Adds the next record. Returns whether this began a file."""
+        """Adds the next record. Returns whether a file was opened for it."""
         day = utc_day(record.timestamp)
         begins = (
             self._open is None
@@ -60,8 +58,8 @@ class PartitionWriter:
         return begins
 
     def finish(self, kept_from: int, end: int) -> ArchivedPartition:
-        """Writes what is left. Returns the partition up to offset `end`, which may be that of a Kafka
-        transaction's end."""
+        """Writes the open file, and returns the archived partition up to offset `end`. `end` may lie beyond
+        the last record, because a transaction's marker takes an offset too."""
         self.end = end
         self._close_file()
         known = self._known
@@ -70,16 +68,16 @@ class PartitionWriter:
         )
 
     def _reopen_file(self, day: date) -> _OpenFile | None:
-        """Takes the last file back if it is of the same day and small, to write it anew with more records."""
+        """Reopens the last file to add records if it is small and of the same day, or returns None."""
         file = self._files[-1] if self._files else None
         if file is None or not _belongs_to(day, file.day) or file.size > MAX_REWRITTEN_BYTES:
             return None
         if file.end != self.end:
-            return None  # Kafka has deleted the records between, which the names of the files must show
+            return None  # Kafka deleted the records in between, and the file names must show that gap
         try:
             data = self._storage.read_checked(file.path, file.sha256)
         except ArchiveDamaged:
-            return None  # it is beyond repair, which must not keep new records out of the archive
+            return None  # a file that is beyond repair must not keep new records out of the archive
         self._files.pop()
         writer = self._new_writer()
         for record in read_records(data):
@@ -105,6 +103,6 @@ class PartitionWriter:
 
 
 def _belongs_to(day: date, file_day: date) -> bool:
-    """Whether a record of `day` belongs to the file of `file_day`. Clients may set times that go back a
-    little."""
+    """Whether a record of `day` belongs in the file of `file_day`. A record of the day before does too,
+    because the timestamps that clients set may go back a little."""
     return timedelta(0) <= file_day - day <= timedelta(1)

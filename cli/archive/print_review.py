@@ -21,7 +21,7 @@ _T = TypeVar("_T")
 
 
 def print_review(review: RestoreReview) -> None:
-    """Prints what the console's page shows, and warns of each service that does not answer."""
+    """Prints the restore checklist that the console shows, and warns of each service that does not answer."""
     problems: dict[str, Exception] = {}
 
     def ask(service: ServiceClient, endpoint: Endpoint[_T], **query: Any) -> _T | None:

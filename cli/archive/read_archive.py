@@ -32,8 +32,8 @@ def _read_file(storage: Storage, file: ArchivedFile, start: int = 0) -> Iterator
 
 
 def _read_data(storage: Storage, file: ArchivedFile) -> bytes:
-    """Returns the content of a file. If a run has replaced it since the manifest was read, that is the new
-    file, which also has later records of the day. Raises ArchiveDamaged and StorageFailed."""
+    """Returns a file's content. If a newer archive run has replaced the file, returns the replacement, which
+    also has later records of the day. Raises ArchiveDamaged and StorageFailed."""
     try:
         return storage.read_checked(file.path, file.sha256)
     except ArchiveDamaged:
@@ -46,8 +46,8 @@ def _read_data(storage: Storage, file: ArchivedFile) -> bytes:
 
 
 class ArchivedJournal:
-    """The journal in the archive at `location`, a folder or `s3://BUCKET/PREFIX`; with a `manifest`, as far
-    as it was archived then."""
+    """The journal in the archive at `location`, a folder or `s3://BUCKET/PREFIX`. If `manifest` is given,
+    only the records that it lists are read."""
 
     def __init__(self, location: str, manifest: Manifest | None = None) -> None:
         self.location = location
@@ -74,21 +74,21 @@ class ArchivedJournal:
 
 
 def to_record(partition: int, record: ArchivedRecord) -> Record:
-    """Returns an archived record as it is read from Kafka."""
+    """Converts an archived record to the `Record` that reading it from Kafka would give."""
     headers = decode_headers(record.headers)
     return Record(partition, record.offset, record.timestamp, record.key, record.value, headers)
 
 
 class RecordsSince(NamedTuple):
-    """Archived `records` of a partition, whose last one is before offset `end`."""
+    """A partition's archived `records` since some day. `end` is the offset at which its archive ends."""
 
     end: int
     records: Iterator[ArchivedRecord]
 
 
 def read_since(location: str, topic: Topic, partition: int, time_ms: int) -> RecordsSince | None:
-    """Returns the records of a partition from the UTC day of `time_ms` on; None if it is not archived. Raises
-    ArchiveMissing, ArchiveDamaged and StorageFailed."""
+    """Returns a partition's records from the UTC day of `time_ms` on, or None if the partition is not
+    archived. Raises ArchiveMissing, ArchiveDamaged and StorageFailed."""
     storage = Storage(location)
     for archived in read_manifest(storage).partitions:
         if (archived.topic, archived.partition) == (topic.name, partition):
@@ -100,7 +100,7 @@ def read_since(location: str, topic: Topic, partition: int, time_ms: int) -> Rec
 
 def check_files(storage: Storage, manifest: Manifest) -> None:
     """Reads every file. Raises ArchiveDamaged if one is missing or damaged, and StorageFailed."""
-    for snapshot in manifest.snapshots:  # first, because the run after the next one deletes them
+    for snapshot in manifest.snapshots:  # snapshots first, because they are deleted two archive runs later
         for path, checksum in snapshot.pieces:
             storage.read_checked(path, checksum)
     for partition in manifest.partitions:
@@ -110,8 +110,8 @@ def check_files(storage: Storage, manifest: Manifest) -> None:
 
 
 def _check_complete(storage: Storage, partition: ArchivedPartition) -> None:
-    """Raises ArchiveDamaged if the manifest lacks a file. Only probe results may have gaps: Kafka deletes
-    them, also while no archive is written."""
+    """Raises ArchiveDamaged if the manifest lacks a file. Only probe results may have gaps, because Kafka
+    deletes them whether or not they were archived."""
     next_offset = partition.first
     for previous, file in zip((None, *partition.files), partition.files, strict=False):
         is_gap = file.first != next_offset and partition.topic != PROBE_RESULTS.name
@@ -126,8 +126,8 @@ def _check_complete(storage: Storage, partition: ArchivedPartition) -> None:
 
 
 def _leads_to(storage: Storage, file: ArchivedFile, digest: str) -> bool:
-    """Whether no record lies between `file` and the one that begins with `digest`. Release 0.1.0 left the
-    offsets of transactions' markers out of both."""
+    """Whether the running digest after `file` is `digest`, which shows that no record is missing before the
+    next file. Release 0.1.0 left the offsets of transaction markers out of both files."""
     return reduce(extend_digest, _read_file(storage, file), file.before) == digest
 
 

@@ -1,8 +1,8 @@
-"""Records as Parquet: in columns for DuckDB and pandas, from which each record is restored byte for byte.
+"""Stores records in Parquet columns that DuckDB and pandas can query, and restores them byte for byte.
 
 Most topics have one row for each record. `probe.results` has one row for each result, because columns of
-locations, targets and outcomes take a fraction of the room. There `key`, `value`, `headers` and `raw` belong
-to the record, and only its first row has them.
+locations, targets and outcomes take a fraction of the space. In that topic, `key`, `value`, `headers` and
+`raw` belong to the whole record, and only its first row has them.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _TYPE_HEADER, _TYPE_PREFIX = "ce_type", "garant."
 
 
 class ArchivedRecord(Struct, frozen=True, array_like=True, gc=False):
-    """A record as the broker has it; `timestamp` in ms."""
+    """A Kafka record exactly as the broker stores it. `timestamp` is in ms."""
 
     offset: int
     timestamp: int
@@ -106,7 +106,6 @@ class RecordWriter:
         return int(self._buffer.tell())
 
     def add(self, record: ArchivedRecord) -> None:
-        """Adds a record to the file."""
         self._waiting.append(record)
         self._waiting_bytes += len(record.value or b"") + len(record.key or b"")
         self.records += 1
@@ -138,7 +137,7 @@ def read_records(data: bytes, start: int = 0) -> Iterator[ArchivedRecord]:
 
 
 def _record_table(records: Sequence[ArchivedRecord]) -> pa.Table:
-    """Returns a row for each record. One that is not all text is in `raw`, as msgpack."""
+    """Returns a row for each record. A record that is not all text is stored in `raw`, as msgpack."""
     texts = [_text_of(record) for record in records]
     headers = [each for _, _, each in texts]
     starts = [0]
@@ -172,7 +171,7 @@ _NO_TEXT: _Text = (None, None, {})
 
 
 def _text_of(record: ArchivedRecord) -> _Text:
-    """Returns key, value and headers as text; _NO_TEXT if that would not give the same bytes again."""
+    """Returns key, value and headers as text, or _NO_TEXT if text would not preserve their bytes."""
     headers = dict(record.headers)
     if len(headers) < len(record.headers) or None in headers.values():
         return _NO_TEXT
@@ -202,9 +201,9 @@ def _read_rows(table: pa.Table) -> Iterator[ArchivedRecord]:
 
 
 def _result_table(records: Sequence[ArchivedRecord]) -> pa.Table:
-    """Returns a row for each result, and one for each other record.
+    """Returns a row for each probe result, and a single row for each record without results.
 
-    `value` is null where the results give the same bytes again.
+    `value` is null if the result columns reproduce it byte for byte.
     """
     rows: list[int] = []
     first_rows: list[int | None] = []
@@ -243,7 +242,7 @@ def _result_table(records: Sequence[ArchivedRecord]) -> pa.Table:
 
 
 def _decode_results(value: bytes | None) -> ProbeResults | ProbeResult | None:
-    """Returns the results in a record; None if it has none, or if they were not encoded as we do it."""
+    """Returns a record's probe results, or None if it has none or if columns cannot reproduce its bytes."""
     try:
         event = decode_probe_event(value or b"")
     except Undecodable:
@@ -251,7 +250,7 @@ def _decode_results(value: bytes | None) -> ProbeResults | ProbeResult | None:
     if isinstance(event, TargetDeclared) or not _results_of(event) or encode(event) != value:
         return None
     if any(one.rtt_us is not None and one.rtt_us < 0 for one in _results_of(event)):
-        return None  # nothing bounds it below, but a column is
+        return None  # the event's `rtt_us` has no lower bound, but an int64 column has
     return event
 
 

@@ -28,10 +28,10 @@ from shared.topics import PROBE_RESULTS
 
 
 class FileRepair:
-    """Repairs the files of one partition after another. `beyond_repair` names those that stay damaged.
+    """Repairs an archive's files, partition by partition. `beyond_repair` lists the files that stay damaged.
 
-    With `accept_loss` such a file gets what Kafka still has of it. `quick` reads only the last file of each
-    partition.
+    With `accept_loss`, such a file is rewritten with the records that Kafka still has. `quick` reads only the
+    last file of each partition.
     """
 
     def __init__(
@@ -41,8 +41,8 @@ class FileRepair:
         self._storage, self._report, self._accept_loss, self._quick = storage, report, accept_loss, quick
 
     def repair(self, kafka: KafkaPartition, known: ArchivedPartition) -> ArchivedPartition:
-        """Returns the partition with its files as they are afterwards. Raises StorageFailed, and like
-        `read_topic`."""
+        """Repairs a partition's files, and returns its updated manifest entry. Raises StorageFailed and the
+        errors of `read_topic`."""
         files: list[ArchivedFile] = []
         has_lost = False
         digests = [*(file.before for file in known.files[1:]), known.digest]
@@ -68,11 +68,11 @@ class FileRepair:
         return "missing" if data is None else "damaged" if sha256(data).hexdigest() != file.sha256 else None
 
     def _write_again(self, kafka: KafkaPartition, file: ArchivedFile, digest: str) -> ArchivedFile | None:
-        """Writes the file if Kafka's records lead to the running `digest` after it."""
+        """Rewrites `file` from Kafka. Returns None instead if Kafka's records do not reproduce `digest`."""
         data, _, found = _encode(kafka, file)
         if found != digest:
             return None
-        self._storage.write(file.path, data)  # another version of pyarrow writes other bytes
+        self._storage.write(file.path, data)  # the checksum may change with the version of pyarrow
         return replace(file, size=len(data), sha256=sha256(data).hexdigest())
 
     def _keep_the_rest(self, kafka: KafkaPartition, file: ArchivedFile, damage: str) -> list[ArchivedFile]:
@@ -99,7 +99,7 @@ class FileRepair:
 
 
 def _encode(kafka: KafkaPartition, file: ArchivedFile) -> tuple[bytes, int, str]:
-    """Returns a file with what Kafka has of this one, the number of its records, and the digest after it."""
+    """Rebuilds `file` from Kafka. Returns its bytes, its record count and the running digest after it."""
     writer, digest = RecordWriter(results=kafka.topic is PROBE_RESULTS), file.before
     for record in kafka.read(file.first, file.end):
         writer.add(record)
@@ -108,7 +108,7 @@ def _encode(kafka: KafkaPartition, file: ArchivedFile) -> tuple[bytes, int, str]
 
 
 def list_record_files(storage: Storage) -> dict[tuple[str, int], list[ArchivedFile]]:
-    """For an archive without a manifest: the files of each partition in order, with what their names say."""
+    """Lists each partition's files in order, from their names alone, for an archive without a manifest."""
     found: dict[tuple[str, int], list[ArchivedFile]] = {}
     matches = [match for path in storage.list_files() if (match := RECORD_FILE.fullmatch(path))]
     for match in sorted(matches, key=lambda one: (int(one["first"]), -int(one["end"]))):
@@ -131,8 +131,8 @@ def read_unchecked(storage: Storage, file: ArchivedFile, start: int = 0) -> Iter
 def adopt_files(
     storage: Storage, kafka: KafkaPartition, files: Iterable[ArchivedFile], report: Callable[[str], None]
 ) -> ArchivedPartition | None:
-    """For an archive without a manifest: returns the partition with those `files` that have records which
-    Kafka has deleted; None if there are none."""
+    """Rebuilds a partition's entry for an archive without a manifest, from the `files` with records that
+    Kafka has deleted. Returns None if there are no such files."""
     adopted, digest, last = list[ArchivedFile](), EMPTY_DIGEST, None
     for file in files:
         if file.first >= kafka.first:

@@ -1,10 +1,10 @@
 """Restores the archive to an empty broker, with the same offsets, times, keys, values and headers.
 
-The journal, the databases and the snapshots refer to records by their offsets, so each record must get its
-old one. Where Kafka had deleted the first records of a partition, fillers are written to their offsets and
-deleted again. The holes that transactions have left are made again. Topics whose records get their time from
-the broker accept the old times while this runs, and keep the records.
-In the end everything is read again and compared.
+The journal, the databases and the snapshots refer to records by offset, so each record must get its old
+offset. If Kafka had deleted the first records of a partition, fillers are written to their offsets and
+deleted again. The holes that transactions left are recreated. During the restore, topics that the broker
+normally timestamps accept the old timestamps, and do not expire records. At the end, everything is read back
+and compared.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class NotEmpty(OperatorError):
 
 
 class NotRestored(OperatorError):
-    """The broker does not have what the archive has; no service may be started on it."""
+    """The broker's records do not match the archive. No service may be started on this broker."""
 
 
 def restore_archive(
@@ -60,7 +60,7 @@ def restore_archive(
     *,
     create_topics: bool = True,
 ) -> int:
-    """Creates the topics and writes the records to them that Kafka had. Returns their number.
+    """Creates the topics, and restores the records that Kafka had at archiving time. Returns their number.
 
     Raises NotEmpty, ArchiveDamaged, StorageFailed and TopicMismatch before anything is written, NotRestored
     if a record has another offset or content than before, and PermissionMissing.
@@ -73,7 +73,7 @@ def restore_archive(
     _check_empty(settings)
     by_name = {topic.name: topic for topic in HISTORY}
     with _accept_old_times(settings, [topic for topic in HISTORY if topic.append_time]):
-        # First, because the archive keeps them only until the run after the next one.
+        # Snapshots first, because they are deleted two archive runs later.
         asyncio.run(snapshots.restore_snapshots(settings, storage, manifest))
         restored = asyncio.run(_write_records(settings, storage, manifest, by_name, report))
         report("reading everything again")
@@ -87,7 +87,7 @@ def restore_archive(
 
 
 def _needed_files(manifest: Manifest) -> Manifest:
-    """Leaves out the files whose records Kafka had deleted: damage there must not prevent a restore."""
+    """Leaves out the files whose records Kafka had deleted, so that their damage cannot block a restore."""
     partitions = (
         replace(each, files=tuple(file for file in each.files if file.end > each.kept_from))
         for each in manifest.partitions
@@ -118,8 +118,7 @@ def _check_empty(settings: KafkaSettings) -> None:
 
 @contextmanager
 def _accept_old_times(settings: KafkaSettings, topics: Sequence[Topic]) -> Iterator[None]:
-    """Lets the broker store the times that the producer gives to records of `topics`, and keep the records
-    however old they are, while this runs."""
+    """Temporarily makes `topics` keep the producer's timestamps, and retain records of any age."""
     names = [settings.topic(topic) for topic in topics]
     own = describe_topic_settings(settings, names, only_own=True)
     try:
@@ -144,7 +143,7 @@ def _wait_for_settings(settings: KafkaSettings, names: Sequence[str]) -> None:
                 f"The broker did not apply {_TIMESTAMP_TYPE}={_FROM_PRODUCER} for {', '.join(names)}."
             )
         time.sleep(0.2)
-    time.sleep(1.0)  # the other brokers apply it a little later; a record that came too early would differ
+    time.sleep(1.0)  # other brokers apply the setting a little later, and would replace the timestamps
 
 
 async def _write_records(
@@ -216,7 +215,8 @@ async def skip_offsets(
 async def _write_partition(
     producer: Any, holes: HoleFiller, partition: TopicPartition, storage: Storage, archived: ArchivedPartition
 ) -> str:
-    """Writes batches, because the producer takes no single record without key and value."""
+    """Restores one partition, and returns the running digest of its records. It sends batches, because the
+    producer refuses a single record that has neither key nor value."""
     digest, batch, next_offset = EMPTY_DIGEST, producer.create_batch(), archived.kept_from
 
     async def send() -> None:
@@ -239,7 +239,7 @@ async def _write_partition(
 
 
 def _append(batch: Any, record: ArchivedRecord) -> bool:
-    """Returns whether the batch had room. An empty one has room for any record."""
+    """Appends `record` to `batch`, and returns whether it fitted. Any record fits into an empty batch."""
     headers = list(record.headers)
     return (
         batch.append(timestamp=record.timestamp, key=record.key, value=record.value, headers=headers)

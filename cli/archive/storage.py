@@ -1,4 +1,4 @@
-"""Where an archive is: a folder, or a prefix in an S3 bucket."""
+"""Reads and writes an archive's files, in a folder or under a prefix in an S3 bucket."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class ArchiveDamaged(OperatorError):
 class Storage:
     """The files at a location: a folder, or `s3://BUCKET/PREFIX`.
 
-    S3 is reached as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL say.
+    S3 is configured by AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL.
     """
 
     def __init__(self, location: str) -> None:
@@ -44,7 +44,7 @@ class Storage:
             self._files: Any = fs.LocalFileSystem() if self._folder else _open_s3()
 
     def write(self, path: str, data: bytes) -> None:
-        """Writes a whole file or, if that fails, none. Raises StorageFailed."""
+        """Writes a file atomically, so that a failure leaves no partial file. Raises StorageFailed."""
         with self._explaining_errors(path):
             if self._folder is not None:
                 write_atomically(self._folder / path, data)
@@ -53,7 +53,7 @@ class Storage:
                 stream.write(data)
 
     def read(self, path: str) -> bytes | None:
-        """Returns the content of a file; None if there is none. Raises StorageFailed."""
+        """Returns the content of a file, or None if the file does not exist. Raises StorageFailed."""
         with self._explaining_errors(path):
             try:
                 with self._files.open_input_stream(f"{self._root}/{path}", compression=None) as stream:
@@ -62,7 +62,7 @@ class Storage:
                 return None
 
     def read_checked(self, path: str, checksum: str) -> bytes:
-        """Returns the content of a file that has this SHA-256. Raises ArchiveDamaged and StorageFailed."""
+        """Returns a file's content after checking its SHA-256. Raises ArchiveDamaged and StorageFailed."""
         data = self.read(path)
         if data is None:
             raise ArchiveDamaged(f"{self.location}/{path} is missing: use another copy of the archive.")

@@ -1,4 +1,4 @@
-"""Where `garant verify` reads the topics: from Kafka, or from an archive."""
+"""The interface through which `garant verify` reads topics, either from Kafka or from an archive."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from shared.topics import Topic
 
 
 class Snapshot(NamedTuple):
-    """The saved state of a projection, compressed, and the offset of the last record in it."""
+    """A projection's saved state. `data` is compressed, and `position` is the last applied offset."""
 
     version: int
     position: int
@@ -29,38 +29,38 @@ class Snapshot(NamedTuple):
 
 
 class TopicSource(Protocol):
-    """The topics of an installation. Like a `Journal` it is pickled, so it holds no connection.
+    """Read access to an installation's topics. Like a `Journal`, it is pickled and holds no connection.
 
-    Its methods raise an OperatorError where something cannot be read.
+    Its methods raise an OperatorError if something cannot be read.
     """
 
     @property
     def journal(self) -> Journal:
-        """The journal among the topics."""
+        """The journal of the same installation or archive."""
 
     @property
     def archived_at(self) -> int | None:
-        """When the run began that wrote the archive (ms); None for Kafka, which has the present."""
+        """When the latest archive run began (ms), or None if the source is the live Kafka."""
 
     def ranges(self, topic: Topic) -> dict[int, list[range]]:
-        """For each partition the offsets of which no record was deleted, in order. There is at least one
-        range, and the last one ends where the partition does."""
+        """Returns each partition's offset ranges whose records are all still there, in order. There is at
+        least one range, and the last one ends where the partition ends."""
 
     def offsets_since(self, topic: Topic, time_ms: int) -> dict[int, int]:
-        """For each partition the first offset that was appended at `time_ms` or later, if there is one."""
+        """Returns each partition's first offset appended at `time_ms` or later, if it has such an offset."""
 
     def read_partition(self, topic: Topic, partition: int, start: int = 0) -> Iterator[Record]:
         """Yields the records of a partition from offset `start` on."""
 
     def read_topic(self, topic: Topic, starts: Mapping[int, int] | None = None) -> Iterator[Record]:
-        """Yields the records of all partitions, or of those in `starts` from these offsets on."""
+        """Yields the records of all partitions. `starts` selects partitions and their first offsets."""
 
     def read_snapshot(self, topic: Topic, partition: int) -> Snapshot | None:
-        """Returns the last snapshot of a partition; None if there is no usable one."""
+        """Returns the last snapshot of a partition, or None if there is no usable snapshot."""
 
 
 class KafkaTopics:
-    """The topics of the installation that `settings` name."""
+    """A `TopicSource` that reads the live Kafka of the installation that `settings` describe."""
 
     archived_at = None
 
@@ -83,7 +83,7 @@ class KafkaTopics:
         return read_topic(self.settings, topic, starts)
 
     def read_snapshot(self, topic: Topic, partition: int) -> Snapshot | None:
-        # Asked first, because this raises PermissionMissing where the snapshot's reader would wait.
+        # Check the offsets first: that raises PermissionMissing, whereas the snapshot's reader would wait.
         if not any(self.ranges(topic).get(partition, ())):
             return None
         try:

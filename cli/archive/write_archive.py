@@ -1,8 +1,8 @@
-"""Adds to the archive what has come to Kafka since the last run, while everything runs.
+"""Adds to the archive the records that Kafka has received since the last run, while the services run.
 
-Effects are copied before their causes: snapshots, the events of the SLA service, the journal, the events in
-it, and last the probe results. So every copied record has its cause in the archive, and the projections
-publish missing effects again, byte for byte.
+Effects are copied before their causes: snapshots, the SLA service's events, the journal, the journal's input
+events, and last the probe results. So every copied record has its cause in the archive, and after a restore
+the projections publish missing effects again, byte for byte.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ from shared.topics import (
 )
 
 HISTORY = tuple(topic for topic in TOPICS if not topic.compacted)
-"""The topics that are archived record by record. Of the others, which have snapshots, only the newest is."""
+"""The topics that are archived record by record. Of compacted topics, only the latest state is archived."""
 _SOURCES = (UPTIME_CHANGES, SUBSCRIPTION_EVENTS, TICKET_EVENTS, TERMS_EVENTS)
 _NAMED_FILES = 5
 
@@ -55,7 +55,7 @@ Report = Callable[[str], None]
 
 
 class DifferentLog(OperatorError):
-    """The broker does not have the records that the archive has."""
+    """The broker's records differ from the archive's: it is another broker, or it was restored."""
 
 
 class ArchiveNotWritten(OperatorError):
@@ -76,13 +76,12 @@ def write_archive(
     accept_loss: bool = False,
     quick: bool = False,
 ) -> tuple[Manifest, int]:
-    """Repairs damaged files, and archives what came since the last run. Returns the manifest and the number
-    of new records.
+    """Repairs damaged files, and archives new records. Returns the manifest and the number of new records.
 
-    `garant` is the version that writes; `accept_loss` and `quick` are those of `FileRepair`. Raises
-    DifferentLog, ArchiveNotWritten, RecordsMissing, RecordsUnreadable, ArchiveDamaged, StorageFailed,
-    PermissionMissing and BrokerUnreachable; then the archive is as it was. Raises BeyondRepair after it has
-    written the archive.
+    `garant` is the version of Garant. See `FileRepair` for `accept_loss` and `quick`. Raises DifferentLog,
+    ArchiveNotWritten, RecordsMissing, RecordsUnreadable, ArchiveDamaged, StorageFailed, PermissionMissing and
+    BrokerUnreachable, all of which leave the archive as it was. Raises BeyondRepair after it has written the
+    archive.
     """
     earlier = _find_usable_manifest(storage)
     before = {(each.topic, each.partition): each for each in earlier.partitions} if earlier else {}
@@ -140,7 +139,7 @@ def _count_records(partition: ArchivedPartition) -> int:
 
 
 def _ranges(settings: KafkaSettings, consumer: OffsetLookup) -> Iterator[KafkaPartition]:
-    """Yields the offsets of all partitions, effects before their causes."""
+    """Yields every partition with its current offsets. Topics with effects come before their causes."""
     effects = [topic for topic in HISTORY if topic not in (JOURNAL, *_SOURCES, PROBE_RESULTS)]
     for tier in (effects, [JOURNAL], _SOURCES, [PROBE_RESULTS]):
         for topic, found in partition_offsets(settings, *tier, reader=consumer).items():
@@ -182,8 +181,8 @@ def _archive_partition(
 
 
 def _delete_replaced_files(storage: Storage, manifest: Manifest, earlier: Manifest | None) -> None:
-    """Deletes files whose records are in other files now, and old snapshots. Those of the `earlier` manifest
-    stay for one more run: a restore that began before this one needs them."""
+    """Deletes old snapshots, and files whose records were rewritten into other files. The snapshots of the
+    `earlier` manifest stay for one more run, because a restore in progress may need them."""
     listed = manifest.paths()
     if earlier is not None:
         listed |= {path for snapshot in earlier.snapshots for path, _ in snapshot.pieces}
@@ -195,12 +194,12 @@ def _delete_replaced_files(storage: Storage, manifest: Manifest, earlier: Manife
             first, end = ranges.get((match["topic"], int(match["partition"])), (0, -1))
             if first <= int(match["first"]) and int(match["end"]) <= end:
                 storage.delete(path)
-        elif fnmatch(path, f"{snapshots.FOLDER}[0-9]*/sla.*.bin"):  # the folder may have others' files
+        elif fnmatch(path, f"{snapshots.FOLDER}[0-9]*/sla.*.bin"):  # the folder may hold foreign files
             storage.delete(path)
 
 
 def _check_same(storage: Storage, at: KafkaPartition, known: ArchivedPartition) -> None:
-    """Raises DifferentLog if the broker has another record at the offset of the last archived one."""
+    """Raises DifferentLog if the broker ends before the archive, or differs at the last archived offset."""
     if at.end < known.end:
         raise _different_log(at, known.end)
     if known.last is None:
@@ -215,7 +214,7 @@ def _check_same(storage: Storage, at: KafkaPartition, known: ArchivedPartition) 
 
 
 def _check_last_file(storage: Storage, at: KafkaPartition, file: ArchivedFile) -> None:
-    """Raises DifferentLog unless `file` has the last record that the broker has among its offsets."""
+    """Raises DifferentLog unless `file` contains the broker's last record within the file's offset range."""
     if at.end < file.end:
         raise _different_log(at, file.end)
     for last in deque(at.read(file.first, file.end), maxlen=1):
@@ -234,7 +233,7 @@ def _different_log(at: KafkaPartition, end: int) -> DifferentLog:
 def read_range(
     settings: KafkaSettings, consumer: OffsetLookup, topic: Topic, partition: int, start: int, end: int
 ) -> Iterator[ArchivedRecord]:
-    """Yields the committed records from offset `start` up to, but not including, `end`. It has a connection
-    of its own, and needs no `consumer`. Raises like `read_topic`."""
+    """Yields the committed records from offset `start` up to, but not including, `end`. It ignores `consumer`
+    and opens its own connection. Raises the same errors as `read_topic`."""
     del consumer
     return KafkaPartition(settings, topic, partition, start, end).read(start, end)

@@ -37,7 +37,7 @@ from shared.clock import wall_clock
 from shared.security.private_files import make_private_folder, write_atomically
 
 _RESTORED_DUMP = ".restored-dump"
-"""The file that names the dump from which this home was restored. That dump is kept like a daily one."""
+"""The file that names the dump from which GARANT_HOME was restored. That dump is kept like a daily one."""
 
 
 @click.command()
@@ -70,7 +70,7 @@ def _raise_stopped(*_: object) -> None:
 
 
 def report_failure(error: Exception) -> None:
-    """Tells the support service why the backup failed. An unexpected error's text might quote any data."""
+    """Reports a failed backup to support. An unexpected error's text is withheld, as it might quote data."""
     is_expected = isinstance(error, OperatorError | click.UsageError | OSError)
     unexpected = f"An unexpected {type(error).__name__} occurred. Run `garant backup` to see the details."
     _tell_support(REPORT_BACKUP_FAILURE, {"reason": str(error)[:1_000] if is_expected else unexpected})
@@ -107,8 +107,8 @@ def _back_up(target: str | None, new_archive: bool, scheduled: bool) -> None:
                     raise OperatorError(f"{target} belongs to another installation. Use a new target.")
                 if theirs.is_hourly and name != _read_name(home / _RESTORED_DUMP):
                     hourly.add(name)
-        dumps.prune_dumps(storage, dump.name, settings.keep, hourly)  # so keeping fewer frees a full target
-        for config, url in urls.items():  # first: they must not be newer than Kafka
+        dumps.prune_dumps(storage, dump.name, settings.keep, hourly)  # frees space on a full target
+        for config, url in urls.items():  # first: dumps must not be newer than the archive
             databases.copy_database(url, file := folder / f"{config.name}.db", config)
             dump.secrets += databases.split_secrets(file, folder / dumps.SECRETS / file.name)
         dump.secrets += home_files.collect_files(home, folder / "home", folder / dumps.SECRETS / "home")
@@ -160,7 +160,7 @@ def restore(target: str, name: str | None, without_secrets: bool, only: Service 
             for line in restore_installation(storage, home, folder, dump):
                 click.echo(line)
             write_atomically(last_dump_file(storage, home), names[-1].encode())
-        shutil.rmtree(home / KNOWN_DATABASES, ignore_errors=True)  # an old dump gets a new key
+        shutil.rmtree(home / KNOWN_DATABASES, ignore_errors=True)  # an old dump gets a new identity
         write_atomically(home / _RESTORED_DUMP, dump.name.encode())
     if not passphrase:
         click.echo("\n  ".join(["These secrets were not restored:", *dump.secrets]))
@@ -169,12 +169,13 @@ def restore(target: str, name: str | None, without_secrets: bool, only: Service 
 
 @contextmanager
 def _open(target: str, home: Path) -> Iterator[tuple[Storage, Path]]:
-    """Yields the target, and a folder for the unpacked dump. That is not in /tmp, which may be in memory."""
+    """Yields the backup's storage, and a folder for the unpacked dump. The folder is in GARANT_HOME, because
+    /tmp may be in memory."""
     storage, folder = open_target(target, home), home / ".backup"
     make_private_folder(home)
     with (home / ".backup.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # a second run waits
-        shutil.rmtree(folder, ignore_errors=True)  # of a run that was killed
+        shutil.rmtree(folder, ignore_errors=True)  # left by a run that was killed
         make_private_folder(folder / dumps.SECRETS / "home")
         try:
             yield storage, folder

@@ -23,7 +23,8 @@ from shared.database.schema import apply_migrations
 
 _CANCEL = "data = NULL, state = 'cancelled', next_attempt_at = NULL, reason = 'its link has expired'"
 _SECRET_ROWS = (
-    # The table, its rows with secrets, what remains of them (None: nothing), and what people must do then.
+    # Each entry: the table, the condition for its rows with secrets, the UPDATE that blanks them (None:
+    # delete them), and what people must do after a restore without secrets.
     ("signing_keys", "private_key NOTNULL", "private_key = NULL", "signing key: a new one is made"),
     ("webhook_calls", "true", None, None),
     ("webhooks", "true", None, "chat and other webhooks: add them again"),
@@ -33,14 +34,15 @@ _SECRET_ROWS = (
 
 
 def find_urls(home: Path) -> dict[DatabaseConfig, str]:
-    """Support comes last, so that its dump has every email which the others have handed over to it."""
+    """Returns each database's URL. Support comes last, so that its dump has every email that the other
+    services have handed over to it."""
     configs = (BILLING_DATABASE, STATUS_DATABASE, SUPPORT_DATABASE)
     return {one: os.environ.get(one.setting) or f"sqlite:///{home / one.name}.db" for one in configs}
 
 
 @contextmanager
 def _connect(url: str | Path, config: DatabaseConfig, *, writes: bool = False) -> Iterator[sa.Connection]:
-    """One transaction on a database or SQLite file. Raises DatabaseUnusable."""
+    """Opens one transaction on a database or SQLite file. Raises DatabaseUnusable."""
     url = f"sqlite:///{url}" if isinstance(url, Path) else url
     parsed = database.parsed_url(url, config)
     engine = database.open_engine(url, config) if writes else database.read_only_engine(parsed)
@@ -63,7 +65,7 @@ def read_signing_keys(file: str | Path) -> set[str]:
 
 
 def read_identity(url: str, config: DatabaseConfig) -> str:
-    """A digest of the database's random key, which its copies share and a new one lacks. Empty if none."""
+    """Returns a digest of the database's random key, or "" if it has none. Only its copies share this key."""
     with _connect(url, config) as connection:
         has_key = sa.inspect(connection).has_table("hash_keys")  # not before the upgrade from 0.5.0
         key = connection.scalar(sa.text("SELECT secret FROM hash_keys")) if has_key else None
@@ -88,7 +90,7 @@ def copy_database(source: str | Path, target: str | Path, config: DatabaseConfig
             old.connection.backup(new.connection.driver_connection)
             return
         apply_migrations(new, config, revision)
-        # PostgreSQL describes the tables, because SQLite spreads its text search over several.
+        # Read the schema from PostgreSQL, because SQLite spreads its text search over several tables.
         postgres, schema = old if old.dialect.name == "postgresql" else new, sa.MetaData()
         ours = sa.inspect(new).get_table_names()
         schema.reflect(postgres, only=lambda name, _: name in ours)
@@ -116,7 +118,7 @@ def _copy_rows(old: sa.Connection, new: sa.Connection, table: sa.Table) -> None:
 
 
 def _copy_sequence(old: sa.Connection, new: sa.Connection, table: str, key: sa.Column[int]) -> None:
-    """Lets `key` continue after the last number that was given out, even if its row is gone."""
+    """Makes the new `key` column continue after the last number that was issued, even if its row is gone."""
     sequence = sa.func.pg_get_serial_sequence(table, key.name)
     counters = sa.table("sqlite_sequence", sa.column("name"), sa.column("seq"))
     has_counters = any(sa.inspect(one).has_table(counters.name) for one in (old, new))
@@ -130,7 +132,7 @@ def _copy_sequence(old: sa.Connection, new: sa.Connection, table: str, key: sa.C
 
 
 def split_secrets(file: Path, secrets: Path) -> Iterator[str]:
-    """Moves the secrets in a SQLite file to the new file `secrets`. Yields what they are, in words."""
+    """Moves the secrets in a SQLite file to the new file `secrets`. Yields a description of each kind."""
     with closing(sqlite3.connect(file, isolation_level=None)) as db:
         db.execute("ATTACH ? AS secrets", (str(secrets),))
         for table, rows, rest, advice in _SECRET_ROWS:

@@ -34,14 +34,14 @@ class Dump(Struct, tag=1, tag_field="format"):
     name: str
     home: str
     salt: bytes  # empty if the secrets are left out
-    signing_keys: set[str] = set()  # they identify the installation, which keeps them all when it moves
-    secrets: list[str] = []  # what a restore without them lacks, in words
+    signing_keys: set[str] = set()  # identify the installation, even after it moves
+    secrets: list[str] = []  # descriptions of what a restore without secrets lacks
     files: dict[str, list[str]] = {}  # the SHA-256 of each piece
     is_hourly: bool = False  # it was scheduled, and is not its day's first; all others count as daily
 
     @property
     def dumped_at(self) -> int:
-        """The time in its name (ms)."""
+        """When the dump was made (ms), according to its name."""
         return int(datetime.fromisoformat(self.name).timestamp()) * 1_000
 
     def path_of(self, file: str, piece: int) -> str:
@@ -105,8 +105,9 @@ def read_dump(storage: Storage, dump: Dump, folder: Path, passphrase: str) -> No
 
 
 def choose_kept(names: Sequence[str], keep: int, hourly: Collection[str]) -> set[str]:
-    """Of `names`, oldest first, the last `keep` daily dumps, and the last three `hourly` ones unless those
-    are older than all of them. A `keep` of 1 leaves only the newest dump, to fit the smallest target."""
+    """Returns the dumps to keep out of `names`, which is sorted oldest first: the last `keep` daily dumps,
+    and up to three of the latest `hourly` ones that are newer than the oldest of those. A `keep` of 1 keeps
+    only the newest dump, to fit the smallest target."""
     if keep == 1:
         return set(names[-1:])
     daily = [name for name in names if name not in hourly][-keep:]
@@ -115,7 +116,7 @@ def choose_kept(names: Sequence[str], keep: int, hourly: Collection[str]) -> set
 
 
 def prune_dumps(storage: Storage, newest: str, keep: int, hourly: Collection[str] = ()) -> None:
-    """Deletes what is older than `newest`, except for the complete dumps that `choose_kept` names."""
+    """Deletes the dumps older than `newest`, except for the complete dumps that `choose_kept` selects."""
     kept = choose_kept([name for name in list_dumps(storage) if name <= newest], keep, hourly)
     for path in sorted(storage.list_files(), key=lambda path: not path.endswith(".index")):  # indexes first
         if (match := _PATH.fullmatch(path)) and match["name"] < newest and match["name"] not in kept:

@@ -1,4 +1,4 @@
-"""The files of GARANT_HOME that cannot be rebuilt. Those that Garant does not know count as secrets."""
+"""Backs up and restores the files of GARANT_HOME that cannot be rebuilt. Unknown files count as secrets."""
 
 from __future__ import annotations
 
@@ -28,12 +28,13 @@ _SECRET_NAME = re.compile(
 _LOGIN_OR_QUERY = re.compile(r":\S*@|://.*\?")
 _PLAIN_HEADER = re.compile(r"accept.*|user-agent|cache-control|x-scope-orgid", re.IGNORECASE)
 _MISSING = {"env": "NOT_IN_THE_BACKUP"}
-"""A check whose header cannot be read is unknown. Without the header it might be down, and earn credits."""
+"""Replaces a redacted header's value with an unset variable, which makes the check's result unknown. If the
+header were dropped, the check might be down and earn credits."""
 _LOCATES_DATA = re.compile(r"GARANT_KAFKA_\w+|\w+_DATABASE_URL")
 
 
 def collect_files(home: Path, plain: Path, secret: Path) -> Iterator[str]:
-    """Sorts the files of `home` into two folders. Yields what only `secret` has, in words."""
+    """Copies the files of `home` into `plain` or `secret`. Yields advice for a restore without secrets."""
     named = {Path(value).resolve() for name, value in os.environ.items() if _NAMES_PLAIN_FILE.fullmatch(name)}
     probes, variables = (LocalSettings().probes or home / "probes.yaml").resolve(), set[str]()
     for path in _list_files(one for one in home.iterdir() if not _REBUILT.fullmatch(one.name)):
@@ -56,7 +57,7 @@ def collect_files(home: Path, plain: Path, secret: Path) -> Iterator[str]:
 
 
 def _list_files(paths: Iterable[Path]) -> Iterator[Path]:
-    """Leaves out archives, virtual environments, the cache, and the lost+found of a mounted disk."""
+    """Yields the files below `paths`, except for archives, virtual environments, the cache and lost+found."""
     for path in sorted(one for one in paths if one.name != "lost+found"):
         if path.is_file():
             yield path
@@ -66,7 +67,7 @@ def _list_files(paths: Iterable[Path]) -> Iterator[Path]:
 
 
 def _redact_probes(source: Path, target: Path) -> Iterator[str]:
-    """Copies the agents' file without comments, query strings and the values of headers."""
+    """Copies the probe configuration without comments, query strings and header values. Yields advice."""
     try:
         config = load(source).model_dump(mode="json", exclude_unset=True)
     except ConfigurationInvalid:
@@ -97,7 +98,7 @@ def restore_files(folder: Path, home: Path) -> Iterator[str]:
 
 
 def read_new_settings(folder: Path, old_home: str, home: Path) -> dict[str, str]:
-    """The dump's settings that `home` lacks, except for those that lead to the old Kafka and databases."""
+    """Returns the dump's settings that `home` lacks, except for those of the old Kafka and databases."""
     present = read_settings_file(home / SETTINGS_FILE)
     return {
         name: f"{home}{value.removeprefix(old_home)}" if value.startswith(f"{old_home}/") else value

@@ -16,19 +16,20 @@ _FILE, _HOUR_S, _MOST_S_AN_HOUR = ".backup-pace", 3_600, 300
 
 
 class Pace(Struct, frozen=True):
-    """When the last run began, and how long the last two runs took, whether or not they succeeded."""
+    """When the last backup began, and how long the last two took, whether or not they succeeded."""
 
     began_s: float = 0
     took_s: tuple[float, float] = (0, 0)
 
     @property
     def every_hours(self) -> int:
-        """The hours between backups. The faster run counts, as the one that checks the archive is slower."""
+        """The hours between scheduled backups. The faster of the last two runs decides, because a run that
+        checks the whole archive is unusually slow."""
         return min(max(math.ceil(min(self.took_s) / _MOST_S_AN_HOUR), 1), 24)
 
     def is_due(self, now_s: float) -> bool:
-        """Whether a scheduled backup runs now. It does after the clock was set back, too."""
-        waited_hours = round((now_s - self.began_s) / _HOUR_S)  # no scheduler keeps to the second
+        """Whether a scheduled backup should run now. It also runs if the clock was set back."""
+        waited_hours = round((now_s - self.began_s) / _HOUR_S)  # schedulers are not exact to the second
         return self.every_hours == 1 or not 0 <= waited_hours < self.every_hours
 
     def describe(self) -> str:

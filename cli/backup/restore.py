@@ -30,8 +30,9 @@ from shared.topics import JOURNAL, PROBE_RESULTS
 
 
 def restore_installation(storage: Storage, home: Path, folder: Path, dump: Dump) -> Iterator[str]:
-    """Yields what people must know. Until the end, a marker lists the servers that are being filled, so that
-    another attempt can tell this one's data from somebody else's."""
+    """Restores Kafka, the databases and GARANT_HOME, and yields notes for the operator. Until the end, a
+    marker file lists the servers being filled, so that a retry can tell this attempt's data from other
+    data."""
     manifest, marker, urls = read_manifest(storage), home / UNFINISHED_RESTORE, databases.find_urls(home)
     shutil.copytree(folder / SECRETS / "home", folder / "home", dirs_exist_ok=True)
     settings = home_files.read_new_settings(folder / "home", dump.home, home)
@@ -56,7 +57,7 @@ def restore_installation(storage: Storage, home: Path, folder: Path, dump: Dump)
                 failpoint("restore.database.filled")
             yield from home_files.restore_files(folder / "home", home)
             for name in settings:
-                if name.startswith("GARANT_BILLING_"):  # how it aligns depends on who issues the invoices
+                if name.startswith("GARANT_BILLING_"):  # aligning billing depends on who issues invoices
                     os.environ.setdefault(name, settings[name])
             yield align_database(kafka, "billing", dumped_at=dump.dumped_at)
             align_database(kafka, "status")
@@ -91,7 +92,8 @@ def restore_one_database(home: Path, folder: Path, dump: Dump, service: str) -> 
 def _claim_databases(
     home: Path, urls: Mapping[DatabaseConfig, str], dump: str, earlier: list[str]
 ) -> Iterator[str]:
-    """Deletes what an `earlier` attempt has left in `home`. Raises NotEmpty for any other data."""
+    """Checks that the databases are free to fill, and yields a marker line for each. Deletes what an
+    `earlier` attempt left in `home`, and raises NotEmpty for any other data."""
     for path in [*home.glob("kafka"), *(file for one in urls for file in home.glob(f"{one.name}.db*"))]:
         if not earlier:
             raise NotEmpty(f"{home} already holds an installation. Move it away, or set GARANT_HOME.")

@@ -30,7 +30,7 @@ def open_target(target: str, home: Path) -> Storage:
 
 
 def last_dump_file(storage: Storage, home: Path) -> Path:
-    """The file with the name of the last dump that was written to this target, or restored from it."""
+    """Returns the file that names the last dump that was written to this target, or restored from it."""
     return home / ".last-dumps" / sha256(storage.location.encode()).hexdigest()
 
 
@@ -45,7 +45,7 @@ def check_target(storage: Storage, home: Path, *, is_default: bool, new_archive:
     is_missing = file.exists() and newest < file.read_text()
     if is_default and not newest:
         is_missing = file.parent.exists()
-        with suppress(OperatorError):  # of the backups of version 0.3.0, only the support service knows
+        with suppress(OperatorError):  # only the support service knows of backups by release 0.3.0
             is_missing = is_missing or SUPPORT.call(GET_BACKUPS).backed_up_at is not None
     if is_missing and not new_archive:
         raise OperatorError(
@@ -55,8 +55,8 @@ def check_target(storage: Storage, home: Path, *, is_default: bool, new_archive:
 
 
 def check_databases(home: Path, identities: Mapping[str, str], *, new_archive: bool) -> None:
-    """Raises OperatorError if a database is another one than at the last backup. A service whose file is lost
-    starts with an empty one, whose dumps would soon be the only ones left."""
+    """Raises OperatorError if a database was replaced since the last backup. A service that has lost its file
+    starts with an empty database, whose dumps would soon displace all good ones."""
     for name, identity in identities.items():
         file = home / KNOWN_DATABASES / name
         if file.exists() and file.read_text() not in ("", identity) and not new_archive:
