@@ -1,4 +1,4 @@
-"""`garant replay FILE --credits`: what a history comes to, for people."""
+"""`garant replay FILE --credits`: a readable summary of the credits that a history results in."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ _HELD = "Not counted: the file ends while these wait for the rest of an import"
 
 
 class CreditTotals:
-    """Applies journal entries to `projection`, and keeps what people want to know of the result."""
+    """Applies journal entries to `projection`, and collects the credits, corrections and rejections."""
 
     def __init__(self, projection: SlaProjection) -> None:
         self._projection = projection
         self._results = Results()
         self._corrections: dict[int, DowntimeCorrected] = {}
-        """By the offset of their entry."""
+        """The accepted corrections, keyed by the offset of their journal entry."""
         self.rejections: list[str] = []
-        """Why events were rejected."""
+        """The number and the reason of each rejected event."""
 
     def apply(self, offset: int, data: bytes, decoded: DecodedEntry | None) -> None:
         """Applies the next entry, like `SlaProjection.apply`."""
@@ -39,7 +39,7 @@ class CreditTotals:
             self._corrections[offset] = entry.event
 
     def describe(self) -> str:
-        """The total of each credit, their sum in each currency, and the times that no probe has measured."""
+        """Describes each credit's total, the sum in each currency, and the corrected or imported times."""
         return "".join(f"{line}\n" for line in self._lines())
 
     def _lines(self) -> Iterator[str]:
@@ -65,10 +65,10 @@ class CreditTotals:
 
 
 def describe_credits(credits: Sequence[Credit]) -> Iterator[str]:
-    """A line for each credit, and one for their sum in each currency.
+    """Yields a line for each credit, and a line with the sum in each currency.
 
-    The uptime and downtime in its calculation are left out: what changes no amount makes no revision, so they
-    may be out of date.
+    Uptime and downtime are left out because they may be out of date: a credit is revised only when its amount
+    changes.
     """
     sums: Counter[str] = Counter()
     for credit in credits:

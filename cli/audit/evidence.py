@@ -23,7 +23,8 @@ from shared.runtime import logs
 
 
 class _AccountOrCommand(click.Group):
-    """Takes an account or a subcommand. Only an account comes with --output, so it may have any name."""
+    """A command group that takes an account or a subcommand. An argument counts as an account if --output is
+    given, so an account may be named like a subcommand."""
 
     allow_extra_args, allow_interspersed_args = False, True
 
@@ -49,10 +50,11 @@ class _AccountOrCommand(click.Group):
 def evidence(account: str, output: str, archive: str | None, as_json: bool) -> None:
     """Write a customer's own history as a replay file.
 
-    From it alone, `garant replay FILE --credits` gives the total of each credit of ACCOUNT. It has nothing of
-    other customers or of staff. It is replayed before it is written: exit status 1 if the result differs.
+    With only this file, `garant replay FILE --credits` gives the total of each credit of ACCOUNT. The file
+    has no data of other customers or of staff. It is replayed before it is written, and the exit status is 1
+    if the result differs from the journal's.
 
-    The status service builds and signs the file. Without it, the file is built from Kafka and is unsigned.
+    The status service builds and signs the file. Without that service, it is built from Kafka, unsigned.
     """
     logs.configure()
     signed = _fetch_signed(account, archive)
@@ -85,7 +87,7 @@ def evidence(account: str, output: str, archive: str | None, as_json: bool) -> N
 
 
 def _fetch_signed(account: str, archive: str | None) -> Evidence | None:
-    """The file from the status service, or None after a warning that says how to get it."""
+    """Fetches the signed evidence from the status service. If it cannot, warns why and returns None."""
     why = "Leave out --archive to ask it."
     if archive is None:
         try:

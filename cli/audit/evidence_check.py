@@ -48,11 +48,10 @@ from shared.user_input.text_files import TextUnreadable, decode_text
 def check(file: str, key_files: Sequence[str], since: Sequence[str], as_json: bool) -> None:
     """Check that signed evidence is intact, offline.
 
-    Checks the signatures and that nothing of EARLIER is gone from FILE or changed, then lists what was
+    Checks the signatures, and that FILE still has everything in EARLIER, unchanged. Then lists what was
     excluded or recorded late, and its cost. Without --since, FILE may also be a statement or its signed list.
-
     Exit status 1 if a signature is bad or missing, or something is gone or changed; 2 if the files cannot be
-    read or compared, as when other versions of Garant or tzdata can explain what differs.
+    read or compared, for example if other versions of Garant or tzdata may explain a difference.
     """
     keys, files, changes, doubts = [], {}, {}, {}
     for name in key_files:
@@ -100,7 +99,8 @@ def _exit_on_error(name: str, as_json: bool) -> Iterator[None]:
 
 
 def _new_since(earlier: SignedFile, late: Sequence[LateFact]) -> list[LateFact]:
-    """A list cannot tell what it includes of its own last millisecond, so all of that counts as new."""
+    """Returns the late facts that the `earlier` file does not have. A signed list has no events to compare
+    with, so all late facts of its last millisecond count as new."""
     new = [one for one in late if one.recorded_at >= earlier.figures.through]
     known = late_facts_of_file(map(encode, earlier.lines)) if new else []
     return [one for one in new if one not in known]
@@ -113,9 +113,10 @@ def _exclusions(file: SignedFile) -> Iterator[ExcludedDowntime]:
 
 
 def _cost(late: Sequence[LateFact], sign: int = 1) -> dict[str, Amount]:
-    """By currency, the credit that late facts took away; with a `sign` of -1, the credit that they added."""
+    """Sums, by currency, the credit that late facts took away, or with `sign=-1` what they added."""
     sums = Counter[str]()
-    for one in (one for one in late if one.kind != "start"):  # its credits are no gain to set against a loss
+    # Skip late starts of subscriptions: their credits are not a gain that offsets a loss.
+    for one in (one for one in late if one.kind != "start"):
         sums[one.currency] += max(sign * (one.credit_before - one.credit_after), 0)
     return {currency: Amount(total) for currency, total in sums.items()}
 

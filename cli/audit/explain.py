@@ -72,8 +72,7 @@ def explain(credit: str, archive: str | None, as_json: bool, full_replay: bool =
 
 
 def _describe_decisions(record: CreditRecordResponse) -> list[str]:
-    """What keeps the customer from getting the calculated amount, and which documents of another billing
-    system have deducted it. Only billing knows that."""
+    """Describes billing's side of a credit: declines, holds, and deductions by another billing system."""
     lines = [f"{record.currency} {record.open} is on hold until staff release it."] if record.held else []
     if record.declined != "0.00":
         lines.insert(0, f"{record.currency} {record.declined} is declined: {record.decline_reason}")

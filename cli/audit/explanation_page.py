@@ -29,15 +29,15 @@ from shared.terms.credit_periods import period_length
 from shared.terms.rules import excluded_is_up
 
 _MAX_PERIODS = 40
-"""How many states of targets are shown; --json has them all."""
+"""The most periods of target states that are shown. --json has them all."""
 _IMPORTED_MOST = 20
 
 
 def print_explanation(
     console: Console, found: Explanation, evidence: Sequence[ConfirmedChange], claim_until: date | None = None
 ) -> None:
-    """Prints an explanation, with the probe results behind it. `claim_until` is the last day for a claim as
-    billing has it, if that is known."""
+    """Prints an explanation, with the probe results behind it. `claim_until` is billing's last day for a
+    claim, if it is known."""
     credit = found.credit
     money = f"{credit.currency} {format_amount(credit.total)}"
     console.print(Text(f"Credit {credit.credit}: {money}", style="bold"))
@@ -174,7 +174,7 @@ def _states(console: Console, found: Explanation) -> None:
 
 
 def _sources(found: Explanation, period: TargetPeriod) -> Iterator[str]:
-    """Marks a state that no probe has decided."""
+    """Yields a label like "(SOURCE)" for each source other than the probes that set the period's state."""
     stated_ms: Counter[str] = Counter()
     for one in found.stated_times:
         if one.target == period.target:

@@ -1,4 +1,4 @@
-"""Prints late facts."""
+"""Prints late facts: events that changed a past result, or that overruled a measurement."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ HEADING = "Recorded late, or not by the probes"
 
 
 def describe_late_facts(facts: Sequence[LateFact], zone: str, most: int | None = None) -> list[str]:
-    """A line for each event, and below it what it did. `most` keeps the last so many events,
-    and as many effects of each."""
+    """Returns a line for each late event, followed by its effects. `most` limits the output to that many of
+    the latest events, and to that many effects of each."""
     if not facts:
         return []
     from shared.figures.late_wording import word_late_fact  # only now: it loads translations
@@ -45,7 +45,7 @@ def describe_late_facts(facts: Sequence[LateFact], zone: str, most: int | None =
 
 
 def print_late_facts(parts: Sequence[tuple[list[LateFact], str]], most: int | None, err: bool) -> None:
-    """Prints those of several partitions, which come with their time zone, under one heading."""
+    """Prints the late facts of several partitions under one heading. Each part is (facts, time zone)."""
     if facts := list(merge(*(late for late, _ in parts), key=lambda one: one.recorded_at)):
         click.echo(
             "\n  ".join([f"{HEADING}:", *describe_late_facts(facts, parts[0][1], most)]) + "\n", err=err

@@ -1,4 +1,4 @@
-"""Where a journal is read from: this installation's Kafka, or an archive."""
+"""Opens the journal, either in this installation's Kafka or in an archive."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from services.sla.runtime.journal import Journal, KafkaJournal
 
 
 def open_journal(archive: str | None) -> Journal:
-    """Returns the journal in the archive at this location, or else that of this installation's Kafka."""
+    """Returns the journal in the archive at the location `archive`, or Kafka's journal if that is None."""
     if archive is not None:
         from cli.archive.read_archive import ArchivedJournal  # only the archive needs pyarrow
 

@@ -54,11 +54,11 @@ _BUFFER_BYTES = 256 * 1024
 _EXAMPLE = '{"recorded_at": "2026-11-01T00:00:00.000Z", "event": {"type": ...}}'
 
 _Entry = tuple[bytes, DecodedEntry | None, bool | None]
-"""A journal entry, what it decodes to where that is known already, and its `Fact.stated`."""
+"""A journal entry's bytes, its decoded form if known, and whether it bypassed the probes (`Fact.stated`)."""
 
 
 class InvalidLine(ValueError):
-    """A line of a replay file is invalid. The message begins with its number."""
+    """A line of a replay file is invalid. The message begins with the line's number."""
 
 
 @click.command()
@@ -120,7 +120,7 @@ def replay(
         click.echo(f"error: {file}: {error}" if file else f"error: {error}", err=True)
         raise SystemExit(2) from None
     finally:
-        with suppress(OSError):  # another error is on its way
+        with suppress(OSError):  # don't hide an error that is being raised
             out.flush()
 
 
@@ -144,7 +144,7 @@ def _replay_file(
             totals = CreditTotals(projection)
             for offset, (entry, decoded, _) in enumerate(_entries(progress.count(lines), facts)):
                 totals.apply(offset, entry, decoded)
-            if totals.rejections:  # no total without them could be trusted
+            if totals.rejections:  # totals that leave out rejected events cannot be trusted
                 raise InvalidLine(
                     f"{totals.rejections[0]}. If this file is evidence, it was changed: use the original. "
                     "Without --credits, all events are printed, also the rejections."
@@ -187,7 +187,7 @@ def _replay_lines(
 
 
 def journal_entries(lines: Iterable[bytes]) -> Iterator[bytes]:
-    """Yields the journal entries to which the lines of a replay file lead.
+    """Converts the lines of a replay file to journal entries.
 
     Probe results go through the uptime projection, and the changes of state that it emits are journalled at
     the same instant. Raises InvalidLine if a line is not a valid entry, or is older than the one before.
@@ -208,12 +208,12 @@ def _note_facts(entries: Iterable[_Entry], facts: Facts) -> Iterator[_Entry]:
 
 
 def _read_entries(lines: Iterable[bytes]) -> Iterator[_Entry]:
-    """Where the file has a target's probe results, only the states that follow from them are the probes'
-    own."""
+    """Yields the journal entries of a replay file. If the file has a target's probe results, only the states
+    computed from them count as measured, and any other state of that target is marked as `stated`."""
     targets: dict[str, TargetState] = {}
     last_recorded_at, after_probe_event = 0, False
     for number, text in enumerate(lines, 1):
-        # Probe results come in runs, and for them the shortcut is a detour.
+        # Skip the fast path after a probe result: the next line is probably another one, which it rejects.
         found = None if after_probe_event else line_as_entry(text)
         if found and found[1].recorded_at >= last_recorded_at and type(found[1].event) not in _PROBE_EVENTS:
             last_recorded_at = found[1].recorded_at
@@ -255,7 +255,7 @@ class FileJournal(Struct, frozen=True):
     file: Path
 
     def partition_sizes(self) -> dict[int, int]:
-        """Returns the number of lines: how many entries follow from probe results is not known before."""
+        """Returns the line count as an estimate: probe results yield an unknown number of entries."""
         return {0: count_lines(self.file)}
 
     def read_partition(self, partition: int, start: int = 0) -> Iterator[Record]:
@@ -314,8 +314,8 @@ def _replay_journal(
 
 
 class PartitionOutput:
-    """Writes the events of one partition after another to `out`, though several are replayed at a time: those
-    of later ones wait in temporary files."""
+    """Writes events to `out` in partition order, while several partitions are replayed at once. The events of
+    later partitions wait in temporary files."""
 
     def __init__(self, partitions: Sequence[int], out: IO[bytes]) -> None:
         self._remaining = deque(partitions)
@@ -333,7 +333,7 @@ class PartitionOutput:
         file.writelines(data + b"\n" for data in events)
 
     def end(self, partition: int) -> None:
-        """Notes that a partition has no more events, and writes those that waited for it."""
+        """Marks a partition as complete, and writes the buffered events of the partitions that come next."""
         self._ended.add(partition)
         while self._remaining and self._remaining[0] in self._ended:
             self._remaining.popleft()

@@ -1,4 +1,4 @@
-"""Shows on standard error how far a replay is, and at the end what it was."""
+"""Shows a replay's progress on standard error, and at the end its digests and speed."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ _UPDATE_EVERY = 500
 
 
 class ReplayProgress:
-    """A progress bar with events per second, if standard error is a terminal. `total` is None while nobody
-    knows how many events there are. `hidden` leaves out the bar, where it would be among other output."""
+    """A progress bar with events per second, if standard error is a terminal. `total` is None while the
+    number of events is unknown. Set `hidden` if the bar would be mixed with other output."""
 
     def __init__(self, total: int | None = None, *, hidden: bool = False) -> None:
         self.events = 0
@@ -28,7 +28,7 @@ class ReplayProgress:
 
     @property
     def is_shown(self) -> bool:
-        """Whether there is a bar."""
+        """Whether the progress bar is displayed."""
         return self._bar is not None
 
     def __enter__(self) -> ReplayProgress:
@@ -43,12 +43,12 @@ class ReplayProgress:
             self._bar.stop()
 
     def expect(self, total: int) -> None:
-        """Sets how many events there are."""
+        """Sets the total number of events to replay."""
         if self._bar is not None:
             self._bar.update(self._bar.task_ids[0], total=total)
 
     def advance(self, events: int) -> None:
-        """Counts events that have been replayed."""
+        """Adds `events` to the number of replayed events."""
         self.events += events
         if self._bar is not None:
             rate = f"{self.events:,} events, {self.events / self._seconds():,.0f} a second"

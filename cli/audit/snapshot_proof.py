@@ -1,8 +1,8 @@
-"""Restores a snapshot of the SLA projection and checks its digest, so that a replay can go on from it.
+"""Restores a snapshot of the SLA projection and checks its digest, so that a replay can resume from it.
 
-A snapshot has the digest of the whole history before it, and so has every published event. From the last
-event before the snapshot and the journal entries between them, its digest can be calculated again. That shows
-which history the snapshot is of, not that its state is right.
+A snapshot holds the digest of the whole history before it, and so does every published event. The snapshot's
+digest is recomputed from the last event before it and the journal entries in between. A match proves which
+history the snapshot belongs to, but not that its state is right.
 """
 
 from __future__ import annotations
@@ -27,20 +27,20 @@ from shared.topics import CREDITS, DEADLINES, MONTHS, NOTICES, QUOTA, REJECTED, 
 EMITTED_TOPICS = (MONTHS, CREDITS, DEADLINES, QUOTA, NOTICES, REJECTED)
 
 _CLOCK_DIFFERENCE = HOUR
-"""By how much the clocks of broker and services may differ (ms)."""
+"""The largest expected difference between the clocks of the broker and the services (ms)."""
 _SEARCHED_SPANS = (HOUR, DAY, 30 * DAY, None)
-"""How long before a snapshot (ms) the last event is looked for; None: as long as there are events."""
+"""The growing spans (ms) before a snapshot that are searched for the last event. None means no limit."""
 
 Starts = dict[Topic, dict[int, int]]
 """For each topic, the first offset to read in each of its partitions."""
 
 
 class SnapshotContradicted(OperatorError):
-    """A snapshot does not belong to the journal and the published events."""
+    """A snapshot's digest does not match the journal and the published events."""
 
 
 def saved_positions(settings: KafkaSettings, partitions: Iterable[int]) -> dict[int, int]:
-    """Returns the journal offset that the last snapshot of each partition reaches; -1 if there is none."""
+    """Returns the journal offset of each partition's last snapshot, or -1 if it has no usable snapshot."""
     return {partition: asyncio.run(_saved_position(settings, partition)) for partition in partitions}
 
 
@@ -86,7 +86,8 @@ def _prove(settings: KafkaSettings, history: History) -> None:
 
 
 def _last_event(settings: KafkaSettings, history: History) -> tuple[JournalPosition, bytes] | None:
-    """Returns the place of the last event that was published before a snapshot, and the digest after it."""
+    """Returns the journal position of the last event published before a snapshot, and the digest after that
+    event. Returns None if there is no such event."""
     with open_reader(settings) as reader:
         for span in _SEARCHED_SPANS:
             since = 0 if span is None else max(history.recorded_at - span, 0)
@@ -97,7 +98,7 @@ def _last_event(settings: KafkaSettings, history: History) -> tuple[JournalPosit
                     try:
                         place = (event := decode_emitted_event(data)).journal
                         digest = extend_digest(bytes.fromhex(place.digest), data)
-                    except ValueError:  # no event of ours
+                    except ValueError:  # not one of our events
                         continue
                     if is_restatement(event):
                         continue
@@ -109,15 +110,14 @@ def _last_event(settings: KafkaSettings, history: History) -> tuple[JournalPosit
 
 
 def find_starts(settings: KafkaSettings, since: int, reader: OffsetLookup) -> Starts:
-    """Returns where to read the topics of emitted events, to find all that were published after `since`
-    (ms)."""
+    """Returns the offsets from which to read the SLA service's topics for all events after `since` (ms)."""
     since = max(since - _CLOCK_DIFFERENCE, 0)
     return {topic: offsets_since(settings, topic, since, reader) for topic in EMITTED_TOPICS}
 
 
 def published_since(settings: KafkaSettings, positions: Mapping[int, int]) -> Starts:
-    """Returns where to read the topics of emitted events, to find all that follow from journal entries after
-    `positions`, an offset for each partition."""
+    """Returns the offsets from which to read the SLA service's topics for all events that the journal entries
+    after `positions` caused. `positions` has a journal offset for each partition."""
     journal = KafkaJournal(settings)
     times = [
         next(journal.read_partition(partition, position)).timestamp_ms if position >= 0 else 0

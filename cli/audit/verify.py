@@ -76,9 +76,9 @@ def verify(
 ) -> None:
     """Check the chain from probe results to deductions.
 
-    Probe results and the journal are replayed; nothing is changed. It says what it compared, and what it
-    could not. Exit status 0 if it finds no difference, 1 if there are differences, and 2 if something could
-    not be read.
+    Probe results and the journal are replayed; nothing is changed. The output lists what was compared, and
+    what could not be. Exit status 0 if there is no difference, 1 if there are differences, and 2 if something
+    could not be read.
     """
     if from_snapshot and archive is not None:
         raise click.UsageError("--from-snapshot goes on from the snapshots in Kafka: leave out --archive.")
@@ -106,7 +106,7 @@ def verify(
 
 
 def _note_restore(findings: Findings) -> None:
-    """Says so if a restore awaits review. An auditor may have no access to support, and then gets no note."""
+    """Adds a note to `findings` if a restore awaits review. Without access to support, it adds nothing."""
     with suppress(OperatorError):
         if SUPPORT.call(GET_BACKUPS, timeout_s=5.0).review:
             findings.left_out.append(
@@ -131,8 +131,8 @@ def _print_differences(differences: list[Difference]) -> None:
 
 
 def _print_scope(findings: Findings, known: int, all_stated: bool, as_json: bool) -> None:
-    """Prints what was compared and what was not. Like the summary of a replay, the counts go to standard
-    error: programs read standard output."""
+    """Prints what was compared and what was not. The counts go to standard error, like a replay's summary,
+    because programs read standard output."""
     stated = findings.stated if all_stated else findings.stated[-_LATEST_STATED:]
     if earlier := len(findings.stated) - len(stated):
         stated = [f"{earlier:,} earlier ones: --all-stated lists them", *stated]

@@ -117,7 +117,7 @@ def _format(name: str, value: int) -> str | int:
 
 
 def _print_comparison(comparisons: list[Comparison], terms: TermsVersion, plan: str | None) -> None:
-    """Prints what would have changed, for each currency: in all, by month and by customer."""
+    """Prints what would have changed, for each currency: in total, by month and by customer."""
     since = "from the beginning" if terms.effective_on == date.min else f"from {terms.effective_on} on"
     everybody = "" if plan is None else f", and every subscription on the plan {plan}"
     click.echo(f"The same history with terms {terms.version} in force {since}{everybody}:")
@@ -166,7 +166,7 @@ def _summary(total: Comparison) -> str:
 
 
 def _table(every: Sequence[Comparison]) -> Table:
-    """The sums of each month, and below them the customers for whom something changes."""
+    """Builds a table with each month's sums, followed by the customers for whom something changes."""
     table = Table(box=None, header_style="bold", pad_edge=False)
     for name in ("month", "customer"):
         table.add_column(f"\n{name}", no_wrap=True)
@@ -196,7 +196,7 @@ def _cells(each: Comparison) -> tuple[str, ...]:
 
 
 def _sum_up(month: str, comparisons: Sequence[Comparison]) -> Comparison:
-    """Returns the sum of `comparisons`, whose `account` says of how many customers it is."""
+    """Returns the sum of `comparisons`. Its `account` holds the number of customers, like "3 customers"."""
     count = len({each.account for each in comparisons})
     before = [each.before for each in comparisons]
     after = [each.after for each in comparisons]

@@ -1,4 +1,4 @@
-"""What each kind of difference that `garant verify` finds means, and what to do about it."""
+"""The advice that `garant verify` prints for each kind of difference: what it means, and what to do."""
 
 from __future__ import annotations
 

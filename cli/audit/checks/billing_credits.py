@@ -1,7 +1,7 @@
-"""Compares billing.credits, which other billing systems act on, with billing's database, both ways.
+"""Compares the topic billing.credits, which other billing systems act on, with billing's database.
 
-The topic must have the events of billing's outbox, by their numbers, and those must say what the ledger says.
-The topic is read first: the database has every event on it.
+The topic and billing's outbox must have the same events under the same numbers, and those events must agree
+with the ledger. The topic is read first, so that the database already has every event that was read.
 """
 
 from __future__ import annotations
@@ -36,8 +36,8 @@ class _Stored(NamedTuple):
 
 
 def compare_billing_credits(source: TopicSource, billing: Engine, settled_ms: int) -> Findings:
-    """Compares the topic with the database. Events that were not published before `settled_ms` may be
-    missing. Raises what `source` and the database raise."""
+    """Compares billing.credits with the database. An event that was not published before `settled_ms` is not
+    reported as missing. Errors of `source` and of the database propagate."""
     records = [
         (_number_of(record), record._replace(headers={})) for record in source.read_topic(BILLING_CREDITS)
     ]
@@ -82,7 +82,7 @@ def compare_billing_credits(source: TopicSource, billing: Engine, settled_ms: in
 
 
 def _number_of(record: Record) -> int | None:
-    """The number in billing's outbox that a record claims to have."""
+    """Returns the outbox number in a record's origin header, or None if the record names no such origin."""
     try:
         origin = parse_origin(record.headers.get(ORIGIN, ""))
     except ValueError:
@@ -91,7 +91,7 @@ def _number_of(record: Record) -> int | None:
 
 
 def _numbers_after(last: int, published: set[int]) -> range:
-    """The numbers with which billing would have gone on after a dump whose last event is `last`."""
+    """Returns the consecutive published numbers after `last`: events that are newer than a database dump."""
     end = last + 1
     while end in published:
         end += 1
@@ -134,7 +134,7 @@ def _compare_ledger(stored: Mapping[int, _Stored], entries: Iterable[LedgerEntry
 def _compare_goodwill(
     events: Mapping[int, CreditApproved], entries: list[LedgerEntry]
 ) -> Iterator[Difference]:
-    """No journal causes goodwill, so each of its revisions must be a published decision, and the reverse."""
+    """Checks that booked goodwill and published decisions match one to one. The journal has neither."""
     booked = {
         (one.revision, one.total, one.amount, one.note, one.author, one.booked_at): one
         for one in entries
@@ -154,7 +154,7 @@ def _compare_goodwill(
 def _compare_declines(
     events: Mapping[int, CreditApproved], entries: list[LedgerEntry]
 ) -> Iterator[Difference]:
-    """Each change of a decline has one event, in the same order and with its amount, reason and author."""
+    """Checks that each change of a decline has an event, in order, with its amount, reason and author."""
     decisions = [(n, by) for n, one in events.items() if (by := one.decision) and by.kind == DECLINE]
     changes, declined = [one for one in entries if one.decline_reason is not None], 0
     for (number, by), entry in zip_longest(decisions, changes[: len(decisions)]):
@@ -168,8 +168,8 @@ def _compare_declines(
 
 
 def _compare_uses(events: Mapping[int, CreditSettled], uses: list[LedgerEntry]) -> Iterator[Difference]:
-    """Each use of a credit has one event. Only the money must agree: a restore books what an invoice had
-    deducted as a settlement."""
+    """Checks that each use of a credit has one event. Only account, currency and amount must agree, because a
+    restore books an invoice's deduction as a settlement."""
     for number, event in events.items():
         wanted = (event.account, event.currency, -event.amount)
         use = next((one for one in uses if (one.account, one.currency, one.amount) == wanted), None)
@@ -186,8 +186,8 @@ def _compare_uses(events: Mapping[int, CreditSettled], uses: list[LedgerEntry]) 
 def _compare_approvals(
     events: Mapping[int, CreditApproved], entries: Sequence[LedgerEntry]
 ) -> Iterator[Difference]:
-    """Each approval is of a booked revision, and all of them add up to the credit unless it is held, or not
-    claimed."""
+    """Checks that each approval belongs to a booked revision, and that the approvals add up to the credit
+    unless it is held or unclaimed."""
     revisions = {one.revision: one for one in entries if one.kind == "credit"}
     balances = compute_balances(revisions.values())
     approved = declined = 0
@@ -225,7 +225,8 @@ def _compare_approvals(
 
 
 def _exceeds_limit(balance: CreditBalance) -> bool:
-    """Only a limit or a waiting claim rules an approval out: another review may begin after it."""
+    """Whether a limit or a claim that awaits approval holds the credit, so that no approval may exist. Other
+    reviews do not count, because they can begin after an approval."""
     return balance.awaits_approval or (balance.held and balance.held_amount > 0)
 
 

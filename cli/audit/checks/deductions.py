@@ -1,6 +1,6 @@
 """Compares the ledger with what other billing systems say that they deducted.
 
-Each deduction is compared with the system that made it, which after a switch is not the one in use.
+Each deduction is compared with the system that made it, even if the vendor has since switched systems.
 """
 
 from __future__ import annotations
@@ -39,12 +39,13 @@ from shared.database import read_transaction
 from shared.locales.plurals import plural
 
 _NOT_RECORDED = "it is not recorded which system"
-"""Release 0.1.0 did not record it, and a restore does not bring it back."""
+"""Wording for a transfer whose billing system is unknown: release 0.1.0 stored none, and a restore loses
+it."""
 
 
 class DeductionCheck(Struct, frozen=True):
-    """`compared` counts the deductions by the system that they were compared with. `unchecked` says in
-    sentences what could not be compared, and why."""
+    """The result of `check_deductions`. `compared` counts the checked deductions of each billing system.
+    `unchecked` has sentences about what could not be compared, and why."""
 
     differences: list[Difference]
     compared: dict[str, int]
@@ -52,11 +53,11 @@ class DeductionCheck(Struct, frozen=True):
 
 
 class _NotChecked(Exception):
-    """The message says why a transfer cannot be looked up."""
+    """A credit transfer cannot be looked up in the other billing system. The message says why."""
 
 
 class _Systems:
-    """The billing systems whose settings are there. Only the one in use has to answer."""
+    """Looks up credits in the configured billing systems. Only the current system has to be reachable."""
 
     def __init__(self, current: InvoicedBy, accounts: int) -> None:
         self.current, self._accounts = current, accounts
@@ -65,7 +66,7 @@ class _Systems:
         self._opened: set[str] = set()
 
     def find(self, system: str, transfer: Row[Any], amount: Amount) -> Sequence[PlacedCredit]:
-        """What `system` has of a transfer. Raises _NotChecked, and what the system in use raises."""
+        """Returns a transfer's credits in `system`. Raises _NotChecked, or the current system's errors."""
         if system not in READABLE:
             way = {NO_CONNECTOR: "API", "kafka": "Kafka connector"}.get(system, system)
             raise _NotChecked(f"a system behind the {way} cannot be asked what it has")
@@ -86,8 +87,8 @@ class _Systems:
         raise _NotChecked(self._problems[system])
 
     def find_unpaid(self, system: str, transfer: Row[Any], placed: PlacedCredit) -> str | None:
-        """What a person must do so that the customer, who has left, gets the money of a document. Raises
-        _NotChecked."""
+        """Returns what staff must do to pay out a document's balance to a customer who has left, or None if
+        nothing is needed. Raises _NotChecked."""
         connector = self._connectors[system]
         try:
             if isinstance(connector, PaysOut):
@@ -99,7 +100,7 @@ class _Systems:
         return None
 
     def search(self, transfer: Row[Any], amount: Amount, but: str = "") -> dict[str, Sequence[PlacedCredit]]:
-        """What each system `but` one has of a transfer, if it can be asked and has anything."""
+        """Returns a transfer's credits in every reachable system that has any, except in the system `but`."""
         found = {}
         for system in (one for one in READABLE if one != but):
             with suppress(_NotChecked):
@@ -108,15 +109,15 @@ class _Systems:
 
 
 def _read_sparingly(connector: Connector, accounts: int) -> Connector:
-    """Every deduction ever made is looked up each night, which would use up a system's ration of reads."""
+    """Caches a connector's reads if its system limits them, since every deduction is looked up each night."""
     return connector.cached(accounts) if isinstance(connector, RationsReads) else connector
 
 
 def check_deductions(billing: Engine, invoiced_by: InvoicedBy, today: date | None = None) -> DeductionCheck:
-    """Compares each deduction with the system that made it, and looks for credits that were left behind in a
-    system that is no longer used. Raises OperatorError where one of `ANSWERING` is in use and is away.
+    """Compares each deduction with the system that made it, and finds credits left behind in a former system.
 
-    A balance is unpaid where its subscription has ended by `today`: before, an invoice may still use it up.
+    A balance counts as unpaid only if its subscription has ended by `today`, since until then an invoice may
+    still use it up. Raises OperatorError if the current system is one of `ANSWERING` and is unreachable.
     """
     today = today or datetime.now(UTC).date()
     with read_transaction(billing) as connection:
@@ -164,7 +165,7 @@ def check_deductions(billing: Engine, invoiced_by: InvoicedBy, today: date | Non
 
 
 def _find_deduction(systems: _Systems, transfer: Row[Any]) -> tuple[str, Sequence[PlacedCredit]]:
-    """The system that made a deduction, and what it has of it now. Raises _NotChecked."""
+    """Returns the name of the system that made a deduction, and its credits there. Raises _NotChecked."""
     system = transfer.system
     if system is None:
         found = systems.search(transfer, transfer.deducted)
@@ -187,8 +188,8 @@ def _find_stranded(systems: _Systems, transfer: Row[Any], amount: Amount, but: s
 
 
 def compare_deductions(billing: Engine, connector: Connector) -> Iterator[Difference]:
-    """Yields a difference for each credit that the ledger has as deducted, and the other system does not have
-    once, on that document, and with that amount. Raises what the connector raises."""
+    """Yields a difference for each deduction in the ledger that the other system does not have exactly once,
+    on the same document and with the same amount. The connector's errors propagate."""
     with read_transaction(billing) as connection:
         deducted = list_deducted(connection)
     connector = _read_sparingly(connector, len({one.account for one in deducted}))
@@ -208,7 +209,7 @@ def _compare(transfer: Row[Any], placed: Sequence[PlacedCredit]) -> Iterator[Dif
 
 
 def _is_booked(placed: PlacedCredit, transfer: Row[Any]) -> bool:
-    """Whether the ledger has the document's amount. What was paid out of its balance is booked by hand."""
+    """Whether the ledger accounts for the document's amount, counting manual payouts of its balance."""
     return bool(0 <= placed.amount - transfer.deducted <= (transfer.by_hand if placed.needs_payout else 0))
 
 
@@ -217,7 +218,7 @@ def _describe(placed: Sequence[PlacedCredit]) -> str:
 
 
 def _credit_line(transfer: Row[Any], amount: Amount) -> CreditLine:
-    """As much of the line as it takes to find it."""
+    """Builds a CreditLine with only the fields that a connector needs to find the transfer."""
     return CreditLine(
         reference=transfer.reference,
         account=transfer.account,

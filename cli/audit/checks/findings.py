@@ -9,8 +9,8 @@ from garant.client.status.late_facts import LateFact
 
 
 class Difference(Struct, frozen=True):
-    """`id` contains the kind and the place of the difference, and does not change between runs. `about` names
-    the event, and `detail` the fields that differ."""
+    """A mismatch that a check found. `id` consists of its kind and location, and is stable between runs.
+    `about` names the event, and `detail` the fields that differ."""
 
     kind: str
     id: str
@@ -19,18 +19,18 @@ class Difference(Struct, frozen=True):
 
 
 class Findings(Struct):
-    """The result of one or more checks. All but `differences` are lines for people."""
+    """The result of one or more checks: the `differences`, and further information for the report."""
 
     differences: list[Difference] = []
     compared: list[str] = []
     left_out: list[str] = []
     """What could not be compared, and why."""
     stated: list[str] = []
-    """The changes of state that no probe result is behind, oldest first."""
+    """The changes of state that a person or a program entered instead of the probes, oldest first."""
     late: list[tuple[list[LateFact], str]] = []
     """The late facts of each partition, with their time zone."""
     notes: list[str] = []
-    """What differs for a known and harmless reason."""
+    """Lines about differences that have a known, harmless cause."""
 
     def add(self, other: Findings) -> None:
         """Adds the result of another check."""

@@ -1,4 +1,4 @@
-"""Names the differences between the input topics and the journal."""
+"""Finds the differences between the input topics and the journal."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from shared.topics import JOURNAL, Topic
 
 
 def compare_input_events(source: TopicSource, settled_ms: int) -> Findings:
-    """Compares them both ways. Records of `settled_ms` or later may be on their way. Raises JournalCorrupted,
-    and what `source` raises."""
+    """Compares the input topics with the journal, in both directions. Records from `settled_ms` on may not be
+    journalled yet, and are not reported. Raises JournalCorrupted and the errors of `source`."""
 
     def partitions(topic: Topic) -> list[int]:
-        """Leaves out the input partitions that never had a record: each would take a connection."""
+        """Returns the partitions to read. Unused inputs are skipped, as each would cost a connection."""
         return [number for number, kept in source.ranges(topic).items() if topic is JOURNAL or kept[-1].stop]
 
     found = compare_inputs(source.read_partition, partitions, settled_ms)
@@ -40,5 +40,5 @@ def _unexpected(entry: UnexpectedEntry) -> Difference:
 
 
 def _name(type_name: str) -> str:
-    """Any producer may have chosen the name."""
+    """Returns an event's type name only if it is an identifier, because any producer may have chosen it."""
     return type_name if type_name.isidentifier() else "not an event"

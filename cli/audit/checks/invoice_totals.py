@@ -19,8 +19,8 @@ from shared.database import read_transaction
 
 
 def compare_invoice_totals(billing: Engine, settings: BillingSettings) -> Iterator[Difference]:
-    """Yields a difference for each valid invoice whose total follows neither from its stored lines, nor from
-    its charges, today's VAT and the credits that the ledger has under its number."""
+    """Yields a difference for each valid invoice whose total cannot be explained. A total must match either
+    the stored lines, or a new draft from its charges, today's VAT and its credits in the ledger."""
     c = invoices.c
     net = select(func.sum(invoice_lines.c.amount)).where(invoice_lines.c.number == c.number).scalar_subquery()
     recorded = select(c.number).where(c.document.is_(None), c.number.not_in(select(voids.c.number)))

@@ -1,4 +1,4 @@
-"""Reads uptime.changes, and tells the events of the uptime projection from what somebody has stated."""
+"""Reads uptime.changes, and separates the uptime projection's events from those that others published."""
 
 from __future__ import annotations
 
@@ -38,24 +38,24 @@ class PublishedChange(NamedTuple):
 
 
 class PublishedChanges(Struct):
-    """A partition of uptime.changes."""
+    """The records of one partition of uptime.changes, grouped for the comparison with a replay."""
 
     by_cause: dict[int, list[PublishedChange]] = {}
-    """By the offset of their cause in the same partition of probe.results; without repeats."""
+    """The distinct events, keyed by the offset of their cause in the same partition of probe.results."""
     first_causes: dict[str, int] = {}
-    """The cause of the first event of each target."""
+    """For each target, the offset of the probe result that caused its first event."""
     stated: list[tuple[int, str]] = []
-    """A line for each state that somebody has stated, with when it was published (ms)."""
+    """The publication time (ms) and a description of each event that did not come from the probes."""
     differences: list[Difference] = []
-    """Records that name a probe result as their cause, though none can be."""
+    """The records that name a probe result as their cause, although no probe result can have caused them."""
     counts: dict[tuple[str, str], tuple[int, int]] = {}
-    """By target and producer: the index of its line in `stated`, and how many counts of requests it has."""
+    """For each target and producer of request counts: their line's index in `stated`, and their number."""
     endings: set[int] = set()
     """The offsets of the events that end the measuring of a silent target."""
 
 
 def read_changes(records: Iterable[Record]) -> PublishedChanges:
-    """Sorts the records of one partition."""
+    """Groups the records of one partition by whether a probe result caused them or someone entered them."""
     changes = PublishedChanges()
     stated: set[tuple[Origin, bytes | None]] = set()
     target_lists: dict[tuple[str, ...], tuple[str, ...]] = {}
@@ -75,7 +75,8 @@ def read_changes(records: Iterable[Record]) -> PublishedChanges:
             _add_caused(changes, record, origin, event)
         elif origin is None:
             _add_stated(changes, record, event)
-        elif (origin, record.value) not in stated:  # a low origin is not enough: a repair journals those
+        # Skip only exact repeats. An old origin alone proves nothing, since a repair journals such records.
+        elif (origin, record.value) not in stated:
             stated.add((origin, record.value))
             _add_stated(changes, record, event)
     return changes
@@ -129,7 +130,7 @@ def targets_of(event: UptimeEvent) -> tuple[str, ...]:
 
 
 def describe_change(event: UptimeEvent, target: str | None = None) -> str:
-    """Describes what an event says of `target`, or of its first one."""
+    """Describes an event for `target`, by default for the event's first target."""
     target = target or next(iter(targets_of(event)), "no target")
     if isinstance(event, TargetsObserved):
         return f"TargetsObserved: {target} through {format_instant(event.through)}"
@@ -137,7 +138,7 @@ def describe_change(event: UptimeEvent, target: str | None = None) -> str:
 
 
 def unexpected_change(partition: int, offset: int, about: str, detail: str = "") -> Difference:
-    """The difference for a record of uptime.changes that the probe results do not cause."""
+    """Returns the difference for a record of uptime.changes that the probe results do not cause."""
     return Difference(
         "unexpected-state", f"unexpected-state:{UPTIME_CHANGES.name}/{partition}/{offset}", about, detail
     )

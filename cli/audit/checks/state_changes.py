@@ -1,7 +1,7 @@
 """Compares the changes of state on uptime.changes with a replay of the probe results that are kept.
 
-An event names the probe result that caused it, so the two are compared result by result. Events are read
-before results: each has its cause among them.
+An event names the probe result that caused it, so the two are compared result by result. The events are read
+first, so that the results that are read afterwards include every event's cause.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ _NO_POLICIES: tuple[Mapping[str, QuorumPolicy], int] = {}, -1
 
 
 class _Result(Struct):
-    """What was found in a partition. Counters have changes of state, and hours of a target, by their type."""
+    """The findings for one partition. The counters count state changes and observed hours by event type."""
 
     differences: list[Difference] = []
     stated: list[tuple[int, str]] = []
@@ -53,15 +53,16 @@ class _Result(Struct):
     left_out: Counter[str] = msgspec.field(default_factory=Counter)
     is_whole: bool = True
     exact_since: int | None = None
-    """Since when (ms) the replay is exact for some target, if it is not for the whole history."""
+    """When (ms) the replay first became exact for a target. None if it never did, or began at the first
+    record."""
     has_snapshot: bool = True
 
 
 def compare_states(
     source: TopicSource, settled_ms: int, since_ms: int | None = None, processes: int | None = None
 ) -> Findings:
-    """Compares uptime.changes with the probe results, or with those appended since `since_ms`. What follows
-    from results of `settled_ms` or later may be missing. Raises what `source` raises."""
+    """Compares uptime.changes with a replay of the probe results, all or those since `since_ms`. Events of
+    results from `settled_ms` on are not reported as missing. The errors of `source` propagate."""
     ranges = source.ranges(PROBE_RESULTS)
     starts = {} if since_ms is None else source.offsets_since(PROBE_RESULTS, since_ms)
     tasks, records = [], 0
@@ -116,7 +117,7 @@ def _compare_partition(
 ) -> Iterator[_Result]:
     published = read_changes(source.read_partition(UPTIME_CHANGES, partition))
     comparison = _Comparison(partition, published, settled_ms)
-    # Read before the results' end is, so that they have every declaration that is in the snapshot.
+    # Read the snapshot before the end offsets, so that the results include all of its target declarations.
     declared = _read_policies(source, partition) if is_late else _NO_POLICIES
     kept = source.ranges(PROBE_RESULTS).get(partition, [range(0)])
     for one in kept:
@@ -155,7 +156,7 @@ def _compare_range(
 
 
 def _read_policies(source: TopicSource, partition: int) -> tuple[Mapping[str, QuorumPolicy], int]:
-    """Returns how each target is judged by the last snapshot, and its offset; -1 if none can be read."""
+    """Returns each target's quorum policy in the last snapshot, and the snapshot's offset (or -1)."""
     try:
         snapshot = source.read_snapshot(UPTIME_STATE, partition)
         if snapshot is None or snapshot.version != STATE_VERSION:
@@ -179,10 +180,10 @@ class _Comparison:
         self._end = 0
         self._compared: Counter[tuple[str, str]] = Counter()
         self._differences: dict[str, list[Difference]] = {}
-        """By target."""
+        """The differences found so far, keyed by target."""
 
     def pass_over(self, offset: int) -> None:
-        """Leaves out the events of the results before `offset`, which are not replayed."""
+        """Skips the results before `offset`, and counts their events as not compared."""
         if offset > self._end:
             self._end, self.result.is_whole = offset, False
         for _, published in self._take_before(offset):
@@ -216,7 +217,7 @@ class _Comparison:
                 self.result.exact_since = record.timestamp_ms
 
     def end_range(self, replay: UptimeReplay, offset: int) -> None:
-        """Notes that no other record before `offset` is a probe result, so that none can be a cause."""
+        """Advances to `offset`. Events whose cause is before it and was not replayed are unexpected."""
         self._end = offset
         if self._waiting and self._waiting[0][0] < offset:
             for _, published in self._take_before(offset):
@@ -246,8 +247,9 @@ class _Comparison:
     def _match(
         self, replay: UptimeReplay, published: Sequence[PublishedChange], caused: Sequence[UptimeEvent]
     ) -> list[tuple[str, UptimeEvent]]:
-        """Notes the `published` events that are not `caused`; returns those that are caused only. It goes
-        target by target, because the replay may be exact for only some targets of an event."""
+        """Records a difference for each `published` event that the replay has not `caused`. Returns the
+        caused events that were not published, each with its target. It compares target by target, because the
+        replay may be exact for only some targets of an event."""
         ended = {name for offset, event in published if offset in self._endings for name in targets_of(event)}
         expected = {
             (target, _claim(event)): event
@@ -282,5 +284,5 @@ class _Comparison:
 
 
 def _claim(event: UptimeEvent) -> TargetStateChanged | int:
-    """What an event says of each of its targets."""
+    """Returns the value to compare for each target: the event itself, or an observation's `through`."""
     return event.through if isinstance(event, TargetsObserved) else event

@@ -1,4 +1,4 @@
-"""Compares the subscriptions that follow Stripe with what Stripe has today."""
+"""Compares the subscriptions that are synchronised from Stripe with Stripe's current data."""
 
 from __future__ import annotations
 
@@ -25,7 +25,8 @@ _SLA_COLUMNS = ("price", "plan", "deployment", "targets", "ends_on")
 
 
 def compare_with_stripe(billing: Engine, clock: Clock, get: Get | None = None) -> Findings:
-    """A change since billing's last round is no difference yet. Raises OperatorError where Stripe is away."""
+    """Compares billing's subscriptions with Stripe's. Changes since billing's last synchronisation do not
+    count as differences. Raises OperatorError if Stripe is unreachable."""
     with read_transaction(billing) as connection:
         sync, zone = read_sync(connection), accepted_terms(connection).zone
     if sync is None or not sync.is_following:
@@ -61,7 +62,8 @@ def compare_with_stripe(billing: Engine, clock: Clock, get: Get | None = None) -
 def _check_start(
     history: History, subscription: Subscription, predecessors: Sequence[Subscription], zone: str
 ) -> Iterator[Difference]:
-    """No comparison can move a start, and release 0.3.0 set some too early or too late."""
+    """Yields a difference if a subscription overlaps a predecessor or started late. Release 0.3.0 set some
+    starts wrongly, and synchronising with Stripe never moves a start."""
     about, starts_on = f"{history.id} of {history.account}", subscription.started.starts_on
     for other in predecessors if not history.is_missing else ():
         day = max(starts_on, other.started.starts_on)

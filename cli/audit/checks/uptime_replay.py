@@ -1,9 +1,10 @@
-"""Replays the uptime projection from the middle of probe.results, and knows for which targets that is exact.
+"""Replays the uptime projection from the middle of probe.results, and tracks for which targets that is exact.
 
-Kafka deletes old results, and with them what the projection had made of them. It forgets, too: who is waited
-for depends on the last minutes, and a confirmed state on the last run of slots. Only a tie remembers for
-ever. So once the waiting is over, a target is replayed twice, as if it had been up and as if it had been
-down. When both have come to the same state, every other past has, and the replay is exact from there on.
+Kafka deletes old results, so the projection's state at the first remaining one is unknown. But the projection
+has a short memory: which locations it waits for depends on the last minutes, and a confirmed state on the
+last run of slots. Only a tied vote carries an old state forward for ever. So once those minutes are over, a
+target is replayed twice, as if it had been up and as if it had been down. When both replays reach the same
+state, any other past would have too, and the replay is exact from there on.
 """
 
 from __future__ import annotations
@@ -27,8 +28,7 @@ from services.sla.projections.states.uptime_projection import (
 
 
 class UptimeReplay:
-    """The uptime projection of a partition. It begins at the first record ever unless `begin_late` is
-    called."""
+    """Replays one partition's uptime projection, from its very first record unless `begin_late` is called."""
 
     def __init__(self) -> None:
         self._states: dict[str, TargetState] = {}
@@ -43,11 +43,11 @@ class UptimeReplay:
     def begin_late(
         self, now: int, first_events: Mapping[str, int], policies: Mapping[str, QuorumPolicy], position: int
     ) -> None:
-        """Begins at a record of `now` (ms), though there were others before it.
+        """Starts the replay in the middle of the partition, at a record appended at `now` (ms).
 
-        `first_events` has the offset that caused the first event of each target. Agents declare targets only
-        when they start, so `policies` has those of a snapshot at offset `position` (-1 without one): they
-        held all the time for the targets that were not declared before that offset.
+        `first_events` has the offset that caused each target's first event. Agents declare targets only when
+        they start, so `policies` comes from the snapshot at offset `position` (-1 without one). These
+        policies are valid throughout, except for targets that the replay sees declared up to that offset.
         """
         self._began_at, self._first_events = now, first_events
         self._knows_all_targets, self._assumed_through = position >= 0, position
@@ -57,11 +57,11 @@ class UptimeReplay:
         self._assumed = set(policies)
 
     def is_exact(self, target: str) -> bool:
-        """Whether the events that `apply` has just returned for `target` are those of the service."""
+        """Whether the events that `apply` just returned for `target` are sure to match the service's."""
         return target not in self._inexact_since and (self._knows_all_targets or target in self._states)
 
     def refutes_policy(self, offset: int, event: TargetDeclared) -> bool:
-        """Whether the target may have had another policy so far than the one that it was replayed with."""
+        """Whether this declaration shows that the policy assumed from the snapshot may have been wrong."""
         return event.target in self._assumed and offset <= self._assumed_through
 
     def apply(self, offset: int, event: ProbeEvent, now: int) -> Sequence[UptimeEvent]:
@@ -73,14 +73,14 @@ class UptimeReplay:
         return apply_probe_event(self._states, event, now)
 
     def end_measuring(self, targets: set[str]) -> Sequence[UptimeEvent]:
-        """Ends `targets` after the last record, as the service says it did, and returns the events. A false
-        ending hides nothing: the next result must take it back."""
+        """Stops measuring `targets`, as the service's events say it did, and returns the resulting events. A
+        forged ending cannot hide downtime, because the next probe result must undo it."""
         end_measuring(self._as_if_down, targets)
         return end_measuring(self._states, targets)
 
     def converge(self, events: Sequence[UptimeEvent], now: int) -> None:
-        """Looks which of the targets have become exact that `events` of the last record have observed. So it
-        looks at each once an hour."""
+        """Checks whether the replay has become exact for the targets that `events` observe. `events` are
+        those of the last record. Observations are hourly, so each target is checked once an hour."""
         for event in events if self._inexact_since else ():
             for target in event.targets if isinstance(event, TargetsObserved) else ():
                 if target in self._inexact_since:
@@ -89,7 +89,8 @@ class UptimeReplay:
     def _converge(self, target: str, now: int) -> None:
         state, since = self._states[target], self._inexact_since[target]
         as_if_down = self._as_if_down.get(target)
-        if now <= state.grace_until:  # after a silence of all voters, their deadlines depend on earlier ones
+        # After all locations were silent, their deadlines depend on earlier ones.
+        if now <= state.grace_until:
             self._as_if_down.pop(target, None)
         elif as_if_down is None:
             has_every_vote = state.status.last_decided_slot > since + MAX_CLOCK_AHEAD
@@ -100,7 +101,7 @@ class UptimeReplay:
             del self._as_if_down[target], self._inexact_since[target]
 
     def _declare(self, offset: int, event: TargetDeclared, now: int) -> None:
-        """Begins a target anew at its first declaration, unless its past is known."""
+        """Resets a target at its first declaration, unless its earlier history is known."""
         target = event.target
         if self.refutes_policy(offset, event) or not (self._knows_all_targets or target in self._states):
             self._assumed.discard(target)
@@ -114,7 +115,7 @@ class UptimeReplay:
 
 
 def _longest_wait(interval: int) -> int:
-    """How long (ms) a record can affect when later slots are decided: by a grace, and then a slot's wait."""
+    """Returns how long (ms) a record can affect when later slots are decided: a grace period plus a wait."""
     return 2 * max(MAX_LAG, 3 * interval)
 
 

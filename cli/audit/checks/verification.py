@@ -1,8 +1,8 @@
 """Replays the journal, and compares the result with the published events and the booked credits.
 
 Ledger and topics are read before the journal, so that the journal has the cause of everything in them. Events
-that follow from the latest journal entries may not be published yet, and are not reported as missing. Where
-the replay goes on from snapshots, only what follows from the entries after them is compared.
+that follow from the latest journal entries may not be published yet, and are not reported as missing. If the
+replay resumes from snapshots, only the effects of the later entries are compared.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ _CREDIT_COLUMNS = ["account", "subscription", "credit", "cause", "period", "revi
 
 
 _Position = tuple[int, int, int]
-"""An emitted event's place in the journal: partition, offset and index."""
+"""An emitted event's position in the journal: partition, offset and index."""
 
 
 def find_differences(
@@ -84,8 +84,9 @@ def compare_replay(
     from_snapshot: bool = False,
     processes: int | None = None,
 ) -> Findings:
-    """Does the same for the topics of `source`, and without `billing` for them alone. What follows from
-    entries of `settled_ms` or later may be missing. Only Kafka has snapshots to go on from."""
+    """Compares a replay of the journal with the SLA service's events in `source`, and with the ledger if
+    `billing` is given. Events caused at `settled_ms` or later are not reported as missing. `from_snapshot`
+    works only with Kafka."""
     ledger = _Ledger() if billing is None else _read_ledger(billing)
     sizes = source.journal.partition_sizes()
     unsettled = {**sizes, **source.offsets_since(JOURNAL, settled_ms)}
@@ -144,7 +145,7 @@ def compare_replay(
 
 
 class _Pending(Struct):
-    """What `compare_replay` has not matched yet, and the `credits` that it compares the ledger with."""
+    """The events that `compare_replay` has not matched yet, and the replayed `credits` to compare with."""
 
     unmatched: set[bytes]
     unpublished: dict[_Position, bytes]
@@ -153,7 +154,8 @@ class _Pending(Struct):
 
 
 def _allow_divergence(source: TopicSource, partition: int, ledger: _Ledger, pending: _Pending) -> list[str]:
-    """Accepts what an earlier release published on a newer Python in the place of the replay's events."""
+    """Accepts events that differ from the replay only because an earlier release ran on a newer Python.
+    Removes them from `pending`, and returns a note about them."""
     if (found := find_divergence(source.journal, partition, source.read_topic(REJECTED))) is None:
         return []
     theirs = {_fingerprint(TOPIC_OF[type(event)], data): event for event, data in found.theirs}
@@ -181,8 +183,8 @@ def _allow_divergence(source: TopicSource, partition: int, ledger: _Ledger, pend
 def _allow_restatements(
     source: TopicSource, partition: int, ledger: _Ledger, pending: _Pending
 ) -> Iterator[Difference]:
-    """Accepts the restatements that follow from the journal, and what a person has booked of those credits.
-    Yields a difference for each that nobody has decided on."""
+    """Accepts the events with which the SLA service restated an earlier release's results, and what staff
+    booked for those credits. Yields a difference for each restated credit that awaits a decision."""
     records = source.read_topic(CREDITS)
     genuine = (one for one in records if _fingerprint(CREDITS, one.value) not in pending.unmatched)
     for event in find_restatements(source.journal, partition, genuine):
@@ -215,7 +217,8 @@ def _describe_checkpoints(checked: Mapping[int, CheckedCheckpoints]) -> Findings
 
 
 def _leave_out(credits: dict[_Position, Any], unknown: Sequence[_Position], why: str) -> list[str]:
-    """Removes the credits that only one of archive and database can know, and says so."""
+    """Removes from `credits` the `unknown` ones, which only the newer of archive and database can have.
+    Returns a line for the report."""
     for position in unknown:
         del credits[position]
     return [f"{counted(len(unknown), 'credit')} {why} than the archive."] if unknown else []
@@ -245,11 +248,11 @@ def _read_fingerprints(source: TopicSource, scope: _Scope, ledger: _Ledger) -> t
 
 
 class _Scope(Struct):
-    """What is compared: all that follows from the journal entries after these offsets, one a partition."""
+    """What to compare: the effects of the journal entries after each partition's offset in `after`."""
 
     after: dict[int, int]
     starts: Starts = {}
-    """Where the published events begin that are compared; the whole topic if it is not there."""
+    """The offsets at which the compared events begin. A topic without an entry is read in full."""
     begin: Callable[[int], History] = new_history
 
     def includes(self, position: _Position) -> bool:
@@ -271,8 +274,8 @@ def _replay(
     checkpoints_at: KafkaSettings | None,
     ends: list[Replayed],
 ) -> Iterator[tuple[EmittedEvent, bytes]]:
-    """Yields the events in `scope` to which the journal leads. A snapshot that was saved meanwhile makes the
-    scope smaller. `ends` gets what comes at the end of each partition: checkpoints and late facts."""
+    """Replays the journal, and yields the events in `scope`. A snapshot that was saved meanwhile narrows the
+    scope. Each partition's final results (checkpoints and late facts) are appended to `ends`."""
     remaining = {partition: size - 1 - scope.after[partition] for partition, size in sizes.items()}
     progress.expect(sum(remaining.values()))
     for partition, replayed in replay_partitions(journal, remaining, scope.begin, processes, checkpoints_at):

@@ -47,9 +47,9 @@ class ChainOptions(Struct, frozen=True):
 
 
 def check_chain(options: ChainOptions, progress: ReplayProgress) -> Findings:
-    """Runs every check that can be run; the findings say which could not. Raises an OperatorError where the
-    journal or the SLA service's events cannot be read, or a topic is damaged, and the errors of Kafka's
-    client and the database."""
+    """Runs every check that can be run, and lists the others in the findings. Raises OperatorError if the
+    journal or the SLA service's events cannot be read, or if a topic is damaged. Errors of Kafka's client and
+    of the database propagate."""
     findings = Findings()
     with ExitStack() as stack:
         billing = _open_billing(findings, is_needed=options.archive is None)
@@ -97,7 +97,7 @@ def _open_source(archive: str | None) -> TopicSource:
 
 
 def _note_open_transactions(findings: Findings, source: TopicSource) -> set[Topic]:
-    """Says where a transaction that stays open hides records, and returns those topics."""
+    """Notes in `findings` each partition in which an open transaction hides records. Returns their topics."""
     blocked: dict[tuple[Topic, int], int] = {}
     if isinstance(source, KafkaTopics):
         for topics in (INPUT_TOPICS, (PROBE_RESULTS,)):
@@ -112,7 +112,7 @@ def _note_open_transactions(findings: Findings, source: TopicSource) -> set[Topi
 
 
 def _open_billing(findings: Findings, is_needed: bool) -> Engine | None:
-    """Opens billing's database. Whoever audits an archive may have none."""
+    """Opens billing's database. If that fails and it is not needed (archive audits), returns None."""
     try:
         return open_read_only(BillingSettings().engine_url(HomeSettings().home), BILLING_DATABASE)
     except DatabaseUnusable as error:
