@@ -1,4 +1,4 @@
-"""Released names of the command line that it no longer uses."""
+"""Functions that the command line no longer uses, but that are kept because they were released."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ Row = dict[str, Any]
 
 
 def print_invoice(invoice: dict[str, Any], as_json: bool = False) -> None:
-    """Prints the JSON of an invoice or a draft, line by line."""
+    """Prints an invoice or a draft, given as the API's JSON, with its lines."""
     kind = InvoiceResponse if invoice and invoice.get("number") else DraftResponse
     print_invoice_or_draft(read(kind, invoice), as_json)
 

@@ -13,7 +13,7 @@ import click
 from shared.runtime.rare_collections import rare_collections
 
 _WITHOUT_LOGS = ("cli.commands.", "cli.audit.replay:")
-"""Setting up logs takes longer than the rest of a start. These have nothing to log, or do it themselves."""
+"""The commands that skip the slow setup of logging. They log nothing, or set it up themselves."""
 
 
 def load_command(source: str) -> click.Command:

@@ -1,4 +1,4 @@
-"""`garant`: every command by its name. Run `garant --help` to see them."""
+"""The entry point of `garant`, which lists every command. Run `garant --help` to see them."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from shared.runtime.checkout import link_docs
 from shared.runtime.settings_file import load_settings_file
 
 _WITHOUT_AUTHOR = ("up", "run", "trial", "demo")
-"""The work of services and simulations must not be recorded in the name of whoever started them."""
+"""Commands that set no author: the work of services and simulations is not that of whoever starts them."""
 
 
 def _take_author(_context: object, _option: object, by: str | None) -> None:
@@ -36,7 +36,7 @@ def _name_author(context: click.Context, /, by: str | None) -> None:
 
 
 def _accepting_author(original: click.Command) -> click.Command:
-    """A copy that takes `--by`. Some commands have one of their own, so people expect it everywhere."""
+    """Returns a copy of the command that accepts `--by`. Some commands do, so people expect it everywhere."""
     command = copy(original)
     if isinstance(command, click.Group):
         command.commands = {name: _accepting_author(one) for name, one in command.commands.items()}

@@ -85,8 +85,8 @@ def publish(file: str) -> None:
 
 
 def publish_lines(lines: Iterable[bytes]) -> None:
-    """Publishes the events in `lines` to this installation's Kafka. Raises Unpublishable, with nothing
-    published, if one is wrong."""
+    """Publishes the events in `lines` to this installation's Kafka. If any event is invalid, raises
+    Unpublishable and publishes nothing."""
     events = read_events(lines)
     try:
         check_against_installation([one for one in events if isinstance(one, TermsPublished)])
@@ -123,8 +123,8 @@ def publish_lines(lines: Iterable[bytes]) -> None:
 
 
 def _may_batch_counts(settings: KafkaSettings) -> bool:
-    """False while the SLA service is an earlier release. An operator's login may not read the journal, which
-    tells that; then there is only a warning."""
+    """Whether the SLA service supports batches of request counts, as releases after 0.3.0 do. If the journal
+    cannot be read to find out (an operator's login may lack access), warns and returns True."""
     try:
         if has_reached_rules(KafkaJournal(settings), _FIRST_RULES_WITH_COUNT_BATCHES):
             return True
@@ -138,7 +138,7 @@ def _may_batch_counts(settings: KafkaSettings) -> bool:
 
 
 def _warn_of_targets(events: Iterable[Event]) -> None:
-    """Names the targets that the events refer to, and that neither they nor the installation measure."""
+    """Warns of targets that the events refer to, but that neither the events nor the installation measure."""
     covered, named, measured = set[str](), set[str](), set[str]()
     for event in events:
         if isinstance(event, SubscriptionStarted | SubscriptionChanged):
@@ -193,8 +193,9 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
 
 
 def _check_end(count: RequestsCounted) -> str | None:
-    """Refuses a count that ends in the future: it would overrule the probes until then. One without requests
-    may, because it withdraws such a count. The projection accepts both, since histories keep their bytes."""
+    """Returns an error message if a count ends in the future, since it would overrule the probes until then.
+    A count of zero requests is allowed, because it withdraws such a count. The projection itself accepts
+    both, so that existing histories replay to the same bytes."""
     now = wall_clock()
     if count.total == 0 or count.until <= now + _CLOCK_DIFFERENCE_MS:
         return None

@@ -1,5 +1,5 @@
-"""The lines with terms in a file for `garant publish`. They are held to the rules of `garant terms publish`,
-but for those about names and dates, so that a history can be published again."""
+"""Validates the terms in a file for `garant publish`. The rules of `garant terms publish` apply, except those
+about names and dates, so that a history can be published again."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ _TYPES = [one.__name__ for one in get_args(AnyTermsPublished)]
 
 
 def read_terms_line(line: bytes, number: int, earlier: Sequence[TermsPublished]) -> TermsPublished | None:
-    """The terms on a line, as the event that can hold them; None for any other line. `earlier` are those of
-    the lines before. Prints warnings, and raises DraftInvalid."""
+    """Parses a line with terms into the event type that they need, or returns None for any other line.
+    `earlier` holds the terms of the preceding lines. Prints warnings, and raises DraftInvalid."""
     if _TYPES[0].encode() not in line and b"\\u" not in line:  # nearly no line is worth decoding twice
         return None
     try:
@@ -45,9 +45,9 @@ def read_terms_line(line: bytes, number: int, earlier: Sequence[TermsPublished])
 
 
 def check_against_installation(drafts: Sequence[TermsPublished]) -> None:
-    """Raises OperatorError where terms change the time zone, or drop a plan in use. The journal must not look
-    at subscriptions, so only the status service can tell. Without it there is a warning, whatever the terms:
-    those that have no plans drop all that there are."""
+    """Raises OperatorError if a draft changes the time zone or drops a plan that is in use. Only the status
+    service can check this, because the journal must not look at subscriptions. If that service is
+    unreachable, prints a warning for any draft, since even terms without plans drop all existing plans."""
     for index, draft in enumerate(drafts):
         try:
             STATUS.call(CHECK_SUBSCRIPTIONS, body=request_body(draft))

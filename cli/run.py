@@ -73,8 +73,9 @@ app.add_command(agent)
 
 
 def _add_service(service: str, what: str, package: str = "") -> None:
-    """Adds the command that runs `service`: its module `app` has `serve`, and its module `settings` the class
-    that reads its settings. Both are in `package`, if not in the one of its name."""
+    """Adds the command that runs `service`, with `what` as its help. `package` (default:
+    `services.<service>`) must have a module `app` with `serve`, and a module `settings` with the settings
+    class."""
     package = package or f"services.{service}"
 
     @app.command(service, help=what)
@@ -102,7 +103,7 @@ def _load_service(service: str, package: str, port: int | None = None) -> tuple[
         serve = import_module(f"{package}.app").serve
     settings_class = getattr(import_module(f"{package}.settings"), f"{service.title()}Settings")
     settings = settings_class() if port is None else settings_class(port=port)
-    home = [] if service in ("sla", "receiver") else [HomeSettings().home]  # these keep all in Kafka
+    home = [] if service in ("sla", "receiver") else [HomeSettings().home]  # these two have no files
     return settings, partial(serve, settings, KafkaSettings(), *home)
 
 

@@ -1,5 +1,5 @@
-"""`garant run agent`. It has a module of its own because the wheel that the receiver hands out has this
-command alone, as `python -m cli.run_agent`."""
+"""`garant run agent`. It is a module of its own because the wheel that the receiver offers for download
+contains only this command, run as `python -m cli.run_agent`."""
 
 from __future__ import annotations
 

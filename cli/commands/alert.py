@@ -56,7 +56,7 @@ def show_alert(alert: str, as_json: bool) -> None:
 @app.command("test")
 @json_option
 def test_alert(as_json: bool) -> None:
-    """Send a test to all who get alerts, and show what became of it."""
+    """Send a test to all who get alerts, and show whom it reached."""
     alert = STATUS.call(SEND_TEST_ALERT)
     for _ in range(_CHECKS):
         if not _is_untried(alert):

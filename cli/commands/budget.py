@@ -1,4 +1,4 @@
-"""`garant budget`: the downtime that the open period still allows, and what a breach would cost."""
+"""`garant budget`: the downtime that the current period still allows, and what a breach would cost."""
 
 from __future__ import annotations
 

@@ -115,7 +115,7 @@ def show_ledger(subscription: str, as_json: bool) -> None:
         **{name: read for name, read in optional.items() if any(map(read, rows))},
     )
     for credit in () if as_json else BILLING.call(LIST_SUBSCRIPTION_CREDITS, subscription):
-        if credit.status == "expired":  # no entry says so, and the entries would add up to more than is owed
+        if credit.status == "expired":  # expiry has no entry, so the entries add up to more than is owed
             amount = f"{credit.currency} {credit.claimable}"
             click.echo(f"expired after {credit.claim_until}, and not owed: {amount} of {credit.credit}")
 
@@ -127,7 +127,7 @@ def show_ledger(subscription: str, as_json: bool) -> None:
 def list_claimable_credits(expired: bool, account: str | None, as_json: bool) -> None:
     """List credits that the customer has to ask for.
 
-    Those whose last day comes first are at the top.
+    The credits that expire first are at the top.
     """
     rows = BILLING.read_all(LIST_CREDITS, status="expired" if expired else "claimable", account=account)
     print_table(
@@ -295,9 +295,9 @@ def decline_credits(
     dry_run: bool = False,
     yes: bool = False,
 ) -> None:
-    """Decline what is not yet deducted of credits, or take that back.
+    """Decline the undeducted part of credits, or undo that.
 
-    Only credits that are held as unpromised need no --reason.
+    --reason is required, except for credits that are held as unpromised.
     """
     if is_all == bool(credits):
         raise click.UsageError("Name the credits, or give --all.")
@@ -325,7 +325,7 @@ def decline_credits(
 
 
 def _preview_decline(credit: str, undo: bool) -> str:
-    """Prints and returns the amount that the customer loses by a decline, or can get if it is taken back."""
+    """Prints and returns the amount that the customer would lose by a decline, or regain by undoing it."""
     one = BILLING.call(GET_CREDIT, credit)
     parts = one.open, one.claimable, one.written_off if undo else "0"
     amount = format_amount(max(sum(map(parse_amount, parts)), 0))
@@ -356,9 +356,9 @@ def settle_credit(
 ) -> None:
     """Record that a credit was paid out, or deducted elsewhere.
 
-    An amount below zero (write `--` before it) waives what cannot be taken back. With --document it opens the
-    credit again, because the document was voided; of a price rise it says that the document charged it.
-    What was written off can be paid out all the same. The amount 0 corrects a document's date.
+    A negative amount (write `--` before it) waives what cannot be taken back. With --document, a negative
+    amount reopens the credit because that document was voided or, for a price rise, records that the document
+    charged it. A credit that was written off can still be paid out. The amount 0 corrects a document's date.
     """
     body = {"settlement": key, "credit": credit, "amount": amount, "reason": reason, "document": document}
     body |= {"document_date": document_date} if document_date else {}  # release 0.5.0 refuses the field
@@ -374,7 +374,7 @@ def settle_credit(
 def mark_paid_before(day: str, kept: tuple[str, ...], amount: tuple[str, ...], author: str) -> None:
     """Mark the credits from before DAY as paid before Garant.
 
-    They are only listed unless --amount is exactly their total.
+    Unless --amount is exactly their total, the credits are only listed.
     """
     unpaid = BILLING.call(LIST_UNPAID_BEFORE, day=day).credits
     if unknown := set(kept).difference(row.credit for row in unpaid):
@@ -409,7 +409,7 @@ def mark_paid_before(day: str, kept: tuple[str, ...], amount: tuple[str, ...], a
 @author_option
 @click.option("--yes", is_flag=True, help="Do not ask at a terminal.")
 def undo_settlement(yes: bool, **body: str | int) -> None:
-    """Undo a settlement by hand.
+    """Undo a manual settlement.
 
     ENTRY is its number in `garant credit ledger`.
     """
@@ -447,8 +447,8 @@ def list_credit_transfers(as_json: bool) -> None:
 def retry_credit_transfers(credit: str | None) -> None:
     """Ask the external billing system about credits again now.
 
-    Without CREDIT, about all that have a problem. `garant credit transfers` shows the result within a minute.
-    With CREDIT, it does not wait for the quiet period that follows a change.
+    Without CREDIT, all transfers that have a problem are retried. With CREDIT, the quiet period that follows
+    a change is skipped. `garant credit transfers` shows the result within a minute.
     """
     number = BILLING.call(RETRY_TRANSFERS, body={"credit": credit}).transfers
     if credit is not None and not number:

@@ -34,7 +34,7 @@ _WARNINGS = {
 def make_batch(credits: tuple[str, ...], key: str, dry_run: bool, yes: bool, **only: Any) -> None:
     """Freeze CREDITS in a batch.
 
-    By default it takes the first 500 to deduct that have no caution.
+    By default, it takes the first 500 credits that are to be deducted and have an empty `caution` column.
     """
     pages = [BILLING.call(batches.LIST_CREDITS_TO_BATCH, timeout_s=600, **only)]
     if pages[0].waits_for == "start":
@@ -136,14 +136,14 @@ def settle_batch(batch: str, rejected: tuple[str, ...], yes: bool) -> None:
 def cancel_batch(batch: str, reason: str, lines: tuple[str, ...]) -> None:
     """Return the credits of BATCH to the list.
 
-    Was it imported? Then settle it instead, or first delete its credit notes in your billing system.
+    If the batch was imported, settle it instead, or first delete its credit notes in your billing system.
     With --reason deleted, a settled batch is reversed.
     """
     _report(BILLING.call(batches.CANCEL_BATCH, batch, body={"reason": reason, "lines": lines}, timeout_s=600))
 
 
 def _split_tax(text: str) -> tuple[str, str]:
-    """Splits a value of --tax into the country's code, or "" if it has none, and the name of the rate."""
+    """Splits a value of --tax into the country code ("" if there is none) and the name of the rate."""
     found = re.fullmatch("([A-Za-z]{2})=(.*)", text)
     return (found[1].upper(), found[2]) if found else ("", text)
 

@@ -14,7 +14,7 @@ from garant.errors import OperatorError
 from garant.home import home_folder
 
 _STOP_S = 90.0
-"""Most services stop at once, but each may take 20 seconds."""
+"""How long to wait for `garant up` to stop. Most services stop at once, but each may take 20 seconds."""
 
 
 class StillRunning(OperatorError):

@@ -118,7 +118,8 @@ def discard_emails(emails: tuple[int, ...], sender: str | None, reason: str) -> 
 def list_skipped(as_json: bool) -> None:
     """Count the emails that the first connection skipped.
 
-    They were read, answered or old, and are still in the mailbox. `garant email import` ingests them.
+    When Garant first connected to the mailbox, it skipped the emails that were read, answered or old. They
+    are still in the mailbox, and `garant email import` ingests them.
     """
     print_table(
         SUPPORT.call(COUNT_SKIPPED_EMAILS),
@@ -138,8 +139,8 @@ def list_skipped(as_json: bool) -> None:
 def import_emails(**values: Any) -> None:
     """Ingest emails that the first connection skipped.
 
-    Without options, only the unread ones. They open tickets and are acknowledged like new emails, and their
-    deadlines count from when they were received.
+    By default, only unread emails are ingested. They open tickets and are acknowledged like new emails, and
+    their deadlines count from when they were received.
     """
     count = SUPPORT.call(IMPORT_EMAILS, body=values).emails
     emails = f"{count} {plural(count, 'email')}"
@@ -172,7 +173,7 @@ def erase_email(email: int) -> None:
 
 @takes_json
 def print_text_record(record: MessageWithFiles | EmailWithText, as_json: bool) -> None:
-    """Prints every field of a received or sent email, and its text below them; or all of it as JSON."""
+    """Prints a received or sent email: its fields and then its text, or everything as JSON."""
     if as_json:
         print_json(record)
         return

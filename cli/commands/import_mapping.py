@@ -32,7 +32,8 @@ def read_with_mapping(
     separator: Separator | None = None,
     currency: str | None = None,
 ) -> Sheet:
-    """The options overrule what is remembered, and a warning names the rest. Raises TableUnreadable."""
+    """Reads the sheet. The given options override the mapping remembered from the console, and a warning
+    lists the remembered options that were used. Raises TableUnreadable."""
     columns = SheetColumns(data, partial(sells_plans, BILLING), partial(has_targets, STATUS))
     given = dict(_read_pair(pair, columns.samples) for pair in pairs)
     stored = fetch_options(BILLING, () if no_remembered else columns.samples)

@@ -30,7 +30,7 @@ _HEADINGS = {
 
 @contextmanager
 def show_progress() -> Iterator[Progress]:
-    """A progress bar on standard error, if that is a terminal."""
+    """Yields a callback that updates a progress bar on standard error, if that is a terminal."""
     console = Console(stderr=True)
     with ProgressBar(console=console, transient=True, disable=not console.is_terminal) as bar:
         task = bar.add_task("customers", total=None)
@@ -38,7 +38,7 @@ def show_progress() -> Iterator[Progress]:
 
 
 def print_results(report: Report, *, is_preview: bool) -> None:
-    """Prints a line for each row: on standard output what is applied, and on standard error what is not."""
+    """Prints each row's outcome on standard output, and its problems and warnings on standard error."""
     for row in report.rows:
         for problem in row.problems:
             click.echo(one_line(f"line {row.line}: {problem.message}"), err=True)
@@ -56,7 +56,7 @@ def print_results(report: Report, *, is_preview: bool) -> None:
 
 
 def _describe_row(row: RowResult) -> str:
-    """Scripts read these words."""
+    """Describes what the import does with a row, like "started". Keep the wording: scripts parse it."""
     names = ["address" if one.column in ADDRESS_COLUMNS else one.column for one in row.changes]
     changed = " and ".join(dict.fromkeys(name for name in names if name != "ends_on"))
     done = ["started"] if row.is_new else [f"changed {changed}"] if changed else []
@@ -85,7 +85,7 @@ def print_documents(report: Report) -> None:
 
 
 def _print_invoices(invoices: Sequence[PlannedInvoice]) -> None:
-    """Without `print_rows`, which would take longer than the import itself for 10,000 of them."""
+    """Prints a line for each invoice. `print_rows` would take longer than the import for 10,000 invoices."""
     width = max(len(one.subscription) for one in invoices)
     for one in invoices:
         notes = [one.kind.replace("-", " ")] if one.kind != "invoice" else []
@@ -101,7 +101,7 @@ def _print_invoices(invoices: Sequence[PlannedInvoice]) -> None:
 
 
 def print_preview(report: Report, *, as_json: bool) -> None:
-    """Prints a preview, with the credits that follow. In JSON they are null where Kafka cannot be read."""
+    """Prints a preview with the resulting credits. In JSON, the credits are null if Kafka cannot be read."""
     from cli.outages import credit_report  # these load the projections
     from services.sla.audit.credit_preview import CreditPreview
 
@@ -121,12 +121,11 @@ def print_preview(report: Report, *, as_json: bool) -> None:
 
 
 def describe_counts(report: Report) -> str:
-    """Such as "3 started, 1 refused"."""
+    """Summarizes the rows' outcomes, like "3 started, 1 refused"."""
     return ", ".join(f"{count} {outcome}" for outcome, count in sorted(report.counts.items())) or "no rows"
 
 
 def report_as_json(report: Report) -> dict[str, Any]:
-    """The report for programs."""
     return {
         "applied": report.is_applied,
         "counts": dict(report.counts),

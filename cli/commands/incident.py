@@ -146,8 +146,8 @@ def reinstate_incident(incident: str) -> None:
 def write_post_mortem(incident: str, files: tuple[str, ...], **notify: Any) -> None:
     """Publish an incident's post-mortem, or replace it.
 
-    Give a Markdown file for each language, like fr=bilan.md; English without one. - or no file reads standard
-    input. Only the first post-mortem is announced.
+    Give a Markdown file for each language, like fr=bilan.md. A file without a language is English. With - or
+    no file, standard input is read. Only the first post-mortem is announced.
     """
     earlier = STATUS.call(GET_INCIDENT, incident).post_mortem
     text = texts_by_language(files or ["-"], _read_markdown)
@@ -166,7 +166,7 @@ def write_post_mortem(incident: str, files: tuple[str, ...], **notify: Any) -> N
 def choose_outage(action: str, incident: str, **outage: str | None) -> None:
     """Add measured outages to an incident, or remove them.
 
-    It applies to every outage of the target that overlaps the interval. No figure and no credit changes.
+    This applies to every outage of the target that overlaps the interval. Figures and credits do not change.
     """
     _print(STATUS.call(CHOOSE_OUTAGE, incident, body={**outage, "included": action == "add"}))
     _print_impact(incident)
@@ -225,7 +225,7 @@ def _read_markdown(name: str) -> str:
 
 
 def _check_translations(old: dict[Language, str], new: dict[str, str]) -> None:
-    """An edit replaces all languages, so it would delete a translation that it leaves out."""
+    """Raises OperatorError if an edit leaves out a translation, which it would thereby delete."""
     replaced = {text for language, text in old.items() if language in new}
     if lost := [language for language, text in old.items() if text not in replaced]:
         raise OperatorError(f"The text in {'/'.join(lost)} would be lost. Give it too, like {lost[0]}=...")
@@ -258,7 +258,8 @@ def _print(incident: IncidentResponse) -> None:
 
 
 def _read_impact(incident: str) -> dict[str, Any]:
-    """The outages, customers, cost and emails, as far as the services know them. They need Kafka."""
+    """Fetches an incident's outages, customers, cost and emails. Each is None if it is unavailable, as when
+    the services cannot reach Kafka."""
     found: dict[str, Any] = dict.fromkeys(("outages", "customers", "cost", "emails"))
     try:
         impact = STATUS.call(GET_INCIDENT_IMPACT, incident)

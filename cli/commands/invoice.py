@@ -85,7 +85,7 @@ def export_invoices(**query: str | None) -> None:
 def show_invoice(number: str, pdf: Path | None, as_json: bool) -> None:
     """Show an invoice, line by line.
 
-    With --pdf NUMBER may also be that of a credit note.
+    With --pdf, NUMBER may also be the number of a credit note.
     """
     if pdf is not None:
         pdf.write_bytes(BILLING.request("GET", f"{GET_INVOICE.path_to(number)}/pdf").body)
@@ -133,7 +133,7 @@ def preview_invoice(file: Path, seller: Path | None, language: Language, currenc
     except ValueError as error:
         raise click.ClickException(f"{seller or 'the seller'}: {error}") from None
     if not seller:
-        with suppress(OperatorError):  # support may be away
+        with suppress(OperatorError):  # support may be unreachable
             sample = replace(sample, brand=SUPPORT.call(GET_BRAND))
     file.write_bytes(render_pdf(sample, is_sample=True))
     click.echo(f"written: {file}")
@@ -145,7 +145,7 @@ def preview_invoice(file: Path, seller: Path | None, language: Language, currenc
 def list_credit_notes(account: str | None, as_json: bool) -> None:
     """List credit notes.
 
-    They are for voided invoices, and for what was left when a subscription ended.
+    They are issued for voided invoices, and for credit that was left when a subscription ended.
     """
     print_table(
         BILLING.read_all(LIST_CREDIT_NOTES, account=account),
@@ -195,8 +195,8 @@ def list_drafts(as_json: bool) -> None:
 def resume_invoicing(last_number: str, yes: bool) -> None:
     """Resume invoicing after a restore or a jump of the clock.
 
-    LAST_NUMBER, after a restore, is the highest on an invoice or credit note that went out. Leave it out if
-    none ever did.
+    After a restore, give LAST_NUMBER: the highest number on an invoice or credit note that was sent. Leave it
+    out if none was ever sent.
     """
     if hold := BILLING.call(GET_HOLD):
         click.echo(f"Last number that billing knows: {hold.last_number or 'none'}.")
@@ -248,7 +248,7 @@ def list_waiting(account: str | None, as_json: bool) -> None:
 @click.option("--all", "every", is_flag=True, help="Include all subscriptions.")
 @author_option
 def release_waiting(subscription: str | None, every: bool, author: str) -> None:
-    """Have invoices that wait after an import issued and emailed."""
+    """Issue and email the invoices that wait after an import."""
     click.echo(f"released: {_decide_waiting(RELEASE_WAITING, subscription, every, author)}")
 
 
@@ -257,7 +257,7 @@ def release_waiting(subscription: str | None, every: bool, author: str) -> None:
 @click.option("--all", "every", is_flag=True, help="Include all subscriptions.")
 @author_option
 def mark_invoiced_elsewhere(subscription: str | None, every: bool, author: str) -> None:
-    """Drop invoices that wait after an import: they were sent before.
+    """Mark invoices that wait after an import as sent elsewhere.
 
     To have some of a subscription's billing periods invoiced here, use `garant subscription invoice-from`.
     """
@@ -275,7 +275,7 @@ def _decide_waiting(
 
 
 def _today() -> date:
-    """Today in the time zone of the terms; without any, on this machine."""
+    """Returns today's date in the time zone of the terms, or in this machine's zone if there is none."""
     from shared.calendar import zone
     from shared.terms.zone import ask_zone
 
@@ -289,7 +289,7 @@ def _today() -> date:
 )
 @click.option("--final", is_flag=True, help="Issue the final invoice of --subscription now.")
 def issue_invoices(through: str | None, subscription: str | None, final: bool = False) -> None:
-    """Issue the invoices of all terms that begin by a date."""
+    """Invoice all billing periods that begin by a date."""
     if final:
         if subscription is None or through is not None:
             raise click.UsageError("--final needs --subscription, and takes no --through")
@@ -356,7 +356,7 @@ def waive_price_rise(subscription: str, reason: str, author: str, amount: str | 
 def list_undelivered(as_json: bool) -> None:
     """List invoices and credit notes whose email was not delivered.
 
-    `garant outbox list --account ACCOUNT` has what the mail server said.
+    `garant outbox list --account ACCOUNT` shows the mail server's response.
     """
     print_table(
         BILLING.read_all(LIST_UNDELIVERED),

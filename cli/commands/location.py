@@ -37,7 +37,7 @@ _repeats_every = click.option(
 @app.command("list")
 @json_option
 def list_locations(as_json: bool) -> None:
-    """List the added locations, and when each called last."""
+    """List the added locations, and when each last reported."""
     print_rows(
         STATUS.call(api.LIST_LOCATIONS),
         ("location", "monitor", "state", "heard_at", "targets", "untested", "problem"),

@@ -77,7 +77,7 @@ def cancel_maintenance(maintenance: str, **notify: Any) -> None:
 @app.command("list")
 @json_option
 def list_maintenance(as_json: bool) -> None:
-    """List scheduled maintenance and that of the last 13 months."""
+    """List maintenance that is scheduled or from the last 13 months."""
     print_table(
         STATUS.call(LIST_MAINTENANCE),
         as_json,
@@ -119,5 +119,5 @@ def _print(maintenance: MaintenanceResponse, as_json: bool = False) -> None:
 
 
 def _pick(texts: dict[Language, str]) -> str:
-    """The English text, or another one."""
+    """Returns the English text, or else the first text in another language."""
     return texts.get("en") or next(iter(texts.values()), "")

@@ -51,8 +51,8 @@ until_option = click.option(
 
 
 def notify_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Adds the flags that say who is told. They give the API's fields, and None unless they are used: an
-    earlier release refuses those fields."""
+    """Adds --no-notify and --notify-customers, under the names of the API's fields. A flag that is not given
+    is None, because an earlier release refuses those fields."""
     for flag, field, value, help in (
         ("--no-notify", "notify_subscribers", False, "Notify nobody, or with --notify-customers only them."),
         ("--notify-customers", "notify_customers", True, "Also email the affected customers' contacts."),
@@ -66,8 +66,8 @@ def _read_text(text: str) -> str:
 
 
 def texts_by_language(texts: Iterable[str], read: Callable[[str], str] = _read_text) -> dict[str, str]:
-    """Texts like "fr=..." by language; one without a language is English. `read` gets what follows the
-    language, and returns the text."""
+    """Maps options like "fr=TEXT" to their languages. A text without a language is English. `read` turns the
+    part after the language into the text."""
     by_language: dict[str, str] = {}
     for one in texts:
         language, equals, text = one.partition("=")

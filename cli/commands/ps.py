@@ -43,8 +43,8 @@ def ps(as_json: bool) -> None:
 
 
 def component_state(component: Component) -> str:
-    """Asks a component whether it is ready. If that is not possible, returns the state that the supervisor
-    knows."""
+    """Asks a component, and returns "ready", "not ready" or "no answer". For a component without a process or
+    a readiness URL, returns the state that the supervisor knows."""
     if component.pid is None or not component.ready_url:
         return component.state
     try:

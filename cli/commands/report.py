@@ -54,8 +54,9 @@ def report(
 ) -> None:
     """Report uptime, credits, first responses and support hours.
 
-    Unless told, it covers the last twelve months that have ended. Credits are those that were earned, whether
-    billing has deducted them, holds them, or waits for a claim. Customers who need attention come first.
+    By default, the report covers the last twelve complete months. It counts all credits that were earned,
+    whether billing has deducted them, holds them, or waits for a claim. Customers who need attention come
+    first.
     """
     as_csv = as_csv or csv_format is not None
     if as_json and as_csv:
@@ -141,7 +142,7 @@ def _name_row(row: ReportFigures) -> str:
 
 
 def _list_columns(total: ReportFigures) -> dict[str, Callable[[ReportFigures], str]]:
-    """Only those of promises that were made."""
+    """Returns the table's columns with their formatters. Columns for promises not made are left out."""
     columns: dict[str, Callable[[ReportFigures], str]] = {}
     if total.uptime.measured_ms:
         columns["uptime"] = lambda row: _percent(row.uptime.uptime_percent)

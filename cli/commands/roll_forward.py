@@ -67,10 +67,10 @@ def show_roll_forward(
 ) -> None:
     """Show opening balance, movements and closing balance.
 
-    A positive amount raises what you owe. The closing balance consists of open, held and unclaimed, and
-    also of owed and overpaid. booked_later and expected are for the accrual. deducted, dated_outside,
-    booked_outside and open_batches add up to documents: the credits on the invoices and credit notes that are
-    dated in the range. Amounts are without tax and without price changes.
+    A positive amount raises what you owe. The closing balance is split in two ways: into `open`, `held` and
+    `unclaimed`, and into `owed` and `overpaid`. `booked_later` and `expected` are for the accrual.
+    `deducted`, `dated_outside`, `booked_outside` and `open_batches` add up to `documents`: the credits on the
+    invoices and credit notes that are dated in the range. Amounts exclude tax and price changes.
     """
     if as_json and (as_csv or csv_format):
         raise click.UsageError("Choose either --json or --csv.")

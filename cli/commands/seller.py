@@ -70,7 +70,7 @@ def set_seller(file: Path | None, ibans: tuple[str, ...], dry_run: bool, author:
     """Set the seller from a YAML file, or by options.
 
     FILE replaces the seller; options change only what they name. Invoices that waited for a seller are then
-    issued and emailed. Those that were issued stay as they are.
+    issued and emailed. Invoices that were already issued do not change.
     """
     rates = options.pop("rates", ())
     given = {name: value for name, value in options.items() if value is not None}
@@ -131,7 +131,7 @@ def set_seller(file: Path | None, ibans: tuple[str, ...], dry_run: bool, author:
 def choose_issuer(who: str | None, author: str, as_json: bool) -> None:
     """Show or choose who issues the invoices.
 
-    After a switch back, Garant invoices the billing periods that begin after today.
+    After a switch back to Garant, it invoices the billing periods that begin after today.
     """
     if who:
         BILLING._replace(author=author).call(PUT_ISSUER, body={"invoiced_here": who == "garant"})
@@ -180,7 +180,7 @@ def list_iban_changes(as_json: bool) -> None:
 
 
 def fetch_seller() -> SellerResponse:
-    """What billing says of its seller. Raises ClickException where it has none that can be used."""
+    """Fetches the seller from billing. Raises ClickException if billing has no usable seller."""
     found = BILLING.call(GET_SELLER)
     if found.seller is None:
         raise click.ClickException(found.problem or "there is no seller yet; see `garant seller set --help`")

@@ -29,8 +29,9 @@ def statement(
 ) -> None:
     """Write a customer's monthly statement.
 
-    It has uptime, outages, response times, the work that used the quota, and credits. That of a month which
-    is not closed is marked as provisional. `garant customer emails` has statements emailed every month.
+    It has uptime, outages, response times, the work that used the quota, and credits. If the month is not
+    closed yet, the statement is marked as provisional. Use `garant customer emails` to email statements every
+    month.
     """
     provisional = {one.month: one.provisional for one in BILLING.call(LIST_STATEMENTS, account)}
     month = month or next((one for one, is_open in provisional.items() if not is_open), None)

@@ -105,7 +105,8 @@ def import_subscribers(
 ) -> None:
     """Add the subscribers in a CSV or xlsx file.
 
-    It may be Statuspage's export, that of `export`, or a bare list of addresses. Nobody is emailed.
+    The file may be an export from Statuspage or from `export`, or a bare list of addresses. Nobody is
+    emailed.
     """
     if not all("=" in choice for choice in choices):
         raise click.BadParameter("write it like 'Public API=api'", param_hint="--component")

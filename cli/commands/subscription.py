@@ -125,8 +125,8 @@ def start_subscription(**subscription: Any) -> None:
 
 
 def _choose_currency(*, may_be_swiss: bool = True) -> str:
-    """The installation's currency, or else the one that the person types. A script cannot be asked: it keeps
-    the CHF that it has always got, unless that is evidently wrong."""
+    """Returns the installation's currency, or else asks for one. A script gets CHF, the default that it may
+    rely on, or a usage error if CHF is evidently wrong."""
     found = BILLING.call(GET_CURRENCIES)
     if found.currency:
         return found.currency
@@ -249,7 +249,8 @@ def import_subscriptions(
 
 
 def _find_targets(typed: tuple[str, ...]) -> list[str]:
-    """The IDs of monitored targets. A slip would leave a whole sheet of subscriptions unmeasured."""
+    """Resolves names to the IDs of monitored targets, or raises UsageError. An unnoticed typo would leave a
+    whole sheet of subscriptions unmeasured."""
     from garant.client.status.targets import LIST_TARGETS
     from shared.targets.names import TargetNames
 
@@ -365,7 +366,7 @@ def cancel_subscription(
 ) -> None:
     """End a subscription on a date, or undo its cancellation.
 
-    It ends at 00:00 of that date. If your terms forfeit unused credit, it stays owed only if another
+    It ends at 00:00 of that date. If your terms forfeit unused credit, that credit stays owed only if another
     subscription of the account with a common target starts on that date.
     """
     if withdraw == (ends_on is not None):
@@ -406,9 +407,9 @@ def _describe_lapsing(subscription: str, preview: CancellationPreview) -> str:
 @click.argument("subscription")
 @click.argument("date", type=DATE, metavar="YYYY-MM-DD")
 def set_invoice_from(subscription: str, date: str) -> None:
-    """Invoice only terms that start on or after a date.
+    """Invoice only billing periods that start on or after a date.
 
-    Use this if another system has invoiced the earlier terms.
+    Use this if another system has invoiced the earlier ones.
     """
     BILLING.call(SET_INVOICE_FROM, subscription, body={"invoice_from": date})
     click.echo(f"{subscription} is invoiced from the first term that starts on or after {date}")
@@ -444,7 +445,7 @@ def list_quota_warnings(subscription: str, as_json: bool) -> None:
 
 
 def _choose_plan(plan: str | None, no_plan: bool) -> str | None:
-    """What billing is sent: "" is the base of the terms."""
+    """Returns the plan to send to billing: its name, "" for the base terms, or None if not given."""
     if plan == "" or (plan is not None and no_plan):
         raise click.UsageError("Give either --plan with the name of a plan, or --no-plan.")
     return "" if no_plan else plan
@@ -470,7 +471,7 @@ def _print(*subscriptions: SubscriptionResponse, as_json: bool = False) -> None:
 
 
 def _describe_plan(subscription: SubscriptionResponse) -> str:
-    """Such as "silver, gold from 2027-03-01"."""
+    """Describes the current plan and coming changes, like "silver, gold from 2027-03-01"."""
     plan = subscription.plan
     parts = [f"{plan} (not in the terms: the base applies)" if subscription.plan_unknown else plan]
     for change in subscription.coming:

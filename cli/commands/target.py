@@ -53,7 +53,8 @@ from shared.targets.kinds import CHECK_EXAMPLES
 app = click.Group(help="Add, see and check targets; announce maintenance, correct or exclude downtime.")
 
 _TRIAL_S = 30.0
-"""A location that says nothing for so long has no agent."""
+"""How long a trial waits for results, beyond the checks' timeout. A location silent this long has no
+agent."""
 _PROBED = ("name", "host", "checks", "locations", "query")
 _EXCLUSION_WARNINGS = {
     "no_downtime": "the target has no downtime in this interval. Check the times and their time zone",
@@ -68,7 +69,7 @@ _EXCLUSION_WARNINGS = {
 def list_targets(as_json: bool) -> None:
     """List targets with their states.
 
-    A target that has not been reported for an hour and a half is silent, whatever it was before.
+    A target without a report for an hour and a half is listed as silent, whatever its earlier state.
     """
     print_table(
         STATUS.read_all(LIST_TARGETS),
@@ -218,7 +219,7 @@ def _report_unchanged(body: dict[str, Any], defaults: list[str]) -> bool:
 def change_target(target: str, not_public: bool, is_trial: bool, **settings: Any) -> None:
     """Change how a target is checked.
 
-    What is not named stays as it is. An option that may be repeated replaces the present list.
+    Settings that you do not give stay as they are. An option that may be repeated replaces the present list.
     """
     before = STATUS.call(GET_TARGET, target)
     if before.source == "file":
@@ -229,7 +230,8 @@ def change_target(target: str, not_public: bool, is_trial: bool, **settings: Any
     present = [one["check"] for one in checks]
     checks += [{"check": one} for one in settings.pop("add_check") if name_check(one) not in present]
     if any(one.options for one in before.checks):
-        checks = [{"options": {}, **one} for one in checks]  # else it is taken for a client without options
+        # Without the key, the service would assume a client that does not know options.
+        checks = [{"options": {}, **one} for one in checks]
     for check in find_checks(checks, settings.pop("required")):
         check["required"] = True
     apply_options(checks, settings, settings.pop("unset"))
@@ -244,7 +246,7 @@ def change_target(target: str, not_public: bool, is_trial: bool, **settings: Any
 
 
 def _settings(target: TargetDetailsResponse) -> dict[str, object]:
-    """The target's settings apart from its checks, as the service takes them."""
+    """Returns the target's settings except for its checks, as fields of a request to the status service."""
     return {
         "name": target.name,
         "host": target.host,
@@ -283,7 +285,8 @@ def _print_results(results: list[ResultResponse]) -> None:
 
 
 def _answers_everywhere(probed: dict[str, Any]) -> bool:
-    """Tries a server from each location, and prints what these find."""
+    """Probes a target from each location and prints the results. Returns whether every location answered in
+    time and found all required checks up."""
     begun = STATUS.call(BEGIN_TRIAL, body=probed)
     trial, expected = begun.trial, len(probed["checks"]) * len(begun.locations or probed["locations"])
     timeout_s = max(one.get("options", {}).get("timeout_s", 0) for one in probed["checks"])
@@ -395,7 +398,7 @@ def correct_downtime(target: str, author: str, dry_run: bool, yes: bool, **corre
     from services.sla.audit.outage_import.plan import ObservedSpan
 
     warn_of_unmonitored([target])
-    STATUS.call(GET_TARGET, target)  # nobody is asked about a target that does not exist
+    STATUS.call(GET_TARGET, target)  # fail for an unknown target before asking for confirmation
     start, end = (parse_instant(correction[name]) for name in ("starts_at", "ends_at"))
     if dry_run and not start < end <= wall_clock() + MINUTE:
         raise click.BadParameter("it must be after --from, and not in the future", param_hint="--until")
@@ -457,8 +460,8 @@ def withdraw_exclusion(target: str, exclusion: str, author: str, dry_run: bool, 
 def _review_exclusion(
     name: str, send: Callable[..., ExclusionResponse], body: dict[str, Any], dry_run: bool, yes: bool
 ) -> bool:
-    """Prints the warnings, the readers of the cause and the credits. Returns whether to go on.
-    A withdrawal has an empty `body`."""
+    """Previews an exclusion: prints its warnings, who will see its cause, and the credits that change.
+    Returns whether to go on. An empty `body` means a withdrawal."""
     from cli.outages.review import review_correction
     from services.sla.audit.outage_import.run import exclusion_event
 

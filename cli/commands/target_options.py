@@ -1,5 +1,4 @@
-"""The options of `garant target add` and `change` that say how checks run, as the status service takes them.
-That service judges their values."""
+"""The options of `garant target add` and `change` for how checks run. The status service validates them."""
 
 from __future__ import annotations
 
@@ -30,7 +29,7 @@ FLAGS = {
     "timeout_s": "timeout",
     "query": "check-query",
 }
-"""The flag of each option of a check."""
+"""Maps each option of a check in the API to its command-line flag."""
 
 
 def _read_timeout(text: str) -> float:
@@ -59,7 +58,7 @@ def _option(name: str, **attributes: Any) -> Callable[[Command], Command]:
 
 
 def probing_options(command: Command) -> Command:
-    """Adds what `add` and `change` have in common. `apply_options` takes those of checks."""
+    """Adds the options that `add` and `change` share. `apply_options` handles those that belong to checks."""
     options = [
         click.option(
             "--interval", "interval_s", type=SECONDS, help="Time between two probes, like 30 or 5min."
@@ -102,7 +101,7 @@ def probing_options(command: Command) -> Command:
 
 
 def name_check(typed: str) -> str:
-    """The name under which the service knows a check."""
+    """Returns the canonical name of a check as typed. Raises OperatorError if it is invalid."""
     from shared.targets.checks import parse_check
 
     try:
@@ -112,7 +111,7 @@ def name_check(typed: str) -> str:
 
 
 def find_checks(checks: list[dict[str, Any]], typed: Iterable[str]) -> list[dict[str, Any]]:
-    """Those of `checks` that were named. Raises an OperatorError for a name that is not among them."""
+    """Returns the `checks` that `typed` names. Raises an OperatorError for a name that is not among them."""
     known = {name_check(one["check"]): one for one in checks}
     names = [name_check(one) for one in typed]
     if unknown := [name for name in names if name not in known]:
@@ -121,8 +120,8 @@ def find_checks(checks: list[dict[str, Any]], typed: Iterable[str]) -> list[dict
 
 
 def apply_options(checks: list[dict[str, Any]], settings: dict[str, Any], unset: Iterable[str] = ()) -> None:
-    """Moves what `settings` say of checks into `checks`, and removes the options whose flags are `unset`.
-    Raises an OperatorError for an option that no check can have."""
+    """Moves the options for checks out of `settings` into `checks`, and removes the options whose flags are
+    in `unset`. Raises an OperatorError for an option that no check can have."""
     for typed in settings.pop("optional", ()):
         if name_check(typed) not in [name_check(one["check"]) for one in checks]:
             checks.append({"check": typed})

@@ -1,4 +1,4 @@
-"""What keeps the commands that take a target from a costly slip."""
+"""Warnings and confirmations that protect the commands that take a target from costly mistakes."""
 
 from __future__ import annotations
 
@@ -28,8 +28,9 @@ UNMONITORED_EFFECT = (
 
 
 def read_host_and_checks(typed: str | None, checks: tuple[str, ...]) -> tuple[str | None, tuple[str, ...]]:
-    """The host in a host or URL, and what to check. A URL is probed as it is, in place of the default of
-    --check and beside those that were given. Without a host there is no default."""
+    """Parses HOST, which may be a URL, and returns the host and the checks. A URL becomes a check that
+    replaces the default of --check, and joins any that were given. Without a host there is no default
+    check."""
     from shared.targets.address import check_of_address, read_target_address
 
     is_default = click.get_current_context().get_parameter_source("checks") is ParameterSource.DEFAULT
@@ -46,8 +47,8 @@ def read_host_and_checks(typed: str | None, checks: tuple[str, ...]) -> tuple[st
 
 
 def warn_of_unmonitored(targets: Collection[str], effect: str = "") -> None:
-    """Names the `targets` that nobody measures, and then the `effect` of that. It refuses nothing, since
-    monitoring may begin later."""
+    """Warns of each of `targets` that is not monitored, and then prints `effect`. This is only a warning,
+    since monitoring may begin later."""
     from shared.user_input.words import nearest
 
     try:
@@ -71,8 +72,8 @@ def warn_of_unmonitored(targets: Collection[str], effect: str = "") -> None:
 
 
 def confirm_removal(target: str, *, is_confirmed: bool) -> None:
-    """Names the subscriptions that depend on a target, today or later. Somebody at a terminal is then asked;
-    a script goes on."""
+    """Lists the subscriptions that depend on a target, today or later. At a terminal it then asks for
+    confirmation, unless `is_confirmed`. A script is not asked."""
     billing = BILLING._replace(timeout_s=_TIMEOUT_S)
     try:
         (found,) = billing.call(LIST_DEPENDENTS, target=target, or_later=True, limit=_NAMED_MOST)

@@ -1,4 +1,4 @@
-"""`garant terms`: publishes a new version of the terms of service, and shows what became of each."""
+"""`garant terms`: publishes a new version of the terms of service, and shows the state of each version."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 _PLACES = {"effective_on": ("effective_on",), "zone": ("terms", "zone"), "plans": ("terms", "plans")}
-"""Where a file has the fields that only the status service can judge."""
+"""The path within a terms file of each field that only the status service can validate."""
 
 app = click.Group(help="Write and publish terms of service.")
 
@@ -81,7 +81,7 @@ def print_template(
     terms = shape_terms(shape, zone, KnownProfile(SUPPORT.call).read().currency)
     if holidays and terms.support is None:
         raise click.UsageError(f"--holidays are for support hours, which the shape {shape} has none of.")
-    # The first terms may begin in the past, where they would change closed months: nobody gets that unasked.
+    # Default to a future date: first terms that begin in the past would change closed months.
     first_day = add_months(month_of(_today(terms.zone)), 2)
     if effective_on:
         first_day = read_option("--effective-on", read_day, effective_on)
@@ -114,7 +114,7 @@ def show_terms(version: str | None, effective_on: str | None, as_json: bool) -> 
             f"No terms have the version {version!r}; `garant terms list` shows those that exist."
         )
     terms = msgspec.convert(found.terms, Terms)
-    if found.effective_on is None:  # a copy of the built-in terms must not bring their zone along
+    if found.effective_on is None:  # a copy of the built-in terms gets the vendor's time zone
         terms = msgspec.structs.replace(terms, zone=KnownProfile(SUPPORT.call).read().zone or terms.zone)
     if first_day is None:
         draft = terms_event(
@@ -164,7 +164,7 @@ def _print_draft(
 def _list_holidays(
     typed: str, typed_years: str | None, first_day: date, option: str = "--holidays"
 ) -> list[tuple[Holiday, str]]:
-    """Also says, on standard error, which region and years it has understood."""
+    """Returns a region's public holidays with their names. Prints the region and years on standard error."""
     from garant.terms import BUILT_IN, BUILT_IN_SUPPORT
     from shared.terms.drafts import public_holidays
 
@@ -263,10 +263,10 @@ def publish_terms(
 ) -> None:
     """Publish terms from a file like that of `garant terms template`.
 
-    The file is JSON or YAML. Old and new terms are shown side by side, with warnings of traps, on standard
-    error unless it is a dry run. If `major` is true, every customer with an active subscription gets an
-    email; with `only_affected: true`, only those for whom something changes. `garant what-if` shows before
-    what the terms would have changed.
+    The file is JSON or YAML. Old and new terms are shown side by side, with warnings of likely mistakes. This
+    goes to standard error, except in a dry run. If `major` is true, every customer with an active
+    subscription gets an email; with `only_affected: true`, only those for whom something changes. Run `garant
+    what-if` first to see what the terms would have changed.
     """
     from msgspec.structs import replace
 
@@ -344,7 +344,7 @@ def _print_published(published: TermsResponse) -> None:
 
 
 def _ask_about_built_in_terms() -> bool | None:
-    """Whether the built-in terms applied; None where earlier terms have answered that."""
+    """Asks whether the built-in terms applied. Returns None if earlier terms have settled that."""
     if any(one.effective_on for one in STATUS.call(LIST_TERMS)):
         return None
     click.echo("Until your first terms begin, the built-in ones are in force: see `garant terms show`.")
@@ -352,7 +352,8 @@ def _ask_about_built_in_terms() -> bool | None:
 
 
 def _ask_about_targets(terms: Terms) -> None:
-    """Stops unless the default rule is meant. The answer belongs in the file, for the next versions."""
+    """Asks whether the outages of several targets should add up, as by default. If not, raises OperatorError:
+    the rule must be written in the file, so that later versions have it too."""
     question = "If a subscription has several targets, do their outages add up in your contract?"
     if terms.uptime and terms.uptime.targets == "together" and not click.confirm(question, default=True):
         raise OperatorError("To judge each alone, write `targets: worst` under `uptime`, and `outage: null`.")
@@ -373,7 +374,7 @@ def list_terms(as_json: bool) -> None:
 
 
 def _read_verdict(terms: TermsResponse) -> str | None:
-    """None from an older status service, which does not know whether the journal accepted the terms."""
+    """Returns whether the journal accepted the terms, or None if an older status service does not say."""
     return terms.verdict if "verdict" in terms.model_fields_set else None
 
 

@@ -1,4 +1,4 @@
-"""What `garant terms publish` prints before it publishes: old beside new, and who is emailed."""
+"""Formats the preview of `garant terms publish`: the old terms beside the new, and who is emailed."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def list_warnings(warnings: Iterable[Finding], document: Document | None) -> Ite
 
 
 def format_added_sentences(draft: TermsPublished) -> str:
-    """What Garant adds to the SLA page by itself, and what to know about exclusions. It asks no service."""
+    """Lists the sentences that Garant adds to the SLA page, and a note on exclusions. Works offline."""
     lines = ["Garant adds these sentences to your SLA page by itself. Check that you want to promise them:"]
     for title, sentences in list_added_sentences(draft.terms, "en").items():
         lines += [f"  {title}", *(f"    {one}" for one in sentences)]
@@ -84,7 +84,7 @@ def format_added_sentences(draft: TermsPublished) -> str:
 
 
 def merge_warnings(warnings: Iterable[Finding]) -> Iterator[tuple[Finding, str]]:
-    """Each warning once, with a remark that names the other plans that have it."""
+    """Yields each warning once, with a remark that names the other plans that have the same warning."""
     same: dict[object, list[Finding]] = {}
     for one in warnings:
         path = one.path[2:] if one.path[:1] == ("plans",) else one.path
@@ -99,8 +99,8 @@ def _name_plans(names: list[str]) -> str:
 
 
 def format_warning(warning: Finding, place: str, remark: str = "") -> str:
-    """A line about a trap that ends with the warning's name in brackets. `place` is like "terms.yaml:12: ",
-    and `remark` follows the message."""
+    """Formats a warning as a line that ends with its name in brackets. `place` is a prefix like
+    "terms.yaml:12: ", and `remark` follows the message."""
     path = format_path(warning.draft_path)
     return one_line(f"warning: {place}{path}: {warning.message}{remark} [{warning.code}]")
 
@@ -124,7 +124,7 @@ def _format_table(draft: TermsPublished, preview: Preview) -> Iterator[str]:
 
 
 def _format_words(rows: Iterable[Row]) -> Iterator[str]:
-    """The lines that each of the vendor's texts loses and gains, which are too long for the table."""
+    """Yields a line diff of each of the vendor's texts that changes. These are too long for the table."""
     for row in rows:
         if row.path.startswith(WORD_KEYS) and row.is_changed:
             yield f"* {format_path([int(one) if one.isdigit() else one for one in row.path.split('.')])}"
@@ -133,7 +133,7 @@ def _format_words(rows: Iterable[Row]) -> Iterator[str]:
 
 
 def _fold_holidays(changes: list[HolidayChange]) -> Iterator[tuple[str, str, str]]:
-    """A row for each date, or one for many that change alike."""
+    """Yields (name, old, new) for each changed holiday. Many dates with the same change share one row."""
     alike: dict[tuple[str | None, str, str], list[str]] = {}
     for one in changes:
         alike.setdefault((one.plan, _format_holiday(one.old), _format_holiday(one.new)), []).append(

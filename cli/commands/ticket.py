@@ -157,7 +157,7 @@ def _print_participants(ticket: TicketDetails) -> None:
 
 
 def _list_texts(ticket: TicketDetails) -> Iterator[tuple[int, str, MessageWithFiles | EmailWithText | Note]]:
-    """The emails and notes of a ticket, each with its time and what it is."""
+    """Yields the emails and notes of a ticket as (time, heading, record)."""
     for message in ticket.messages:
         sender = message.sender or "(erased)"
         state = "internal note, not sent to the customer" if message.is_note else message.state
@@ -376,8 +376,8 @@ def assign_ticket(ticket: str, **owner: Any) -> None:
 def merge_tickets(ticket: str, other: str) -> None:
     """Merge two tickets about the same issue.
 
-    The one whose first response is due first stays, or else the older one. Emails, notes and work of the
-    other move there.
+    The ticket whose first response is due first stays, or else the older ticket. It receives the emails,
+    notes and work of the other.
     """
     _print_status(SUPPORT.call(MERGE_TICKETS, ticket, body={"ticket": other}))
 
