@@ -1,7 +1,7 @@
-"""Finds tickets by any part of a word that stands in them: in an email, a note, or the name of who wrote.
+"""Full-text search for tickets: finds any part of a word in an email, a note or a sender's name.
 
-Each ticket has one text with its different words, in lower case and without accents, which the database
-searches with LIKE. An index of trigrams makes that quick: SQLite's FTS5 or PostgreSQL's pg_trgm.
+For each ticket, one text holds its distinct words in lower case and without accents. The database searches
+that text with LIKE, and a trigram index makes this quick: SQLite's FTS5 or PostgreSQL's pg_trgm.
 """
 
 from __future__ import annotations
@@ -43,11 +43,11 @@ from shared.user_input.words import fold_text, spellings
 _WORD = re.compile(r"[^\W_]{1,60}")
 _ACCENTS = re.compile("[\u0300-\u036f]+")
 _SPELLED_UMLAUT = re.compile("(?<=[ao])e|(?<=(?<![aeq])u)e")
-"""The e in "baeckerei" and "mueller", but not that in "bauer", "neue" and "quelle"."""
+"""Matches the umlaut's e in "baeckerei" and "mueller", but not the e in "bauer", "neue" or "quelle"."""
 _INDEXED_MOST = 8_000
-"""How many different words of a ticket are indexed."""
+"""The maximum number of distinct words that are indexed for one ticket."""
 _EMAILS_MOST = 200
-"""Of a longer ticket the newest emails are indexed: a machine may write thousands."""
+"""Only this many of a ticket's newest emails are indexed, because a machine may send thousands."""
 _SEARCHED_MOST = 10
 
 _ticket: BindParameter[str] = bindparam("ticket")
@@ -74,31 +74,34 @@ _INSERT = insert(ticket_words).values(number=_number)
 
 
 def index_ticket(connection: Connection, ticket: str) -> None:
-    """Index what the ticket says now. Call this whenever a text of it has come, gone or moved."""
+    """Rebuild the ticket's search index. Call this whenever one of its texts is added, erased or moved."""
     lock_name(connection, ticket)
     which = {"ticket": ticket}
     texts = [ticket, ticket.removeprefix("T-").lstrip("0")]
     texts += [text for row in connection.execute(_TEXTS, which) for text in row if text]
     for reply, beginning in connection.execute(_REPLIES, which).all():
-        if data := beginning or get_email(connection, reply).data:  # empty if it is packed
-            # Without the quote, whose words must go when the quoted email moves or is erased.
+        # `beginning` is empty if the email is packed
+        if data := beginning or get_email(connection, reply).data:
+            # Leave out the quote: its words must leave the index when the quoted email is moved or erased.
             texts.append(parse_email(data).text.rsplit(FOOTER_MARK, 1)[0])
     connection.execute(_DELETE, which)
     connection.execute(_INSERT, which | {"words": join_words("\n".join(texts))})
 
 
 def join_words(text: str) -> str:
-    """The different words of a text as `ticket_words` has them, with a blank on each side."""
+    """The text's distinct words in the format of `ticket_words`: each word has a space on both sides."""
     words = _split_words(text)[:_INDEXED_MOST]
     words += [fold_text(word) for word in words if not word.isascii()]  # "soren" beside "søren"
     return f" {' '.join(dict.fromkeys(words))} "
 
 
 def has_words(text: str) -> ColumnElement[bool]:
-    """The condition of rows in `ticket_words` that have every word of `text`, also as a part of another.
+    """The SQL condition for rows of `ticket_words` that contain every word of `text`, even inside a longer
+    word.
 
-    A number must stand there whole, or that of a ticket would be found in many others. So must a single
-    letter, and two letters must begin a word: the index needs three characters, blanks included.
+    A number must match a whole word, or a ticket's number would be found in many other tickets. The index
+    needs three characters, including spaces, so one letter must match a whole word, and two letters must
+    begin one.
     """
     words = _split_words(text)[:_SEARCHED_MOST]
     spelled = {word for spelling in spellings(text) for word in _split_words(spelling)}
@@ -110,8 +113,8 @@ def has_words(text: str) -> ColumnElement[bool]:
 
 
 def _list_forms(word: str, spelled: set[str]) -> list[str]:
-    """How the index may have a word. It has "Bäckerei" as "backerei", so "baeckerei" must look for that, too;
-    and "Müller" looks for "mueller", which is among the `spelled` words of the query."""
+    """The spellings of `word` to search for. "Bäckerei" is indexed as "backerei", so a search for "baeckerei"
+    tries that too. A search for "Müller" also tries "mueller", which it takes from `spelled`."""
     shorter = _SPELLED_UMLAUT.sub("", word)
     forms = {word, word.replace("oe", "œ"), *([shorter] if len(shorter) > 3 else [])}
     return sorted(forms | {one for one in spelled if _SPELLED_UMLAUT.sub("", one) == shorter})
@@ -124,6 +127,6 @@ def _pattern(word: str) -> str:
 
 
 def _split_words(text: str) -> list[str]:
-    """The different words of a text, in lower case and without accents."""
+    """The distinct words of a text, in lower case and without accents."""
     plain = _ACCENTS.sub("", unicodedata.normalize("NFKD", text.casefold()))
     return list(dict.fromkeys(_WORD.findall(plain)))

@@ -1,7 +1,7 @@
-"""Move a ticket: to the account that it belongs to, or into another one about the same matter.
+"""Move a ticket to the account that it belongs to, or merge it into another ticket about the same matter.
 
-Events keep their ticket and account for ever. So what was written and worked goes to another ticket, and the
-old one is withdrawn. Whoever refers to the old one finds the other.
+An event's ticket and account can never change. So the emails, notes and work move to another ticket, and the
+old ticket is withdrawn. References to the old ticket lead to the other one.
 """
 
 from __future__ import annotations
@@ -51,11 +51,11 @@ def reassign_ticket(
     clock: Clock,
     new_id: str | None = None,
 ) -> tuple[str, bool]:
-    """Give a ticket to the account that it really belongs to; returns the new ticket and whether it is new.
+    """Move a ticket to the right account. Returns the new ticket's id, and False if it was moved before.
 
-    Events keep their account for ever. So a new ticket is opened for the right account, received when the
-    old one was, and the old one is withdrawn. Its severity, response, work and emails move to the new one.
-    Raises Conflict where it was given to yet another account before.
+    An event's account can never change. So a new ticket with the same time of receipt is opened for the right
+    account, and the old one is withdrawn. Severity, response, work and emails move to the new ticket. Raises
+    Conflict if the ticket was already moved to a different account.
     """
     old = lock_ticket(connection, ticket)
     if old.moved_to is not None:
@@ -96,7 +96,8 @@ def reassign_ticket(
     now = clock()
     if not opening.severity_is_assumed:  # otherwise the new customer's outage may have made it `down`
         record_event(connection, events.SeverityChanged(account, new, old.severity, now), clock)
-    # As of its receipt: that takes back a late credit, and tells statements and reports that it has moved.
+    # Backdate the withdrawal to the receipt. That revokes a credit for a late response, and shows statements
+    # and reports that the ticket has moved.
     record_event(connection, events.TicketWithdrawn(old.account, ticket, Instant(old.received_at)), clock)
     if old.status == "closed":
         closed_at = Instant(old.closed_at) if in_help_desk or closing_time_matters(connection) else now
@@ -107,7 +108,7 @@ def reassign_ticket(
 
 
 def repeat_move(connection: Connection, settings: SupportSettings, old: Row[Any], new: str) -> None:
-    """Do what the events of a move leave out, after they were restored from Kafka."""
+    """Redo the parts of a ticket's move that events do not record, after a restore from Kafka."""
     kept = ["origin", "subject", *_ASSIGNMENT]
     if is_same_account := get_ticket(connection, new).account == old.account:
         kept += ["contact", "language"]
@@ -119,11 +120,12 @@ def repeat_move(connection: Connection, settings: SupportSettings, old: Row[Any]
 
 
 def merge_tickets(connection: Connection, ticket: str, other: str, clock: Clock) -> tuple[str, bool]:
-    """Make one ticket of two of the same customer; returns the one that stays, and whether that is new.
+    """Merge two tickets of one customer. Returns the id of the ticket that stays, and False if already
+    merged.
 
-    It is the one whose first response is due first, so that the customer loses no promise; where none is due,
-    the one to be resolved first, or else received first. Raises InvalidRequest for tickets that cannot be
-    merged, Conflict where a deadline has not been calculated yet.
+    The ticket whose first response is due first stays, so that the customer loses no promise. If no response
+    is due, the earlier resolution deadline decides, and then the earlier receipt. Raises InvalidRequest if
+    the tickets cannot be merged, and Conflict if a deadline has not been calculated yet.
     """
     rows = {one: lock_ticket(connection, one) for one in sorted({ticket, other})}
     for old, new in ((ticket, other), (other, ticket)):
@@ -150,12 +152,12 @@ def merge_tickets(connection: Connection, ticket: str, other: str, clock: Clock)
             "them to one first"
         )
     kind, now = _find_common_kind(connection, stays, goes), clock()
-    # First, so that work which counts towards the quota does so all the time: nobody is warned again.
+    # Classify first, so that the work never stops counting towards the quota and no warning is repeated.
     record_event(connection, events.TicketClassified(stays.account, stays.ticket, kind, now), clock)
     has_recipient = find_recipient(connection, stays) is not None
     c = messages.c
     its_own = (c.ticket == goes.ticket) & c.state.in_(("opened", "released"))
-    # As a reply, the email can be split off again. Staff know it already.
+    # The opening email becomes a reply, so that it can be split off again. Staff have already heard of it.
     connection.execute(update(messages).where(its_own).values(state="joined", is_news=False))
     _move_history(connection, goes, stays.ticket, None, clock)
     if goes.status == "open":
@@ -174,8 +176,8 @@ def merge_tickets(connection: Connection, ticket: str, other: str, clock: Clock)
 def _leave_people_behind(
     connection: Connection, settings: SupportSettings, old: Row[Any], before: Participants, new: Row[Any]
 ) -> None:
-    """Those who were in another customer's ticket must not get this customer's replies. Where it only turned
-    out for whom a stranger asked, they stay."""
+    """Remove the old customer's people from a moved ticket, so that they do not get the new customer's
+    replies. Everybody stays if the old ticket had no customer and the recipient is unchanged."""
     now = read_participants(connection, settings, new)
     was, stays = ({one.recipient.address.lower()} if one.recipient else set() for one in (before, now))
     if old.account == UNKNOWN_ACCOUNT and was == stays:
@@ -187,12 +189,12 @@ def _leave_people_behind(
 
 
 def _read_severities(connection: Connection, ticket: Row[Any]) -> list[tuple[int, events.Severity]]:
-    """The severity that the ticket was received with, then each higher one, and since when it has them.
+    """The ticket's initial severity and each later raise, as pairs of start time (ms) and severity.
 
-    One that was lowered again is left out: by its deadline, which has moved since, the new ticket could be
-    missed as soon as it is opened. An answered ticket has only the severity with which it was answered, since
-    its receipt: where the first deadline has passed by now, a raise would not move it any more, and a late
-    response would count as in time.
+    A severity that was lowered again is left out: with its outdated deadline, the new ticket could be overdue
+    as soon as it is opened. An answered ticket has only the severity that it had when it was answered.
+    Replaying a raise would not move a first deadline that has passed by now, so a late response would count
+    as in time.
     """
     c = ticket_events.c
     its_events = select(c.event).where(c.ticket == ticket.ticket).order_by(c.sequence)
@@ -213,7 +215,7 @@ def _read_severities(connection: Connection, ticket: Row[Any]) -> list[tuple[int
 
 
 def keep_raises(history: list[tuple[int, events.Severity]]) -> list[tuple[int, events.Severity]]:
-    """A history of severities without those that were lowered again; the lower one takes their time (ms)."""
+    """Drop the severities that were later lowered. The lower severity inherits their start time (ms)."""
     kept: list[tuple[int, events.Severity]] = []
     for since, severity in history:
         while kept and SEVERITIES.index(kept[-1][1]) <= SEVERITIES.index(severity):
@@ -223,8 +225,8 @@ def keep_raises(history: list[tuple[int, events.Severity]]) -> list[tuple[int, e
 
 
 def _find_common_kind(connection: Connection, stays: Row[Any], goes: Row[Any]) -> events.TicketKind:
-    """The kind for both tickets, by which all work that was classified counts as before. Raises
-    InvalidRequest where there is none."""
+    """The kind for the merged ticket, chosen so that all classified work counts as before. Raises
+    InvalidRequest if both tickets have work and are classified differently."""
     classified = [row for row in (stays, goes) if row.kind != "unclassified"]
     worked = [
         row for row in classified if any(one.minutes for one in list_work(connection, row.ticket).values())
@@ -239,7 +241,7 @@ def _find_common_kind(connection: Connection, stays: Row[Any], goes: Row[Any]) -
 
 
 def _urgency(row: Row[Any]) -> tuple[bool, int, bool, int, int, int]:
-    """Sorts tickets: by the first response that is due, by the resolution that is, then by age."""
+    """The sort key for tickets: the first response's deadline, then the resolution's deadline, then age."""
     due_at = row.due_at if _waits(row) else 0
     resolve_by = (row.resolution_due_at or 0) if row.status == "open" else 0
     return (not _waits(row), due_at, not resolve_by, resolve_by, row.received_at, row.number)
@@ -251,14 +253,14 @@ def _waits(row: Row[Any]) -> bool:
 
 
 def _is_from_machine(connection: Connection, ticket: Row[Any]) -> bool:
-    """Whether an automatic email opened the ticket: it must not get an automatic answer."""
+    """Whether an automatic email opened the ticket. Such an email must not get an automatic answer."""
     email = opening_email(connection, ticket)
     return email is not None and email.automatic is not None
 
 
 def _move_history(connection: Connection, old: Row[Any], new: str, contact: str | None, clock: Clock) -> None:
-    """Move response, work, emails and notes of `old` to the ticket `new`. The work stays on the old ticket
-    with 0 minutes, so that it counts once. Emails of nobody known become those of `contact`."""
+    """Move the response, work, emails and notes of `old` to the ticket `new`. The old work entries are set to
+    0 minutes, so that the work counts once. Emails without a contact are attributed to `contact`."""
     target = get_ticket(connection, new)
     if old.responded_at is not None and old.responded_at >= target.received_at:
         response = events.FirstResponseSent(target.account, new, Instant(old.responded_at))

@@ -29,8 +29,8 @@ def add_note(
     key: str | None = None,
     attachments: Sequence[AttachedFile] = (),
 ) -> bool:
-    """Add a note about what happened at `at` (ms), and index the ticket; returns whether it is new. Raises
-    NotFound, and Conflict for an idempotency key that was used for another text."""
+    """Add a note dated `at` (ms) and reindex the ticket. Returns whether the note is new. Raises NotFound for
+    an unknown ticket, and Conflict if the idempotency key was used for another text."""
     lock_ticket(connection, ticket)
     note = key or secrets.token_hex(8)
     if not insert_missing(connection, notes, [{"ticket": ticket, "note": note, "at": at, "text": text}]):

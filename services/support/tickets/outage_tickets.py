@@ -1,5 +1,5 @@
-"""Tickets from the time of an outage: raise those that came before the outage was known, list them for an
-incident, and answer many of them at once."""
+"""Handle tickets received during an outage: raise the severity of those that arrived before the outage was
+known, list the tickets for an incident, and answer many at once."""
 
 from __future__ import annotations
 
@@ -40,13 +40,13 @@ from shared.requests.support.outages import (
 )
 
 _RAISED_WITHIN_MS = HOUR
-"""A ticket is not raised if its outage becomes known later than this after its receipt."""
+"""An outage raises a ticket's severity only if it becomes known within this time of the ticket's receipt."""
 _FIRST_LINES_LENGTH = 240
 
 
 def note_outages(connection: Connection, report: RecentOutages, clock: Clock) -> None:
-    """Store the report, and note at each ticket of its time what was down. A recent ticket whose severity was
-    only assumed is raised to `down` as of now, which can only bring its deadline forward."""
+    """Store the outage report, and mark each ticket of its period with what was down. A recent ticket whose
+    severity was only assumed is raised to `down` as of now, which can only bring its deadline forward."""
     lock_inbox(connection)  # otherwise a ticket that is being opened and this report could miss each other
     store_outages(connection, report)
     known, now, c = KnownOutages(connection), clock(), tickets.c
@@ -59,11 +59,13 @@ def note_outages(connection: Connection, report: RecentOutages, clock: Clock) ->
     for row in connection.execute(select(tickets).where(c.received_at >= report.since)):
         noted = known.ticket_columns(row.subscription, row.received_at)
         raises = noted["outage"] is not None and is_to_be_raised(row)
-        # The subscription may have other targets by now. A withdrawn incident, however, has to go.
+        # Keep an outage that was noted earlier: the subscription's targets may have changed since. A
+        # withdrawn incident, however, is removed.
         noted["outage"] = noted["outage"] or row.outage
         if raises or (noted["outage"], noted["incident"]) != (row.outage, row.incident):
             changes[row.ticket] = noted, raises
-    lock_names(connection, changes)  # all before the first event, which locks the counter of events
+    # Lock all tickets before recording the first event, which locks the event counter.
+    lock_names(connection, changes)
     for ticket, (noted, raises) in changes.items():
         update_ticket(connection, ticket, **noted)
         if raises and is_to_be_raised(row := get_ticket(connection, ticket)):
@@ -73,8 +75,8 @@ def note_outages(connection: Connection, report: RecentOutages, clock: Clock) ->
 def list_incident_tickets(
     connection: Connection, settings: SupportSettings, wanted: IncidentTicketQuery, now: int
 ) -> IncidentTickets:
-    """The accounts' tickets of that time, without withdrawn ones. The unanswered come first, then the
-    oldest."""
+    """The tickets that the `wanted` accounts opened in the `wanted` period, except withdrawn ones. Unanswered
+    tickets come first, and within each group the oldest."""
     c, accounts = tickets.c, set(wanted.accounts)
     query = select(tickets).where(c.received_at.between(wanted.since, wanted.until), c.status != "withdrawn")
     query = query.order_by(c.responded_at.is_not(None), c.received_at, c.number)
@@ -114,9 +116,9 @@ def send_incident_reply(
     clock: Clock,
     key: str | None = None,
 ) -> None:
-    """Answer one of the reply's tickets in its own thread and language, and make it `global` if it is
-    unclassified. The ticket gets the same text once, or once for each idempotency `key`. Raises NotFound, and
-    InvalidRequest for a ticket that must not get the reply."""
+    """Send an incident's reply to one ticket, in that ticket's thread and language. An unclassified ticket
+    becomes `global`. The ticket gets the same text once, or once for each idempotency `key`. Raises NotFound
+    for an unknown ticket, and InvalidRequest if the ticket must not get the reply."""
     row = lock_ticket(connection, ticket)
     if row.status == "withdrawn" or is_from_help_desk(row.origin):
         raise InvalidRequest(f"ticket {ticket} was withdrawn or moved, or is answered in a help desk")

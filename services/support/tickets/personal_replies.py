@@ -1,5 +1,4 @@
-"""The text of a reply that a person writes in the console: it has their signature, and quotes what it
-answers."""
+"""Compose a reply written in the console, with the author's signature and a quote of the answered email."""
 
 from __future__ import annotations
 
@@ -38,8 +37,9 @@ def write_personal_reply(
     language: Language,
     recipients: set[str],
 ) -> tuple[RenderedEmail, int | None]:
-    """Returns the current author's reply to these addresses (in lower case), and the number of the email that
-    it quotes. That is the customer's newest email, but only if every recipient wrote or received it."""
+    """Render the current author's reply to `recipients` (in lower case). Also returns the number of the
+    quoted email, or None. The customer's newest email is quoted, but only if every recipient wrote or
+    received it."""
     signed = "\n\n".join(filter(None, (text.strip("\n"), read_signature(connection, current_author()))))
     emails = read_thread_emails(connection, settings, ticket)
     answered = next((one for one in reversed(emails) if not (one.is_note or one.is_by_staff)), None)
@@ -53,8 +53,9 @@ def write_personal_reply(
 
 
 def _read_new_text(connection: Connection, email: Row[Any]) -> str:
-    """The new text of a received email, shortened if it is very long. The result is empty if an earlier email
-    of the ticket was erased, because quotes of the erased text could no longer be recognised."""
+    """A received email's text without its quoted history, shortened if very long. The result is empty if an
+    earlier email of the ticket was erased, because quotes of the erased text could no longer be
+    recognised."""
     m, c = messages.c, outgoing_emails.c
     before = (m.ticket == email.ticket) & (m.message < email.message)
     received = connection.scalars(select(m.text).where(before, m.state.in_((*BY_CUSTOMER, "staff")))).all()

@@ -20,8 +20,8 @@ from shared.clock import Clock
 
 
 def set_reminder(connection: Connection, ticket: str, at: int | None, clock: Clock) -> None:
-    """Put an open ticket aside until `at` (ms), or bring it back with None. A ticket that nobody takes care
-    of is assigned to the current author. Raises InvalidRequest."""
+    """Put an open ticket aside until `at` (ms); None brings it back. An unassigned ticket is assigned to the
+    current author. Raises InvalidRequest if the ticket is not open or `at` is not in the future."""
     row = lock_ticket(connection, ticket)
     if at is None:
         update_ticket(connection, ticket, remind_at=None)
@@ -34,7 +34,7 @@ def set_reminder(connection: Connection, ticket: str, at: int | None, clock: Clo
 
 
 def find_return_time(ticket: Row[Any]) -> int | None:
-    """When a row of `tickets` returns or returned (ms); None without a reminder."""
+    """When a ticket that was put aside is due back on the work list (ms). None without a reminder."""
     if ticket.remind_at is None:
         return None
     response_at_risk = ticket.at_risk_at if ticket.responded_at is None else None
@@ -42,7 +42,7 @@ def find_return_time(ticket: Row[Any]) -> int | None:
 
 
 def is_set_aside(now: int) -> ColumnElement[bool]:
-    """The condition of the tickets whose `find_return_time` is after `now` (ms). It is never NULL."""
+    """The SQL condition for tickets that are still put aside at `now` (ms). It is never NULL."""
     c = tickets.c
     return (
         c.remind_at.is_not(None)

@@ -1,4 +1,4 @@
-"""Answer a ticket: what staff write goes to the person who asked, and the first response is recorded."""
+"""Answer a ticket: email the reply from staff to the requester, and record the first response."""
 
 from __future__ import annotations
 
@@ -39,23 +39,24 @@ def answer_ticket(
     *,
     is_personal: bool = False,
 ) -> bool:
-    """Email `text` with the attachments to the person who asked and record the response; returns whether
-    there was anything new. The addresses in `copies_to` get the reply too; by default, those in the
-    ticket who get replies. Each gets a separate email, unless the reply `is_personal` (see `queue_reply`).
+    """Email `text` and the attachments to the requester, and record the response. Returns False for a repeat.
 
-    The response counts from now: the email is in the outbox, and the customer does not wait for a person
-    while our relay is away. An email that is stuck, is refused or bounces is on the work list; the response
-    stays recorded.
+    The addresses in `copies_to` get the reply too; the default is the ticket's participants who get replies.
+    Each gets a separate email, unless the reply `is_personal` (see `queue_reply`).
 
-    Without a key the same text goes out once: somebody clicked twice. Under a new key it goes out again.
-    Raises Conflict for a key used with another text, InvalidRequest where nobody can be written to.
+    The response counts as soon as the email is in the outbox, even if the mail relay is unreachable. An email
+    that is stuck, is refused or bounces appears on the work list, and the response stays recorded.
+
+    Without a key, the same text is sent only once, in case of a double click. A new key sends it again.
+    Raises Conflict if the key was used with another text, and InvalidRequest if a recipient is missing or
+    invalid.
     """
     lock_ticket(connection, ticket)
     text_digest = _digest(text, attachments)
     email_key = text_digest if key is None else f"{_digest(key)}.{text_digest}"
     own = f"ticket/{ticket}/{_PURPOSE}/"
     replies = select(outgoing_emails.c.id).where(outgoing_emails.c.ticket == ticket)
-    # A key is used once, also where it was for a ticket that has become a part of this one.
+    # A key counts as used even if it was used on a ticket that has since been merged into this one.
     sent = {
         id.removeprefix(own) if key is None else id.rpartition("/")[2]
         for id in connection.execute(replies).scalars()
@@ -83,11 +84,12 @@ def queue_reply(
     *,
     is_personal: bool = False,
 ) -> None:
-    """Put a reply to the person who asked, and its copies, into the outbox, once for each `email_key`. Raises
-    InvalidRequest where somebody cannot be written to.
+    """Put a reply to the requester, and its copies, into the outbox, once for each `email_key`. Raises
+    InvalidRequest if the ticket has no recipient or an address is invalid.
 
     All recipients of a personal reply get the very same email, which names them in To and Cc. Each still has
-    a row in the outbox, and so a delivery state of their own."""
+    a row in the outbox, and so a delivery state of their own.
+    """
     row = get_ticket(connection, ticket)
     people = read_participants(connection, settings, row)
     to = people.recipient

@@ -20,12 +20,12 @@ from shared.calendar import local_date
 from shared.locales.locale import LANGUAGES
 
 UNKNOWN_ACCOUNT = NO_CUSTOMER
-"""The account of a ticket whose requester belongs to none: it is accepted, and uncovered."""
+"""The account for tickets whose requester is no known customer. They are accepted, but no SLA covers them."""
 
 
 class Requester(Struct, frozen=True):
-    """`contact` is None for somebody who is not a contact; `language` is the one that we answer in; without a
-    `subscription` no response time is promised."""
+    """The person for whom a ticket is opened. `contact` is None if the person is not a contact. Replies are
+    written in `language`. Without a `subscription`, no response time is promised."""
 
     account: str
     contact: str | None
@@ -34,8 +34,8 @@ class Requester(Struct, frozen=True):
 
 
 def contact_of_account(connection: Connection, account: str, contact: str | None) -> Contact | None:
-    """The contact with this id. Raises InvalidRequest for one who is unknown or belongs to another
-    account."""
+    """Look up a contact by id; None if `contact` is None. Raises InvalidRequest if the contact is unknown or
+    belongs to another account."""
     if contact is None:
         return None
     try:
@@ -55,9 +55,9 @@ def find_requester(
     received_at: int,
     preferred: str | None = None,
 ) -> Requester:
-    """Who asked on behalf of `account` at `received_at` (ms), with the subscription that was active then:
-    the one that the contact writes about, or `preferred` where there is no contact. Somebody who is not a
-    contact is answered in the language of that subscription."""
+    """Build the requester of a ticket that `account` opened at `received_at` (ms). Among the subscriptions
+    active then, the contact's own is preferred, or `preferred` if there is no contact. Somebody who is not a
+    contact is answered in the language of the chosen subscription."""
     rows = connection.execute(select(subscriptions).where(subscriptions.c.account == account)).all()
     zone = local_zone(connection, settings)
     if contact is not None:
@@ -80,9 +80,9 @@ def choose_account(contact: Contact | None, domain_accounts: Sequence[str]) -> s
 
 
 def choose_subscription(preferred: str | None, rows: Sequence[Row[Any]], day: date) -> str | None:
-    """The subscription, of those in `rows`, that covers what is asked on `day`: the preferred one if it is
-    active then, else the active one that began first, else the one that ended last, else the next to
-    begin."""
+    """Choose from `rows` the subscription for a ticket received on `day`, or None if there are no rows. The
+    order of choice is: `preferred` if it is active that day, the active one that began first, the one that
+    ended last, the next to begin."""
     active = [one for one in rows if one.starts_on <= day and (one.ends_on is None or day < one.ends_on)]
     if active:
         active.sort(key=lambda one: (one.subscription != preferred, one.starts_on, one.subscription))

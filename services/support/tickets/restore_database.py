@@ -1,7 +1,7 @@
 """Resynchronises support's database with Kafka after one of them was restored.
 
-Support applies the ticket events that only Kafka has, and continues after the highest numbers there.
-Deadlines and quotas follow when it consumes their topics from the dump's positions.
+Support applies the ticket events that only Kafka has, and continues its numbering after Kafka's highest
+numbers. Deadlines and quotas catch up when support consumes their topics from the offsets in the dump.
 """
 
 from __future__ import annotations
@@ -44,14 +44,14 @@ log = structlog.get_logger()
 
 _TICKET = re.compile(r"T-(\d+)")
 _SKIPPED_TICKETS = 10_000
-"""If Kafka was restored too, nobody knows the numbers of the last tickets. Were one used again, a reply on
-its old thread would go to another customer."""
+"""How many ticket numbers `garant archive align` skips. If Kafka was restored too, the last numbers used are
+unknown. Reusing one would send a reply on its old thread to another customer."""
 
 
 def restore_at_start(kafka: KafkaSettings, engine: Engine, clock: Clock) -> None:
-    """Resynchronises a database that is older than Kafka. Raises DatabaseOutOfSync where a person has to
-    decide: Kafka is the older one, or the database has no events and is not known to be a restored one.
-    That may be a wrong URL, and nobody would notice that all texts and contacts are missing."""
+    """Resynchronises a database that is older than Kafka. Raises DatabaseOutOfSync if an operator has to
+    decide: either Kafka is older, or the database has no events and is not known to have been restored. An
+    empty database may mean a wrong URL, and nobody would notice that all texts and contacts are missing."""
     try:
         compare_with_log(kafka, engine, EVENT_OUTBOX, clock)
     except DatabaseBehind:
@@ -66,7 +66,7 @@ def restore_at_start(kafka: KafkaSettings, engine: Engine, clock: Clock) -> None
 
 
 def align_stopped(kafka: KafkaSettings, home: Path) -> list[str]:
-    """`restore_database` for `garant archive align`, on the database that the settings name."""
+    """Runs `restore_database` on the configured database, for `garant archive align`."""
     settings = SupportSettings()
     with open_stopped_database(settings.engine_url(home), SUPPORT_DATABASE) as engine:
         report = restore_database(kafka, engine, wall_clock)
@@ -76,8 +76,8 @@ def align_stopped(kafka: KafkaSettings, home: Path) -> list[str]:
 
 
 def pause_sign_in(home: Path, dumped_at: int, others: Sequence[str] = ()) -> None:
-    """Opens the review of a stopped support with the dump's time (ms), and pauses customers' links too.
-    `others` are the services whose databases were restored with it."""
+    """Opens the review that follows a restore, and pauses sign-in links, for customers too. Support must be
+    stopped. `dumped_at` is the dump's time (ms), and `others` are the services restored with support."""
     database = open_stopped_database(SupportSettings().engine_url(home), SUPPORT_DATABASE)
     with database as engine, write_transaction(engine) as connection:
         start_review(connection, wall_clock())
@@ -90,13 +90,14 @@ def pause_sign_in(home: Path, dumped_at: int, others: Sequence[str] = ()) -> Non
 def restore_database(
     kafka: KafkaSettings, engine: Engine, clock: Clock, *, publishes_again: bool = True
 ) -> list[str]:
-    """Returns what was done, in lines. Events that Kafka lacks are published again only with
-    `publishes_again`, for which no instance may run. Raises NotAligned, and like `read_topic`."""
+    """Resynchronises the database with Kafka, and returns the lines of a report. With `publishes_again`,
+    events that Kafka lacks are published again, and no instance of support may be running. Raises NotAligned
+    if the database is newer than Kafka, and the errors of `read_topic`."""
     with read_transaction(engine) as connection:
         check_consumed(kafka, connection, positions, "support")
     published = list(read_published(kafka, EVENT_OUTBOX))
     with write_transaction(engine) as connection:
-        lock_name(connection, "contacts")  # before any ticket, as everybody else does
+        lock_name(connection, "contacts")  # every transaction takes this lock before a ticket's
         lost = take_lost_events(connection, EVENT_OUTBOX, published)
         again = publish_again(connection, EVENT_OUTBOX, published) if publishes_again else 0
         changed = apply_lost_events(connection, lost)

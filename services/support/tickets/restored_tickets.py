@@ -33,11 +33,11 @@ from shared.database.outbox_check import PublishedEvent
 from shared.database.outbox_restore import advance_counter, store_event
 
 RESTORED = "restored"
-"""The provisional origin. That of a help desk's ticket is the desk's name and a slash."""
+"""The provisional `origin` of a ticket restored from Kafka. A help desk's ticket gets "DESK/" instead."""
 DESK_NAMES = ("zammad", "zendesk")
 LAST_RESTORED_AT = "reread.last_event_at"
-"""The counter that holds when the last restored event was recorded (ms). The lost database worked until then
-at least."""
+"""The name of the counter that holds when the last restored event was recorded (ms). The lost database was in
+use at least until then."""
 
 
 def apply_lost_events(connection: Connection, lost: Sequence[PublishedEvent]) -> set[str]:
@@ -52,7 +52,8 @@ def apply_lost_events(connection: Connection, lost: Sequence[PublishedEvent]) ->
             # After a restore, releases up to 0.5 could repeat events, which the SLA service rejected too.
             with suppress(Conflict, InvalidRequest, NotFound):
                 apply_event(connection, row, event)
-            # A merge logs work on one ticket and then takes it off the other, which is not the desk's doing.
+            # A merge logs work on one ticket and then zeroes it on the other. That correction did not come
+            # from the help desk.
             is_merge = isinstance(previous, events.WorkLogged) and previous.ticket != event.ticket
             if is_from_help_desk(row.origin) and one.author is None and not is_merge:
                 key = f"{DESK_KEY}{one.sequence}" if isinstance(event, events.WorkCorrected) else None
@@ -68,7 +69,7 @@ def apply_lost_events(connection: Connection, lost: Sequence[PublishedEvent]) ->
         elif isinstance(event, events.TicketOpened):
             _insert_ticket(connection, settings, newest := event)
         else:
-            continue  # a release up to 0.5 skipped its opening
+            continue  # a release up to 0.5 skipped the event that opened this ticket
         store_event(
             connection, EVENT_OUTBOX, one, ticket=event.ticket, author=one.author, idempotency_key=key
         )
@@ -89,10 +90,11 @@ def _insert_ticket(connection: Connection, settings: SupportSettings, event: eve
 def find_restored_ticket(
     connection: Connection, account: str, received_at: int, *, is_in_doubt: bool = False
 ) -> str | None:
-    """The restored ticket that an email of `account` has opened, found by its time of receipt (ms).
+    """Finds the restored ticket that an email from `account` opened, by its time of receipt (ms), or None.
 
-    Emails are read again in their first order, so those of one second take their tickets in that order. If
-    it `is_in_doubt` whether the email opened any, only a ticket that staff opened for that account counts.
+    Emails are read again in their original order, so emails from the same second match tickets in that order.
+    `is_in_doubt` means that the email may have opened no ticket. Then only a ticket that staff opened for
+    `account` matches.
     """
     t, e = tickets.c, ticket_events.c
     author = select(e.author).where(e.ticket == t.ticket).order_by(e.sequence).limit(1).scalar_subquery()
@@ -115,7 +117,8 @@ def find_restored_ticket(
 def complete_ticket(
     connection: Connection, ticket: str, origin: str, subject: str | None, who: Requester
 ) -> str:
-    """Gives a restored ticket what its events lack. Returns its id, or that of the ticket it was moved to."""
+    """Fills in a restored ticket's origin, subject and contact, which events do not hold. Returns the
+    ticket's id, or the id of the ticket that it was moved to."""
     row = first = lock_ticket(connection, ticket)
     while row.moved_to is not None:
         update_ticket(connection, row.ticket, origin=origin)

@@ -1,4 +1,4 @@
-"""What staff do to a ticket besides answering it: take care of it, and log work on it."""
+"""Staff's commands on a ticket: record a response, assign the ticket, and log work on it."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ from shared.clock import Clock
 def record_response(
     connection: Connection, ticket: str, at: int | None, clock: Clock, key: str | None = None
 ) -> bool:
-    """Record that somebody answered at `at` (ms; None: now). A ticket of which nobody takes care becomes that
-    of the person who answered. Raises InvalidRequest for an instant before the ticket was received."""
+    """Record a response at `at` (ms, default now), and return whether an event was recorded. An unassigned
+    ticket is assigned to the responder. Raises InvalidRequest if `at` is before the ticket's receipt."""
     row = lock_ticket(connection, ticket)
     answered_at = clock() if at is None else at
     if answered_at < row.received_at:
@@ -41,7 +41,7 @@ def record_response(
 
 
 def assign_ticket(connection: Connection, ticket: str, assignee: str | None, clock: Clock) -> bool:
-    """Note who takes care of the ticket (a staff id; None: nobody yet); returns whether that is a change."""
+    """Assign the ticket to a staff id, or to nobody with None. Returns whether the assignee changed."""
     if lock_ticket(connection, ticket).assignee == assignee:
         return False
     update_ticket(connection, ticket, assignee=assignee, assigned_at=clock(), assigned_by=current_author())
@@ -49,8 +49,9 @@ def assign_ticket(connection: Connection, ticket: str, assignee: str | None, clo
 
 
 def awaits_assignee(connection: Connection, ticket: Row[Any], author: str | None, sender: str = "") -> bool:
-    """Whether a ticket that was handed over still needs its assignee after a reply such as "Max will look
-    into it". The reply has an `author` or an email's `sender`; `ticket` is the row from before it."""
+    """Whether a handed-over ticket still awaits its assignee after a colleague's reply, such as "Max will
+    look into it". `author` or, for an email, `sender` is who replied. `ticket` is the row before the
+    reply."""
     if ticket.waiting_for_customer or ticket.assignee in (None, ticket.assigned_by):
         return False
     is_other_sender = sender and find_person(connection, ticket.assignee)[1] not in (None, sender)
@@ -77,8 +78,8 @@ def log_work(
     clock: Clock,
     key: str | None = None,
 ) -> tuple[str, bool]:
-    """Log minutes of work done at `at` (ms; None: now); returns the id of the entry, by default the next
-    number, and whether it is new."""
+    """Log minutes of work done at `at` (ms, default now). Returns the entry's id and whether the entry is
+    new. Without `entry`, the id is the ticket's next entry number."""
     row = lock_ticket(connection, ticket)
     entries = list_work(connection, ticket)
     previous = event_with_key(connection, key)
@@ -86,12 +87,12 @@ def log_work(
         entry = previous.entry
     if entry is None:
         entry = next_entry(entries)
-    if at is None:  # the same entry again without an instant is the same work
+    if at is None:  # repeating an entry without a time refers to the same work
         at = entries[entry].at if entry in entries else clock()
     work = events.WorkLogged(row.account, ticket, entry, minutes, Instant(at))
     is_new = record_event(connection, work, clock, key)
     if isinstance(previous, events.WorkLogged) and previous.ticket != ticket:
-        # It was moved since, where its number may have been taken.
+        # The entry has moved to this ticket since, and may have been renumbered.
         same = (one.entry for one in entries.values() if (one.minutes, one.at) == (minutes, previous.at))
         entry = next(same, entry)
     return entry, is_new
@@ -106,7 +107,7 @@ def correct_work(
     clock: Clock,
     key: str | None = None,
 ) -> bool:
-    """Replace what a work entry says; its date (ms) stays where `at` is None."""
+    """Replace a work entry's minutes, and its date if `at` (ms) is given. Returns whether it changed."""
     row = lock_ticket(connection, ticket)
     if at is None:
         known = list_work(connection, ticket).get(entry)
@@ -129,7 +130,7 @@ def next_entry(entries: Iterable[str]) -> str:
 
 
 def list_work(connection: Connection, ticket: str) -> dict[str, Row[Any]]:
-    """The work on the ticket by its entries, after corrections."""
+    """The ticket's work entries by their id, with corrections applied."""
     rows = connection.execute(
         select(work_entries)
         .where(work_entries.c.ticket == ticket)

@@ -1,7 +1,7 @@
-"""Write emails about a ticket: to whom they go, and to which thread they belong.
+"""Write emails about a ticket, addressed to a recipient and placed in the ticket's thread.
 
-Their Message-IDs follow from the ticket and the purpose, so that each is written once, and a reply to any of
-them is known to be about the ticket.
+An email's Message-ID is derived from the ticket and the purpose. So each email is written only once, and a
+reply to it can be matched to the ticket.
 """
 
 from __future__ import annotations
@@ -42,9 +42,8 @@ def queue_ticket_email(
     quotes: int | None = None,
     shared: Email | None = None,
 ) -> bool:
-    """Put the email `ticket/TICKET/PURPOSE[/KEY]` into the outbox, once however often it is written. Returns
-    False where an address or a name is not valid in an email. `quotes` and `shared` are as in
-    `queue_email`."""
+    """Put an email into the outbox under the id `ticket/TICKET/PURPOSE[/KEY]`, unless that id exists. Returns
+    False if an address or a name is not valid in an email. `quotes` and `shared` are as in `queue_email`."""
     email = write_ticket_email(
         connection, settings, ticket, to, purpose, rendered, clock, key, headers, attachments
     )

@@ -1,7 +1,7 @@
-"""Record what happens to a ticket: the event, its place in the outbox, and the ticket's row, all in the
-caller's transaction. Everything that changes a ticket comes through here.
+"""Record what happens to a ticket: store the event, add it to the outbox and update the ticket's row, all in
+the caller's transaction. Every change to a ticket goes through this module.
 
-What is refused here would be rejected by the SLA service, too.
+An event that is refused here would be rejected by the SLA service, too.
 """
 
 from __future__ import annotations
@@ -25,9 +25,10 @@ from shared.calendar import local_date
 from shared.database import Clock, insert_missing, lock_name, next_number
 
 _CLOCK_TOLERANCE_MS = 5 * MINUTE
-"""How far ahead of ours the clock of a caller may be."""
+"""How far a caller's clock may be ahead of ours."""
 DESK_KEY = "zammad-delivery/"
-"""How the idempotency key of a help desk's correction begins. It is stored, so every desk has kept it."""
+"""The prefix of the idempotency key for a help desk's work correction. Stored keys have this prefix, so it is
+used for every help desk, not only Zammad."""
 _EMAIL_ORIGIN = "email/"
 _StatusChange = events.TicketClosed | events.TicketReopened
 _Judgement = events.FirstResponseSent | events.SeverityChanged | events.TicketClassified
@@ -37,11 +38,11 @@ _Judgement = events.FirstResponseSent | events.SeverityChanged | events.TicketCl
 class NewTicket(Struct, frozen=True):
     """A ticket to open.
 
-    `received_at` (ms) is when the time for the first response began. `origin` says where the ticket came from
-    ("email/17", "api", "zammad/4711"). `ticket` is an id of the caller's own; by default it gets the next
-    number. `acknowledge`: whether the requester is told by email when the first response is due. `text`:
-    what was said; the caller adds it as the note `opening_note`. `severity_is_assumed`: a person wrote
-    without naming a severity, so the ticket is `down` if its subscription has an outage.
+    `received_at` (ms) starts the time for the first response. `origin` says where the ticket came from
+    ("email/17", "api", "zammad/4711"). `ticket` is an id chosen by the caller; the default is the next
+    number. With `acknowledge`, the requester gets an email that says when the first response is due. The
+    caller stores `text`, the request itself, as the note `opening_note`. `severity_is_assumed` means that a
+    person wrote without naming a severity, so the ticket is `down` if its subscription has an outage.
     """
 
     requester: Requester
@@ -59,11 +60,11 @@ class NewTicket(Struct, frozen=True):
 def open_ticket(
     connection: Connection, new: NewTicket, clock: Clock, key: str | None = None
 ) -> tuple[str, bool]:
-    """Open a ticket; returns its id and whether it is new.
+    """Open a ticket. Returns its id and whether it is new.
 
-    The same idempotency key again, or the same id with the same content, opens nothing. Raises Conflict for
-    a key or an id that was used for something else, InvalidRequest for a ticket received in the future. The
-    caller calls `index_ticket` once everything that belongs to a new ticket is stored.
+    Repeating an idempotency key, or an id with the same content, opens nothing. Raises Conflict if the key or
+    id was used for something else, and InvalidRequest if the time of receipt is in the future. The caller
+    must call `index_ticket` once everything that belongs to a new ticket is stored.
     """
     if (previous := event_with_key(connection, key)) is not None:
         if isinstance(previous, events.TicketOpened) and _opens_the_same(connection, previous, new):
@@ -104,7 +105,7 @@ def _may_down_be_slower(connection: Connection, new: NewTicket) -> bool:
 
 
 def insert_ticket(connection: Connection, new: NewTicket) -> str:
-    """Add the row of a new ticket, without any event; returns its id, which no ticket may have yet."""
+    """Insert a new ticket's row without an event, and return its id. `new.ticket` must not be in use."""
     who = new.requester
     row = {
         "account": who.account,
@@ -133,11 +134,11 @@ def insert_ticket(connection: Connection, new: NewTicket) -> str:
 def record_event(
     connection: Connection, event: events.TicketEvent, clock: Clock, key: str | None = None
 ) -> bool:
-    """Record one more event of an open ticket; returns whether it was new.
+    """Record an event for an existing ticket. Returns False for a repeated key or an event that changes
+    nothing.
 
-    The same key again, or an event that changes nothing, is not recorded. Raises NotFound for an unknown
-    ticket or work entry, InvalidRequest for what cannot be, Conflict for a key or an entry that was used for
-    something else.
+    Raises NotFound for an unknown ticket or work entry, InvalidRequest for an impossible event (such as one
+    in the future), and Conflict if the key or the entry was used for something else.
     """
     lock_name(connection, event.ticket)
     if (previous := event_with_key(connection, key)) is not None:
@@ -160,15 +161,15 @@ def record_event(
 
 
 def _after_last_change(connection: Connection, event: _StatusChange) -> _StatusChange:
-    """Dates a closing or reopening no earlier than the last one, or the SLA service would ignore it. For
-    example, an email that arrived just before a ticket was closed is read after that, and reopens it."""
+    """Date a closing or reopening no earlier than the previous one, or the SLA service would ignore it. For
+    example, an email may arrive just before a ticket is closed, be read afterwards, and reopen the ticket."""
     texts = connection.scalars(select(ticket_events.c.event).filter_by(ticket=event.ticket))
     recorded = (decode_event(text.encode()) for text in texts)
     return replace(event, at=max(one.at for one in (event, *recorded) if isinstance(one, _StatusChange)))
 
 
 def opening_note(ticket: str) -> str:
-    """The id of the note with what was said when the ticket was opened."""
+    """The id of the note that holds the text with which the ticket was opened."""
     return f"ticket/{ticket}/opened"
 
 
@@ -205,29 +206,29 @@ def get_ticket(connection: Connection, ticket: str) -> Row[Any]:
 
 
 def lock_ticket(connection: Connection, ticket: str) -> Row[Any]:
-    """The ticket's row; nobody else changes it until the transaction ends. Raises NotFound."""
+    """Lock the ticket until the transaction ends, and return its row. Raises NotFound."""
     lock_name(connection, ticket)
     return get_ticket(connection, ticket)
 
 
 def follow_move(connection: Connection, ticket: str) -> str:
-    """The ticket that `ticket` is now: itself, or the one that has its emails. Raises NotFound."""
+    """The id of the ticket that `ticket` was moved or merged into, or else its own id. Raises NotFound."""
     while (moved_to := get_ticket(connection, ticket).moved_to) is not None:
         ticket = moved_to
     return ticket
 
 
 def lock_current_ticket(connection: Connection, ticket: str) -> Row[Any]:
-    """The row of the ticket that `ticket` is now; nobody else changes it until the transaction ends. Raises
-    NotFound."""
+    """Follow any moves and merges of `ticket`, lock the resulting ticket until the transaction ends, and
+    return its row. Raises NotFound."""
     row = lock_ticket(connection, follow_move(connection, ticket))
-    while row.moved_to is not None:  # while we waited for the lock
+    while row.moved_to is not None:  # it was moved while we waited for the lock
         row = lock_ticket(connection, row.moved_to)
     return row
 
 
 def apply_event(connection: Connection, ticket: Row[Any], event: events.TicketEvent) -> bool:
-    """Update the ticket's row; returns False where the event changes nothing."""
+    """Apply the event to the ticket's row. Returns False if the event changes nothing."""
     if ticket.severity_is_assumed and isinstance(event, _Judgement):
         update_ticket(connection, event.ticket, severity_is_assumed=False)
     match event:
@@ -245,7 +246,7 @@ def apply_event(connection: Connection, ticket: Row[Any], event: events.TicketEv
             if (ticket.remind_at or 0) <= event.at:  # a reminder that is still to come stays
                 update_ticket(connection, event.ticket, waiting_for_customer=True, remind_at=None)
             if ticket.responded_at is not None and ticket.responded_at <= event.at:
-                return False  # of several responses the earliest counts
+                return False  # only the earliest response counts
             update_ticket(connection, event.ticket, responded_at=event.at)
         case events.WorkLogged() | events.WorkCorrected():
             return _apply_work(connection, event)
@@ -295,7 +296,7 @@ def update_ticket(connection: Connection, ticket: str, **values: object) -> None
 
 
 def event_with_key(connection: Connection, key: str | None) -> events.Event | None:
-    """The event that was recorded under the idempotency key."""
+    """The event that was recorded under the idempotency key, or None."""
     if key is None:
         return None
     lock_name(connection, f"key {key}")
@@ -326,8 +327,8 @@ def _opens_the_same(connection: Connection, event: events.TicketOpened, new: New
 
 
 def _is_same(connection: Connection, previous: events.Event, event: events.TicketEvent) -> bool:
-    """Whether both say the same, apart from `at`: a caller who tries again may leave the instant to us. The
-    ticket may have been moved since."""
+    """Whether `event` repeats `previous`, even if the ticket has been moved since. `at` is ignored, because a
+    caller that retries may leave the time for the server to fill in."""
     if not isinstance(previous, type(event)):
         return False
     names = [name for name in event.__struct_fields__ if name not in ("account", "ticket", "at")]

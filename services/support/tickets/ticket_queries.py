@@ -1,4 +1,4 @@
-"""Read tickets as staff see them: one as it stands, or with everything about it."""
+"""Read a ticket as staff see it: either its current state alone, or with all its details."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from services.support.tickets.viewers import list_viewers
 
 
 def read_ticket(connection: Connection, ticket: str, now: int) -> Ticket:
-    """The ticket at `now` (ms). Raises NotFound."""
+    """The ticket, with the state of its deadlines at `now` (ms). Raises NotFound."""
     return ticket_at(get_ticket(connection, ticket), now)
 
 
@@ -63,12 +63,12 @@ def read_ticket_details(
 
 
 def ticket_at(row: Row[Any], now: int) -> Ticket:
-    """The ticket in a row of `tickets`, at `now` (ms)."""
+    """Convert a row of `tickets` to a `Ticket`, with the state of its deadlines at `now` (ms)."""
     return Ticket.model_validate(_ticket_values(row, now))
 
 
 class TicketRow:
-    """A row of `tickets` as a `GroupedTicket` at `now` (ms), which costs far less than a whole `Ticket`."""
+    """Presents a row of `tickets` as a `GroupedTicket` at `now` (ms). This is far cheaper than a `Ticket`."""
 
     def __init__(self, row: Row[Any], now: int) -> None:
         self.row, self.sla_status, self.resolution = row, _sla_status(row, now), _resolution(row, now)
@@ -82,8 +82,8 @@ def _ticket_values(row: Row[Any], now: int) -> dict[str, Any]:
 
 
 def _resolution(ticket: Row[Any], now: int) -> ResolutionStatus | None:
-    """How the ticket stands against its resolution deadline. It goes by the clock, so that a ticket that was
-    just closed or reopened does not show its previous verdict."""
+    """The state of the ticket's resolution deadline, or None if it has none or was withdrawn. The state is
+    derived from the times, so that a ticket that was just closed or reopened shows no outdated result."""
     if ticket.resolution_due_at is None or ticket.status == "withdrawn":
         return None
     if ticket.status == "closed":
@@ -94,8 +94,8 @@ def _resolution(ticket: Row[Any], now: int) -> ResolutionStatus | None:
 
 
 def _sla_status(ticket: Row[Any], now: int) -> SlaStatus:
-    """How the ticket stands, by what the SLA service said and by the clock: the event that a response is at
-    risk takes a moment to arrive. A response at the very instant when it is due is in time."""
+    """The state of the ticket's first response. It uses the clock as well as the SLA service's events,
+    because the at-risk event takes a moment to arrive. A response exactly at the deadline is in time."""
     if ticket.status != "open":
         return "closed" if ticket.status == "closed" else "withdrawn"
     if ticket.responded_at is not None:

@@ -1,7 +1,7 @@
-"""The sender of a ticket who is not a contact: the customers that the sender may belong to, and making the
-sender a contact.
+"""Handle a ticket whose sender is not a contact: suggest customers that the sender may belong to, and add the
+sender as a contact.
 
-An address that our mail server did not verify leads to suggestions, and to nothing else.
+An address that our mail server did not verify is only used for suggestions.
 """
 
 from __future__ import annotations
@@ -107,7 +107,7 @@ def add_sender_as_contact(
             "the customer's page"
         )
     contact = Contact(
-        f"{row.account[:80]}-{secrets.token_hex(6)}",  # events keep the id, so it names nobody
+        f"{row.account[:80]}-{secrets.token_hex(6)}",  # events keep the id for ever, so it holds no name
         row.account,
         (sender.address,),
         email.sender_name or "",

@@ -1,4 +1,4 @@
-"""Who of our staff looks at a ticket now, and who types there, so that two people don't answer at once."""
+"""Track which staff are viewing a ticket or typing in it, so that two people don't answer at once."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from services.support.tables import viewers
 from shared.database import upsert
 
 _GONE_AFTER_MS = 15 * SECOND
-"""Open pages report every 5 seconds."""
+"""A viewer counts as gone after this long without a report. An open page reports every 5 seconds."""
 _TYPING_MS = 8 * SECOND
 
 
 def list_viewers(connection: Connection, ticket: str, now: int) -> list[Viewer]:
-    """Who looks at the ticket at `now` (ms)."""
+    """The staff who are viewing the ticket at `now` (ms)."""
     c = viewers.c
     rows = connection.execute(
         select(viewers).where(c.ticket == ticket, c.seen_at > now - _GONE_AFTER_MS).order_by(c.person)
@@ -27,7 +27,7 @@ def list_viewers(connection: Connection, ticket: str, now: int) -> list[Viewer]:
 
 
 def report_viewer(connection: Connection, ticket: str, person: str, now: int, *, is_typing: bool) -> bool:
-    """Note that somebody looks at the ticket; returns whether that is news to colleagues."""
+    """Record that `person` is viewing the ticket. Returns whether `list_viewers` has changed."""
     before = list_viewers(connection, ticket, now)
     connection.execute(delete(viewers).where(viewers.c.seen_at <= now - _GONE_AFTER_MS))
     row = {"ticket": ticket, "person": person, "seen_at": now}

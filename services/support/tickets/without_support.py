@@ -1,9 +1,9 @@
 """Find the tickets whose terms promise no response time, and acknowledge them.
 
-The SLA service says nothing about such a ticket, so support applies the same rule to what it knows of terms
-and plans. Where a change of either has reached only one of them yet, a deadline from the SLA service counts,
-and so does its lasting silence. The same goes where only one deployment has a response time, or only
-tickets from outside support hours: support knows neither deployments nor the clock of those hours.
+The SLA service publishes nothing for such a ticket, so support applies the same rule to its own copy of the
+terms and plans. Sometimes support cannot decide alone: a change of terms or plan has reached only one of the
+two services, or the response time depends on the deployment or on support hours, which support does not know.
+Then a deadline from the SLA service counts, and a long silence means that there is none.
 """
 
 from __future__ import annotations
@@ -36,14 +36,14 @@ log = structlog.get_logger()
 _LOOK_EVERY_S = 1.0
 _MOST_AT_ONCE = 200
 _SILENCE_MS = 5 * MINUTE
-"""The SLA service needs seconds for a deadline."""
+"""How long to wait for a deadline before assuming that none will come. The SLA service needs only seconds."""
 
 
 async def watch_new_tickets(
     engine: Engine, settings: SupportSettings, clock: Clock, progress: Callable[[], None]
 ) -> None:
-    """Mark each ticket without support as soon as it is opened, until cancelled. Raises what the database
-    raises."""
+    """Mark each new ticket that has no promised response time, until the task is cancelled. Database errors
+    are passed on to the caller."""
     writes = WriteWatch(engine)
     while True:
         progress()
@@ -55,7 +55,7 @@ async def watch_new_tickets(
 
 
 def find_tickets_without_support(engine: Engine, now: int) -> list[str]:
-    """The tickets that wait at `now` (ms) for a deadline which will never come, the oldest first."""
+    """The tickets that still wait at `now` (ms) for a deadline that will never come, oldest first."""
     with read_transaction(engine) as connection:
         versions = accepted_terms(connection)
         if all(all(_allowances(terms, *SEVERITIES)) for terms in list_all_terms(versions)):
@@ -94,7 +94,7 @@ def find_tickets_without_support(engine: Engine, now: int) -> list[str]:
 
 
 def _allowances(terms: Terms, *severities: str, with_out_of_hours: bool = False) -> list[str | None]:
-    """The times for a first response to these severities, in both deployments; None: no deadline."""
+    """The cloud and on-premises first-response times for these severities. None means no deadline."""
     if terms.support is None:
         return [None]
     tables = terms.support.first_response, terms.support.out_of_hours if with_out_of_hours else None
@@ -103,8 +103,8 @@ def _allowances(terms: Terms, *severities: str, with_out_of_hours: bool = False)
 
 
 def _possible_terms(row: Row[Any], day: date, plan: str | None, versions: TermsVersions) -> list[Terms]:
-    """The terms under which the SLA service may have recorded the ticket, just before a change that reaches
-    back to its `day`: of the plan, of the subscription's end, or of the terms."""
+    """All terms that the SLA service may have applied to the ticket. They may differ from the current ones if
+    the plan, the subscription's end or the terms were changed afterwards with effect on `day`."""
     known = [versions.on(day)]
     if known[0].effective_on == day:
         known += [one for one in versions.accepted if one.effective_on <= day]
@@ -114,8 +114,8 @@ def _possible_terms(row: Row[Any], day: date, plan: str | None, versions: TermsV
 
 
 def mark_without_support(engine: Engine, settings: SupportSettings, ticket: str, clock: Clock) -> None:
-    """End the ticket's wait for a deadline, and acknowledge it without one. A ticket of which the SLA service
-    has said something meanwhile stays as it is."""
+    """Stop waiting for the ticket's deadline, and acknowledge the ticket without one. Does nothing if the SLA
+    service has reported on the ticket meanwhile."""
     with write_transaction(engine) as connection:
         row = lock_ticket(connection, ticket)
         if row.covered is not None:
@@ -127,8 +127,9 @@ def mark_without_support(engine: Engine, settings: SupportSettings, ticket: str,
 
 
 def drop_built_in_deadlines(engine: Engine, settings: SupportSettings, clock: Clock) -> None:
-    """Drop deadlines that were noted before it was known here that the built-in terms never applied: those of
-    tickets that were received before the first terms begin, or reached Kafka before they did."""
+    """Drop deadlines that came from the built-in terms, once support knows that those terms never applied.
+    This affects tickets received before the first terms take effect, or published to Kafka before those terms
+    were."""
     with read_transaction(engine) as connection:
         versions = accepted_terms(connection)
         if versions.is_promised(BUILT_IN_VERSION):

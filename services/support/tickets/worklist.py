@@ -25,7 +25,7 @@ from services.support.tickets.viewers import list_viewers
 from shared.calendar import local_date
 
 LIST_LENGTH = 200
-"""How many of each kind are listed; the counts beside them are of all."""
+"""The maximum length of each list in the work list. The counts beside the lists include everything."""
 
 _UNANSWERED = (tickets.c.status == "open") & tickets.c.responded_at.is_(None)
 _ANSWERED = (tickets.c.status == "open") & tickets.c.responded_at.is_not(None)
@@ -53,7 +53,7 @@ def read_open_tickets(connection: Connection, now: int) -> OpenTickets:
 def read_ticket_groups(
     connection: Connection, now: int, person: str | None, limit: int
 ) -> dict[str, TicketGroup]:
-    """The tickets of `read_open_tickets` by `group_tickets`, and of each group the first `limit`."""
+    """The count and the first `limit` open tickets of each group that `group_tickets` forms."""
     return {
         name: TicketGroup(first=[ticket_at(one.row, now) for one in group[:limit]], count=len(group))
         for name, group in _group_open_rows(connection, now, person).items()
@@ -68,7 +68,8 @@ def find_next_ticket(connection: Connection, now: int, person: str | None, after
             if row.ticket == after or is_from_help_desk(row.origin) or not _needs_reply(connection, row):
                 continue
             is_free = all(one.person == person for one in list_viewers(connection, row.ticket, now))
-            if is_free and find_recipient(connection, row):  # without one, it would be next after every reply
+            # A ticket without a recipient cannot be answered, so it would come up again and again.
+            if is_free and find_recipient(connection, row):
                 return ticket_at(row, now)
     return None
 
@@ -92,7 +93,7 @@ def _group_open_rows(connection: Connection, now: int, person: str | None) -> di
 
 
 def _read_open_rows(connection: Connection, now: int) -> tuple[Sequence[Row[Any]], Sequence[Row[Any]]]:
-    """Those without a first response, and the others."""
+    """The rows of the open tickets in two lists, most urgent first: the unanswered and the answered."""
     at_risk = or_(
         tickets.c.response.in_(("at-risk", "missed")), tickets.c.at_risk_at <= now, tickets.c.due_at < now
     )
@@ -107,7 +108,8 @@ def _read_open_rows(connection: Connection, now: int) -> tuple[Sequence[Row[Any]
 
 
 def _is_undelivered(now: int) -> ColumnElement[bool]:
-    """A reply counts as a response once it is written, so staff must learn of one that is stuck."""
+    """The SQL condition for emails that were not delivered, and for replies that are stuck in the outbox. A
+    reply counts as a response once it is written, so staff must learn if it is stuck."""
     c = outgoing_emails.c
     return _UNDELIVERED | (
         (c.state == "waiting") & (c.purpose == "reply") & (c.created_at <= now - _STUCK_MS)
@@ -115,8 +117,8 @@ def _is_undelivered(now: int) -> ColumnElement[bool]:
 
 
 def read_undelivered(connection: Connection, now: int = 0) -> list[ListedEmail]:
-    """Our emails that did not arrive, and replies that are stuck at `now` (ms), the newest first. That a
-    reader of the status page has gone is no work for anybody."""
+    """Our undelivered emails, and replies that are stuck at `now` (ms), the newest first. Emails to
+    subscribers of the status page are left out, because staff need not act on them."""
     query = select(*(outgoing_emails.c[name] for name in ListedEmail.model_fields)).where(
         _is_undelivered(now)
     )
@@ -159,13 +161,13 @@ def _list(
 def _count(
     connection: Connection, since: ColumnElement[int], condition: ColumnElement[bool]
 ) -> tuple[int, int | None]:
-    """How many there are, and since when the oldest (ms)."""
+    """The number of rows that match `condition`, and their earliest `since` (ms) or None."""
     count, oldest = connection.execute(select(func.count(), func.min(since)).where(condition)).one()
     return int(count), None if oldest is None else int(oldest)
 
 
 def _unclassified_work(connection: Connection) -> Sequence[Any]:
-    """A row for each ticket with such work, the most minutes first. Work without a quota is left out."""
+    """The unclassified tickets with logged work, most minutes first. Work without a quota is left out."""
     minutes = func.sum(work_entries.c.minutes).label("minutes")
     columns = tickets.c["ticket", "account", "subject", "status", "subscription"]
     first, last = func.min(work_entries.c.at).label("first"), func.max(work_entries.c.at).label("last")

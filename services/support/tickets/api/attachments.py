@@ -14,7 +14,6 @@ from shared.database import read_transaction
 
 
 def attachment_routes(engine: Engine, settings: SupportSettings) -> APIRouter:
-    """The routes about files."""
     routes = APIRouter(tags=["tickets"])
 
     @routes.get("/limits")

@@ -26,18 +26,20 @@ def outage_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
 
     @routes.post("/incident-tickets/search")
     def search(body: IncidentTicketQuery) -> IncidentTickets:
-        """The tickets that some accounts opened within some time, each with its first lines."""
+        """The tickets that the given accounts opened in the given period, each with its first lines."""
         with read_transaction(engine) as connection:
             return list_incident_tickets(connection, settings, body, clock())
 
     @routes.post("/incident-tickets/replies")
     def reply(body: IncidentReply, key: IdempotencyKey = None) -> SentReplies:
-        """Answer several tickets, each in its own thread. It counts as their first response, and unclassified
-        ones become `global`. A ticket gets the same text once, or once for each key."""
+        """Answer several tickets, each in its own thread. The reply counts as their first response, and
+        unclassified tickets become `global`. A ticket gets the same text once, or once for each idempotency
+        key."""
         sent = SentReplies(answered=[], skipped=[])
         for ticket in dict.fromkeys(body.tickets):
             try:
-                with write_transaction(engine) as connection:  # one each, so that new emails need not wait
+                # One transaction for each ticket, so that incoming emails need not wait.
+                with write_transaction(engine) as connection:
                     send_incident_reply(connection, settings, ticket, body, clock, key)
                 sent.answered.append(ticket)
             except (InvalidRequest, NotFound):

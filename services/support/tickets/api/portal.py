@@ -1,7 +1,7 @@
-"""What support tells the portal about one customer's tickets.
+"""The routes that give the portal one customer's tickets.
 
-Each answer names its fields, so that nothing internal, and no staff id, gets to a customer. Another account's
-ticket is answered like one that does not exist, and so is one that was withdrawn.
+Each response lists its fields explicitly, so that no internal data or staff id reaches a customer. Another
+account's ticket, and a withdrawn ticket, are treated as if they did not exist.
 """
 
 from __future__ import annotations
@@ -36,13 +36,13 @@ from shared.user_input.quoted_history import Passage, QuotedHistory
 from shared.web.api import AnyId
 
 _FOOTER = re.compile(r"\n-- ?\n(?!.*\n-- ?\n).*", re.DOTALL)
-"""What we put below a reply: that one can answer the email."""
+"""Matches the footer of our replies, which tells the customer that they can answer the email."""
 _EMAILS_MOST = 50
-"""How many emails of a ticket are read: a machine may write thousands."""
+"""The maximum number of a ticket's emails that are read, because a machine may send thousands."""
 
 
 def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock = wall_clock) -> APIRouter:
-    """The routes, for `shared.web.api.add_portal_routes`."""
+    """The portal's ticket routes, to be passed to `shared.web.api.add_portal_routes`."""
     routes = APIRouter(prefix="/accounts/{account}/tickets", tags=["portal"])
 
     @routes.get("")
@@ -50,7 +50,7 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock
         """The customer's tickets, the newest first."""
         c = tickets.c
         query = select(tickets).where(c.account == account, c.account != UNKNOWN_ACCOUNT)
-        # With the bare column the database would walk through the index of all customers' numbers.
+        # The `+ 0` keeps the database from scanning the index of all customers' ticket numbers.
         query = query.where(c.status != "withdrawn").order_by((c.number + 0).desc()).limit(page.limit + 1)
         if page.after:
             query = query.where(c.number + 0 < page.after)
@@ -69,7 +69,7 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock
 
     @routes.post("", status_code=201)
     def open_own_ticket(account: AnyId, body: OpenOwnTicket, response: Response) -> OpenedTicket:
-        """Open a ticket for a contact who is signed in; 409 after too many within an hour."""
+        """Open a ticket for a signed-in contact. Answers 409 if too many were opened within an hour."""
         with write_transaction(engine) as connection:
             ticket, is_new = open_portal_ticket(connection, settings, account, body, clock)
         response.status_code = 201 if is_new else 200
@@ -77,8 +77,8 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock
 
     @routes.get("/{ticket}")
     def show_ticket(account: AnyId, ticket: AnyId) -> OwnThread:
-        """A ticket with the emails that the customer wrote or was sent. For one that was merged into another,
-        that other one."""
+        """A ticket with the emails that the customer wrote or was sent. If the ticket was merged into
+        another, the other ticket is returned."""
         with read_transaction(engine) as connection:
             row = _get_own_ticket(connection, account, ticket)
             shared = list_shared_emails(connection, settings, row)
@@ -97,7 +97,7 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock
     def download(
         account: AnyId, ticket: AnyId, email: AnyId, number: Annotated[int, Path(ge=1, le=1_000)]
     ) -> Response:
-        """A file of one of these emails. Nobody has checked it: don't let a browser show it as a page."""
+        """A file attached to an email. The file is unchecked: don't let a browser render it."""
         with read_transaction(engine) as connection:
             row = _get_own_ticket(connection, account, ticket)
             for one in list_shared_emails(connection, settings, row):
@@ -159,7 +159,7 @@ def _read_acknowledgements(connection: Connection, ticket: str) -> list[str]:
 
 
 def _read_email(connection: Connection, shared: SharedEmail, history: QuotedHistory) -> OwnEmail:
-    """The email as the customer sees it. It is added to `history`, which has the emails before it."""
+    """The email as the customer sees it. Also adds the email to `history`, which holds the earlier emails."""
     author = None
     passages: list[Passage] = []
     if shared.source == "messages":

@@ -15,7 +15,7 @@ from shared.web.api import AnyId
 
 
 def portal_work_routes(engine: Engine) -> APIRouter:
-    """The route, for `shared.web.api.add_portal_routes`."""
+    """The route for work descriptions, to be passed to `shared.web.api.add_portal_routes`."""
     routes = APIRouter(tags=["portal"])
 
     @routes.get("/accounts/{account}/work-descriptions")

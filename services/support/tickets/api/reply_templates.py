@@ -1,4 +1,4 @@
-"""What staff often answer, in each language: a text to begin with, which they change before they send it."""
+"""The routes of reply templates: frequent answers in each language, which staff edit before sending."""
 
 from __future__ import annotations
 
@@ -18,7 +18,6 @@ TemplateId = Annotated[str, Path(pattern=ID)]
 
 
 def reply_template_routes(engine: Engine) -> APIRouter:
-    """The routes about reply templates."""
     routes = APIRouter(prefix="/reply-templates", tags=["tickets"])
 
     @routes.get("")
@@ -29,7 +28,7 @@ def reply_template_routes(engine: Engine) -> APIRouter:
 
     @routes.put("/{template}")
     def put(template: TemplateId, body: PutReplyTemplate) -> ReplyTemplate:
-        """Make the template what is sent. Languages that are left out are deleted."""
+        """Create or replace the template. Languages that are left out are deleted."""
         rows = [
             {"template": template, "language": language, **text.model_dump()}
             for language, text in body.texts.items()

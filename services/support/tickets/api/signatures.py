@@ -1,4 +1,4 @@
-"""The routes of the signatures that stand below staff's personal replies."""
+"""The routes for the signatures that appear below staff's personal replies."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The routes that open tickets, record what happens to them, and read them.
 
-Routes that record an event answer 201 where it was new, 200 where it was known. What is done to a ticket that
-was moved is done to the one that it is now, unless it could hit something else there.
+Routes that record an event answer 201 if the event is new, and 200 if it was known. A request for a moved
+ticket is applied to its successor, unless it could affect something unintended there.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ _STATUS_EVENTS: dict[
 
 
 def _refuse_moved(ticket: str, current: str) -> None:
-    """Raises Conflict where `ticket` has become another one, the `current`."""
+    """Raises Conflict if `ticket` was moved or merged, that is, if `current` is a different ticket."""
     if current != ticket:
         raise Conflict(f"ticket {ticket} is now {current}: check there whether this still applies")
 
@@ -102,8 +102,8 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
 
     @routes.get("")
     def list_all(wanted: Annotated[bodies.TicketFilter, Query()]) -> list[Ticket]:
-        """The tickets that match everything given, the newest received first. For the next page give the last
-        one as `before`."""
+        """The tickets that match all given filters, the most recently received first. For the next page, pass
+        the last ticket as `before`."""
         with read_transaction(engine) as connection:
             return list_tickets(connection, wanted, clock())
 
@@ -145,8 +145,8 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
     def respond(
         ticket: TicketId, body: bodies.Respond, response: Response, key: IdempotencyKey = None
     ) -> Ticket:
-        """Record a response by a person; with a text it is emailed, too. Of several responses the earliest
-        counts. The same text goes out once, or once for each key."""
+        """Record a response by a person. If it has a text, the text is emailed too. Only the earliest
+        response counts for the deadline. The same text is sent once, or once for each idempotency key."""
         files = read_files(body.attachments)
         with write_transaction(engine) as connection:
             row = lock_current_ticket(connection, ticket)
@@ -165,7 +165,8 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
                 )
             else:
                 is_new = ticket_commands.record_response(connection, ticket, body.at, clock, key)
-            if body.keep_open and (is_new or body.text is None or key is None):  # not for a late retry
+            # A late retry must not reopen the ticket.
+            if body.keep_open and (is_new or body.text is None or key is None):
                 record_event(connection, events.TicketReopened(row.account, ticket, clock()), clock)
                 update_ticket(connection, ticket, waiting_for_customer=False)
             return answer(connection, ticket, response, is_new)
@@ -198,9 +199,9 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
 
     @routes.post("/{ticket}/assign", status_code=201)
     def assign(ticket: TicketId, body: bodies.ReassignTicket, response: Response) -> Ticket:
-        """Give the ticket to the account that it belongs to. As events keep their account, a new ticket is
-        opened for that account, received when this one was, and this one is withdrawn. Answers with the new
-        ticket."""
+        """Move the ticket to the account that it belongs to. An event's account cannot change, so a new
+        ticket with the same time of receipt is opened for that account, and this one is withdrawn. Answers
+        with the new ticket."""
         with write_transaction(engine) as connection:
             new_ticket, is_new = reassign_ticket(
                 connection, settings, ticket, body.account, body.subscription, body.contact, clock
@@ -209,8 +210,8 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
 
     @routes.get("/{ticket}/sender")
     def show_sender(ticket: TicketId) -> TicketSender:
-        """Who opened the ticket by email without being a contact, and the customers that this person may
-        belong to. The answer is 404 for every other ticket."""
+        """The sender of the email that opened the ticket, and the customers that the sender may belong to.
+        The answer is 404 unless the ticket was opened by email by somebody who is not a contact."""
         with read_transaction(engine) as connection:
             sender = describe_sender(connection, settings, get_ticket(connection, ticket))
         if sender is None:
@@ -228,17 +229,18 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
 
     @routes.post("/{ticket}/merge", status_code=201)
     def merge(ticket: TicketId, body: bodies.MergeTickets, response: Response) -> Ticket:
-        """Make one ticket of two. The one whose first response is due first stays, or else the older one; the
-        other is withdrawn, and its emails, notes and work move. Answers with the one that stays."""
+        """Merge two tickets, and answer with the ticket that stays: the one whose first response is due
+        first, or else the older one. The other ticket is withdrawn, and its emails, notes and work move
+        over."""
         with write_transaction(engine) as connection:
             stays, is_new = merge_tickets(connection, ticket, body.ticket, clock)
             return answer(connection, stays, response, is_new)
 
     @routes.post("/{ticket}/assignee", status_code=201)
     def assign_to_person(ticket: TicketId, body: bodies.AssignTicket, response: Response) -> Ticket:
-        """Say who takes care of the ticket. They get an email, unless they take it themselves."""
+        """Assign the ticket to a person, who gets an email unless they took it themselves."""
         with write_transaction(engine) as connection:
-            lock_name(connection, "contacts")  # before the ticket's lock, as erasing takes them
+            lock_name(connection, "contacts")  # before the ticket's lock, in the same order as an erasure
             ticket = lock_current_ticket(connection, ticket).ticket
             if is_new := ticket_commands.assign_ticket(connection, ticket, body.assignee, clock):
                 hand_over(connection, settings, ticket, clock)
@@ -257,7 +259,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
     def note(
         ticket: TicketId, body: bodies.AddNote, response: Response, key: IdempotencyKey = None
     ) -> Ticket:
-        """Write something down about the ticket. No customer sees it, and it is no response."""
+        """Add an internal note. No customer sees it, and it does not count as a response."""
         files = read_files(body.attachments)
         with write_transaction(engine) as connection:
             ticket = lock_current_ticket(connection, ticket).ticket
@@ -267,8 +269,8 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
 
     @routes.post("/{ticket}/viewers", status_code=201)
     def report(ticket: TicketId, body: bodies.ReportViewer, response: Response) -> list[Viewer]:
-        """Say that somebody (the header Garant-Author) looks at the ticket, again every 5 seconds. Answers
-        with everybody who does."""
+        """Report that the person in the Garant-Author header is viewing the ticket. Repeat the call every 5
+        seconds. Answers with all current viewers."""
         person = current_author()
         if person is None:
             raise InvalidRequest("the Garant-Author header must name who is viewing the ticket")
@@ -282,7 +284,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
     def log_work(
         ticket: TicketId, body: bodies.LogWork, response: Response, key: IdempotencyKey = None
     ) -> LoggedWork:
-        """Log time spent on a ticket. Without an entry or a key each call is work of its own."""
+        """Log time on a ticket. Without an entry id or idempotency key, each call adds a new entry."""
         with write_transaction(engine) as connection:
             ticket = lock_current_ticket(connection, ticket).ticket
             entry, is_new = ticket_commands.log_work(
@@ -296,9 +298,9 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
     def correct_work(
         ticket: TicketId, body: bodies.CorrectWork, response: Response, key: IdempotencyKey = None
     ) -> LoggedWork:
-        """Replace minutes, date and description of an entry. To take it back, correct it to 0 minutes."""
+        """Replace a work entry's minutes, date and description. To cancel it, set 0 minutes."""
         with write_transaction(engine) as connection:
-            # There its entries may have other numbers.
+            # In the ticket that it was moved to, the entries may have other numbers.
             _refuse_moved(ticket, lock_current_ticket(connection, ticket).ticket)
             is_retry = event_with_key(connection, key) is not None
             is_new = ticket_commands.correct_work(
@@ -316,13 +318,13 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
         response: Response,
         key: IdempotencyKey = None,
     ) -> Ticket:
-        """Close the ticket, which is no response: an unanswered one still waits for it. Reopen a closed one,
-        which gets no new deadline. Or withdraw it, because the customer did, or it was opened by mistake: no
-        response is due any more."""
+        """Close, reopen or withdraw the ticket. Closing does not count as a response, so an unanswered ticket
+        still needs one. Reopening sets no new deadline. Withdraw a ticket if the customer took it back or it
+        was opened by mistake; then no response is due."""
 
         def make_event(account: str, current: str, at: Instant) -> events.TicketEvent:
             if change == "withdraw":
-                _refuse_moved(ticket, current)  # the customer still waits for what else is in that one
+                _refuse_moved(ticket, current)  # the customer still waits for the rest of `current`
             return _STATUS_EVENTS[change](account, current, at)
 
         return record(ticket, response, key, body.at, make_event)

@@ -24,7 +24,6 @@ from shared.database import Clock, read_transaction
 
 
 def worklist_routes(engine: Engine, clock: Clock) -> APIRouter:
-    """The routes of the work list."""
     routes = APIRouter(tags=["work list"])
 
     @routes.get("/ticket-counts")
@@ -41,7 +40,8 @@ def worklist_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.get("/worklist/ticket-groups")
     def ticket_groups(limit: Annotated[int, Query(ge=0, le=1_000)] = 30) -> dict[str, TicketGroup]:
-        """The same tickets in the groups `late`, `urgent`, `mine` and `others`, the first ones of each."""
+        """The work list's tickets in the groups `late`, `urgent`, `mine` and `others`, with up to `limit`
+        tickets listed for each group."""
         with read_transaction(engine) as connection:
             return read_ticket_groups(connection, clock(), current_author(), limit)
 
@@ -62,7 +62,7 @@ def worklist_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.get("/worklist")
     def worklist() -> Worklist:
-        """What is due next, overdue tickets and those at risk first; quota left; what waits for a person."""
+        """The work list: tickets by urgency, the remaining quotas, and whatever else needs a person."""
         with read_transaction(engine) as connection:
             return read_worklist(connection, clock())
 

@@ -1,1 +1,1 @@
-"""Who is in a ticket and gets its emails, and erasing a person from all tickets."""
+"""A ticket's participants, who get its emails, and the erasure of a person from all tickets."""

@@ -1,4 +1,4 @@
-"""The routes that erasing a person in all services needs. They take addresses in bodies: proxies log URLs."""
+"""Support's routes for erasing a person. Addresses go in request bodies, because proxies log URLs."""
 
 from __future__ import annotations
 
@@ -13,12 +13,11 @@ from shared.requests.erasure import EraseSender, PersonQuery
 
 
 def erasure_routes(engine: Engine, clock: Clock) -> APIRouter:
-    """The routes."""
     routes = APIRouter(tags=["people"])
 
     @routes.post("/people/search")
     def find(body: PersonQuery) -> KnownPerson:
-        """The addresses of a person, also of a contact who was removed."""
+        """The email addresses of a person. Contacts who were removed are found too."""
         with read_transaction(engine) as connection:
             if body.contact and not body.address:
                 return describe_contact(connection, body.contact)

@@ -1,12 +1,11 @@
-"""Erase a person: every column that says who it was is emptied; ids, instants and events stay.
+"""Erase a person: empty every column that identifies them. Ids, times and events stay.
 
-`PERSONAL` in `services.support.tables` names the columns with personal data. Two more may hold some and are
-emptied, too: the reason that staff gave for discarding an email, and what a relay or a bounce said about one
-of ours. The digests of Message-IDs and emails stay: they say nothing about anybody, and by them replies still
-find their ticket and copies are recognised. Events never hold more than ids, so every replay gives the same
-bytes.
+`PERSONAL` in `services.support.tables` names the columns with personal data. Two more columns may hold some
+and are emptied too: staff's reason for discarding an email, and what a relay or a bounce said about one of
+our emails. The digests of Message-IDs and emails stay. They identify nobody, and they are needed to match
+replies to tickets and to recognise duplicates. Events hold only ids, so every replay gives the same bytes.
 
-Emails in the mailbox itself, and backups, are not ours to change.
+Emails in the mailbox itself, and backups, are not changed.
 """
 
 from __future__ import annotations
@@ -56,15 +55,15 @@ from shared.database.long_lists import in_parts, select_in
 log = structlog.get_logger()
 
 _ERASED_IF_NAMED = ("sent-by-us", "bounce", "automatic", "repeat", "discarded")
-"""States of emails that are erased where they name the person: nobody else's words in them matter."""
+"""Emails in these states are erased if they name the person, because nothing else in them matters."""
 _MESSAGE_ID = re.compile(rb"<[^<>\s]{1,250}>")
 _DROP_OLD_WORDS = "INSERT INTO ticket_words (ticket_words) VALUES ('optimize')"
 
 
 def erase_contact(engine: Engine, contact: str, clock: Clock) -> ErasedContact:
-    """Erase the contact: name and addresses, emails, subjects of tickets. Called again, it returns the same
-    `mentioned`, without what was erased since; what the person writes later is a stranger's (`erase_sender`).
-    Raises NotFound for a contact that never was."""
+    """Erase the contact's name, addresses, emails and ticket subjects. A second call returns the same
+    `mentioned` emails, less any that were erased since. Emails that the person writes afterwards belong to no
+    contact: use `erase_sender` for them. Raises NotFound if the contact never existed."""
     with read_transaction(engine) as connection:
         person = describe_contact(connection, contact)
     return _erase(engine, contact, person.addresses, clock, person.former_addresses)
@@ -78,7 +77,7 @@ def find_person(connection: Connection, address: str) -> KnownPerson:
 
 
 def describe_contact(connection: Connection, contact: str) -> KnownPerson:
-    """The addresses of a contact, also of one who was removed. Raises NotFound for one that never was."""
+    """The addresses of a contact, even a removed one. Raises NotFound if the contact never existed."""
     row = connection.execute(select(contacts).where(contacts.c.contact == contact)).one_or_none()
     if row is None:
         raise NotFound(f"no contact {contact}; `garant contact list` lists them")
@@ -92,7 +91,8 @@ def describe_contact(connection: Connection, contact: str) -> KnownPerson:
 def _describe_person(
     connection: Connection, contact: str | None, own: list[str], former: list[str]
 ) -> KnownPerson:
-    """Adds the `own` addresses with a tag that emails came from or went to, unless they are a contact's."""
+    """Describe a person by their `own` addresses, plus the tagged variants (name+tag@domain) that occur in
+    emails. A variant that belongs to a contact is listed as spared instead."""
 
     def find_tagged(column: Column[str]) -> set[str]:
         queries = (
@@ -108,8 +108,7 @@ def _describe_person(
 
 
 def erase_sender(engine: Engine, address: str, clock: Clock) -> ErasedContact:
-    """Erase somebody who wrote to us and is not a contact. Raises InvalidRequest where the address is a
-    contact's."""
+    """Erase a sender who is not a contact. Raises InvalidRequest if the address belongs to a contact."""
     address = address.lower()
     with read_transaction(engine) as connection:
         person = find_person(connection, address)
@@ -120,7 +119,7 @@ def erase_sender(engine: Engine, address: str, clock: Clock) -> ErasedContact:
 
 
 def erase_message(engine: Engine, message: int, clock: Clock = wall_clock) -> bool:
-    """Erase what one email says, whoever wrote it; returns whether all of it is gone from the disk."""
+    """Erase the content of one email, whoever wrote it. Returns whether it is also gone from the disk."""
     with write_transaction(engine) as connection:
         row = get_message(connection, message)
         if (ticket := row.ticket) is not None:
@@ -133,9 +132,10 @@ def erase_message(engine: Engine, message: int, clock: Clock = wall_clock) -> bo
 
 
 def erase_emails(connection: Connection, contact: str) -> int:
-    """Erase the emails to somebody who is known by them only, such as a subscriber of the status page, and
-    their bounces; returns how many emails. Those that wait are not sent."""
-    count = erase_recipient(connection, contact)  # first: from then on bounces are stored without content
+    """Erase the emails to a recipient who exists only in the outbox, such as a status page subscriber, and
+    their bounces. Emails that are still queued are not sent. Returns the number of erased emails."""
+    # Do this first: afterwards, bounces are stored without content.
+    count = erase_recipient(connection, contact)
     bounces = select(messages.c.message).where(messages.c.contact == contact)
     _empty_messages(connection, connection.execute(bounces).scalars())
     return count
@@ -144,9 +144,9 @@ def erase_emails(connection: Connection, contact: str) -> int:
 def _erase(
     engine: Engine, contact: str, its_addresses: list[str], clock: Clock, former: Sequence[str] = ()
 ) -> ErasedContact:
-    """Erase what belongs to `its_addresses`. Emails with a `former` one are only listed: it may have been
-    shared, and others may still write from it."""
-    # Outside the transaction: it reads every email, and others come in meanwhile.
+    """Erase the data of the person with `its_addresses`. Emails that name only a `former` address are listed
+    but not erased: that address may have been shared, and others may still write from it."""
+    # Search before the write transaction: the search reads every email, and must not block incoming ones.
     with read_transaction(engine) as connection:
         to_staff = list_staff_emails(connection, _tickets_and_messages(connection, contact, its_addresses)[0])
     naming = _messages_naming(engine, its_addresses, former, {row.message_id for row in to_staff})
@@ -156,12 +156,12 @@ def _erase(
         end_access(connection, contact)
         ERASURES.add(connection, [contact, *its_addresses], clock())
         its_tickets, its_messages = _tickets_and_messages(connection, contact, its_addresses)
-        # Where one was merged into somebody else's, nothing tells any more about whom of the two staff wrote.
+        # Include the tickets that these were merged into: there, staff's texts may be about either person.
         threads = its_tickets | {follow_move(connection, ticket) for ticket in its_tickets}
         to_staff = list_staff_emails(connection, threads)
         untold = _tickets_in_waiting(connection, to_staff) - threads
         written_in = _tickets_with_emails_to(connection, its_addresses)
-        # Other people's tickets too, or a reply that is being written there could name or quote the person.
+        # Lock other people's tickets too, or a reply being written there could name or quote the person.
         lock_names(
             connection, threads | untold | written_in | _tickets_of(connection, {*its_messages, *naming})
         )
@@ -171,12 +171,13 @@ def _erase(
         its_messages |= of_nobody.keys() - from_strangers
         its_messages |= {number for number, is_erased in naming.items() if is_erased}
         changed = threads | _tickets_of(connection, its_messages)
-        # Others' emails that name the person are left, and would keep them in those tickets.
+        # Other people's emails that name the person are kept, and would keep the person a participant.
         for ticket in sorted(_tickets_of(connection, naming)):
             remove_people(connection, ticket, its_addresses)
         _empty_notes(connection, threads)
         erase_statements(connection, _accounts_with_subjects(connection, its_tickets))
-        written_in |= _tickets_with_emails_to(connection, its_addresses)  # while we waited for the locks
+        # some may have been added while we waited for the locks
+        written_in |= _tickets_with_emails_to(connection, its_addresses)
         remove_addresses(connection, written_in, its_addresses)
         erased = ErasedContact(
             contact=contact,
@@ -184,7 +185,7 @@ def _erase(
             messages=_empty_messages(connection, its_messages),
             tickets=_empty_subjects(connection, its_tickets),
             emails=_empty_sent_emails(connection, contact, its_addresses, threads, to_staff),
-            # After its messages were emptied:
+            # This must run after the person's messages were emptied.
             mentioned=_list_mentioned(connection, contact, {*naming, *from_strangers}),
             left_on_disk=False,
         )
@@ -207,8 +208,8 @@ def _erase(
 
 
 def _list_mentioned(connection: Connection, contact: str, found: Iterable[int]) -> list[int]:
-    """The emails that were `found`, and those that were when the person was erased before; without empty
-    ones."""
+    """The numbers of the emails that mention the person: those in `found`, and those that an earlier erasure
+    listed. Emails that have been emptied are left out."""
     c = messages.c
     earlier = connection.execute(select(contacts.c.mentioned).where(contacts.c.contact == contact)).scalar()
     numbers = {*found, *map(int, (earlier or "").split())}
@@ -231,14 +232,14 @@ def _tickets_and_messages(
 
 
 def _messages_of_nobody(connection: Connection, threads: Iterable[str]) -> dict[int, str]:
-    """The emails in tickets that no contact wrote, with their state: staff did, or somebody unknown."""
+    """The state of each email that staff or a stranger wrote in these tickets, by email number."""
     c = messages.c
     query = select(c.message, c.state).where(c.contact.is_(None))
     return {row.message: row.state for row in select_in(connection, query, c.ticket, threads)}
 
 
 def _tickets_of(connection: Connection, numbers: Iterable[int]) -> set[str]:
-    """The tickets that emails belong to."""
+    """The tickets that the emails with these numbers belong to."""
     c = messages.c
     query = select(c.ticket).where(c.ticket.is_not(None))
     return {row.ticket for row in select_in(connection, query, c.message, numbers)}
@@ -253,7 +254,7 @@ def _tickets_with_emails_to(connection: Connection, its_addresses: list[str]) ->
 def _empty_messages(connection: Connection, numbers: Iterable[int]) -> int:
     """Empty the emails, and remove their quotes from our replies; returns how many still held anything."""
     c, numbers = messages.c, set(numbers)
-    # Such a reply may have come back to us whole: as a copy from the mailbox, or inside a bounce.
+    # A reply that quotes them may have come back to us: as a copy from the mailbox, or inside a bounce.
     our_copies = select(c.message).where(c.state.in_(("sent-by-us", "bounce")))
     quoting = remove_quotes(connection, numbers)
     numbers.update(row.message for row in select_in(connection, our_copies, c.ticket, quoting))
@@ -302,7 +303,7 @@ def _empty_sent_emails(
     threads: Iterable[str],
     to_staff: Iterable[Row[Any]],
 ) -> int:
-    """Empty what we sent to the person, copies of it, and the emails `to_staff`; returns how many emails."""
+    """Empty our emails to the person, their copies, and the emails `to_staff`. Returns their number."""
     c = outgoing_emails.c
     # Invoices and status emails are filed under ids of their own. What is filed under a real contact stays
     # theirs, because the address may have been theirs at the time. But a reply that followed a Reply-To is
@@ -319,13 +320,13 @@ def _empty_sent_emails(
 
 
 def _tickets_in_waiting(connection: Connection, to_staff: Iterable[Row[Any]]) -> set[str]:
-    """The tickets that are named in those of the emails to staff that have not been sent yet."""
+    """The tickets that are named in the still unsent emails among `to_staff`."""
     c, waiting = staff_email_tickets.c, {row.id for row in to_staff if row.state == "waiting"}
     return {row.ticket for row in select_in(connection, select(c.ticket), c.email, waiting)}
 
 
 def _announce_again(connection: Connection, untold: Iterable[str]) -> None:
-    """Make news again of other people's tickets and replies, whose email is erased before it was sent."""
+    """Notify staff again about other people's tickets, because their unsent notification is being erased."""
     for some in in_parts(untold):
         for table in (tickets, messages):
             connection.execute(update(table).where(table.c.ticket.in_(some)).values(is_news=True))
@@ -334,8 +335,9 @@ def _announce_again(connection: Connection, untold: Iterable[str]) -> None:
 def _messages_naming(
     engine: Engine, its_addresses: list[str], former: Sequence[str], to_staff: Iterable[str]
 ) -> dict[int, bool]:
-    """The emails in which one of the addresses stands anywhere, and whether they are erased for that. An
-    email outside of tickets also counts if it has one of the Message-IDs `to_staff`, as a bounce does."""
+    """Find the emails that contain one of the addresses anywhere, and map each number to whether it must be
+    erased. An email outside any ticket, such as a bounce, also counts if it contains a Message-ID in
+    `to_staff`."""
     message_ids = {message_id.lower().encode() for message_id in to_staff}
     present = [one.encode() for one in its_addresses]
     wanted = [*present, *(one.encode() for one in former)]
@@ -359,7 +361,7 @@ def _messages_naming(
 
 
 def _count_kept(engine: Engine, its_addresses: list[str]) -> dict[str, int]:
-    """The rows that still name the person, by table. Replies to other people may mention the person."""
+    """Count, by table, the rows that still name the person, such as replies to other people."""
     kept = count_mentions(engine, set(metadata.sorted_tables) - {messages, ticket_words}, its_addresses)
     pattern, c = re.compile(address_pattern(its_addresses).encode()), outgoing_emails.c
     with read_transaction(engine) as connection:

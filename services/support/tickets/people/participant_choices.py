@@ -1,4 +1,4 @@
-"""What staff decided about the people in a ticket. Only a digest of each address is stored."""
+"""Staff's choices about a ticket's participants. Only a digest of each address is stored."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from shared.database import upsert
 
 
 def address_digest(address: str) -> str:
-    """What is stored of an address."""
+    """The SHA-256 digest that is stored in place of an address."""
     return sha256(address.lower().encode()).hexdigest()
 
 
@@ -25,7 +25,7 @@ def read_choices(connection: Connection, ticket: str) -> dict[str, Row[Any]]:
 
 
 def store_choice(connection: Connection, ticket: str, address: str, *, gets_replies: bool) -> None:
-    """Note whether somebody gets the replies, whatever later emails say."""
+    """Record whether the address gets the ticket's replies. Later emails do not override this choice."""
     digest = address_digest(address)
     before = read_choices(connection, ticket).get(digest)
     _store(connection, ticket, digest, gets_replies, before.left_after if before else 0)
@@ -39,8 +39,8 @@ def remove_people(connection: Connection, ticket: str, addresses: Iterable[str])
 
 
 def copy_choices(connection: Connection, old: str, new: str) -> None:
-    """Let what was decided in `old` hold in `new`, which gets its emails. Where the two disagree, the person
-    gets nothing."""
+    """Copy staff's choices from the ticket `old` to the ticket `new`, which takes over its emails. If the two
+    tickets disagree about a person, that person gets no replies."""
     known = read_choices(connection, new)
     for digest, row in read_choices(connection, old).items():
         other = known.get(digest, row)

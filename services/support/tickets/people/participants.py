@@ -1,7 +1,7 @@
-"""Who is in a ticket: who gets our replies, and whose emails join it.
+"""Work out a ticket's participants: who gets our replies, and whose emails are added to the ticket.
 
-Whoever is in the ticket brings in those whom they put in To and Cc. Where that is in doubt the person is
-listed, but gets no replies until staff say so.
+A participant adds other people by naming them in To or Cc. In doubtful cases the new person is listed, but
+gets no replies until staff allow it.
 """
 
 from __future__ import annotations
@@ -36,11 +36,12 @@ _MOST_LISTED = 50
 
 
 class Participants(Struct, frozen=True):
-    """The people of a ticket. Addresses are in lower case.
+    """The participants of a ticket. Addresses are in lower case.
 
-    `recipient` gets every reply; None where nobody is known. `others` is everybody else on the customer's
-    side, and `copies` are those of them who get replies, too. `also_asked` are the further addresses in the
-    request's Reply-To. Emails of `members` join the ticket; `insiders` are known from internal notes only.
+    `recipient` gets every reply, and is None if nobody is known. `others` is everybody else on the customer's
+    side, and `copies` are those of them who get replies too. `also_asked` are the other addresses in the
+    opening email's Reply-To. Emails from `members` are added to the ticket. `insiders` appear only in
+    internal notes.
     """
 
     recipient: Recipient | None
@@ -52,7 +53,7 @@ class Participants(Struct, frozen=True):
 
 
 def read_participants(connection: Connection, settings: SupportSettings, ticket: Row[Any]) -> Participants:
-    """The people of the ticket (a row of `tickets`) as its emails and staff's choices make them now."""
+    """The participants of a ticket (a row of `tickets`), derived from its emails and staff's choices."""
     emails = read_thread_emails(connection, settings, ticket.ticket)
     c = outgoing_emails.c
     is_copy = (c.ticket == ticket.ticket) & (c.purpose == "copy") & c.recipient.is_not(None)
@@ -75,8 +76,8 @@ def read_participants(connection: Connection, settings: SupportSettings, ticket:
 def choose_participant(
     connection: Connection, settings: SupportSettings, ticket: str, address: str, *, gets_replies: bool
 ) -> None:
-    """Say whether somebody in the ticket gets its replies from now on. Raises NotFound for an address that is
-    not in it, and InvalidRequest for the only one who gets replies."""
+    """Set whether a participant gets the ticket's replies from now on. Raises NotFound if the address is not
+    a participant, and InvalidRequest if nobody would be left to get replies."""
     people = read_participants(connection, settings, lock_ticket(connection, ticket))
     address = address.lower()
     if people.recipient is not None and address == people.recipient.address.lower():
@@ -94,7 +95,7 @@ def choose_participant(
 
 
 class _Thread:
-    """The people of a ticket while its emails are read in order."""
+    """Collects a ticket's participants while its emails are read in order."""
 
     def __init__(
         self,
@@ -113,14 +114,15 @@ class _Thread:
         self._also_asked: tuple[str, ...] = ()
 
     def add(self, address: str, message: int, *, is_sure: bool, is_member: bool = True) -> None:
-        """Email number `message` names the address."""
+        """Add an address from email number `message`. With `is_sure`, the address gets replies by default.
+        With `is_member`, its emails are added to the ticket."""
         if self._can_be_written_to(address, message) and not is_staff(address, self._settings):
             self._is_sure[address] = is_sure or self._is_sure.get(address, False)
             if is_member:
                 self._members.add(address)
 
     def add_email(self, email: ThreadEmail) -> None:
-        """Add whom the next email names."""
+        """Add the people named in the ticket's next email."""
         people = self._members.union(self._owners, email.reply_to, [email.sender])
         self._aliases.update(set(email.delivered_to) - people)
         if email.forwarded_sender is not None:
@@ -136,7 +138,8 @@ class _Thread:
         reply_to = tuple(self._list_reply_addresses(email))
         if self._ticket.origin == email_origin(email.message):
             self._redirect_replies(email, reply_to)
-        if not reply_to or email.is_from_list:  # a list puts itself into Reply-To, in place of the author
+        # A mailing list puts itself into Reply-To, in place of the author.
+        if not reply_to or email.is_from_list:
             is_sure = is_trusted and email.adds_copies and not self._is_internal(email.sender)
             self.add(email.sender, email.message, is_sure=is_sure, is_member=is_trusted)
         elif is_trusted and self._can_be_written_to(email.sender, email.message):
@@ -146,7 +149,7 @@ class _Thread:
             self.add(address, email.message, is_sure=is_member and email.adds_copies, is_member=is_member)
         if self._is_internal(email.sender):
             is_trusted = False
-        # Without us among them, one of the recipients is an alias of ours, or we had a blind copy.
+        # If no recipient is ours, then one of them is an alias of ours, or we were in Bcc.
         names_us = any(self._is_ours(one) or self._is_internal(one) for one in email.recipients)
         for address in email.recipients:
             is_insider = address in self._insiders and not self._is_customer(email.sender)
@@ -157,7 +160,6 @@ class _Thread:
             self.add(address, email.message, is_sure=is_member and is_sure, is_member=is_member)
 
     def participants(self) -> Participants:
-        """The result."""
         to = self._choose_recipient()
         first = {to.address.lower()} if to else set()
         others = [one for one in self._is_sure if one not in first and not self._is_ours(one)]
@@ -176,8 +178,9 @@ class _Thread:
         )
 
     def _choose_recipient(self) -> Recipient | None:
-        """Who asked, or else the next who gets replies: staff may have left the first out, or the ticket has
-        gone to another customer, whose own people write in it now."""
+        """The main recipient of replies, or None. This is normally the requester. The next person who gets
+        replies takes over if staff excluded the requester, or if the ticket moved to a customer whose
+        contacts now write in it."""
         to = self._recipient
         if to is None or self._is_ours(address := to.address.lower()):
             return None
@@ -201,8 +204,8 @@ class _Thread:
         return not self._is_ours(address) and (self._is_sure[address] if choice is None else choice)
 
     def _is_among_insiders(self, email: ThreadEmail) -> bool:
-        """Whether it is a note, or like one: staff may have added a supplier's email by hand, and earlier
-        releases took some forwards for answers."""
+        """Whether the email is an internal note, or must be treated as one. For example, staff may have added
+        a supplier's email by hand, and earlier releases mistook some forwards for answers."""
         if email.is_note or email.has_opened_ticket:
             return email.is_note
         if email.is_by_staff:
@@ -211,9 +214,9 @@ class _Thread:
         return email.sender in self._insiders and not (is_known or self._find_choice(email.sender))
 
     def _is_trusted(self, email: ThreadEmail) -> bool:
-        """Whether the email can bring people in. One that was written for another customer cannot, nor can
-        one from an address that its contact no longer has, or from an outsider whom staff left out, or whose
-        email they only added to the ticket: that may be a supplier."""
+        """Whether the email may add participants. It may not if it was written for another customer, or comes
+        from a contact's former address. Nor may an email from an outsider whom staff excluded, or whose email
+        staff merely added to the ticket: that outsider may be a supplier."""
         is_left_out = self._find_choice(email.sender) is False and not self._is_customer(email.sender)
         if is_left_out or self._has_left(email.sender, email.message):
             return False
@@ -228,9 +231,9 @@ class _Thread:
         return email.contact is None
 
     def _list_reply_addresses(self, email: ThreadEmail) -> Iterator[str]:
-        """Those in Reply-To that count.
+        """The addresses in the email's Reply-To that can be trusted.
 
-        Visitors of a web form choose its Reply-To and its subject, and so could name any ticket; and an
+        Visitors of a web form choose its Reply-To and its subject, and so could name any ticket. An
         unverified email may only pretend to be a customer's. Neither may divert a customer's ticket.
         """
         is_request = email.has_opened_ticket

@@ -1,4 +1,4 @@
-"""Who asked in a ticket, and so gets its emails by default."""
+"""Find a ticket's requester, who gets its emails by default."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ BY_CUSTOMER = ("opened", "joined", "released")
 
 
 def find_recipient(connection: Connection, ticket: Row[Any]) -> Recipient | None:
-    """Who asked in the ticket (a row of `tickets`): the sender of the email that opened it, else
-    the contact's first address, else, if no email opened it, whoever wrote last; None where nobody is
-    known, or the contact was erased. Replies go where `read_participants` says."""
+    """The requester of a ticket (a row of `tickets`): the sender of the opening email, or else the contact's
+    first address. If the ticket has neither, it is whoever wrote last. Returns None if nobody is known or the
+    contact was erased. `read_participants` decides where replies actually go."""
     contact = None
     if ticket.contact is not None:
         try:

@@ -1,4 +1,4 @@
-"""Which tickets our emails to staff are about: for the replies to these emails, and for erasing them."""
+"""Track which tickets our emails to staff are about, in order to match replies to them and to erase them."""
 
 from __future__ import annotations
 
@@ -18,16 +18,16 @@ _TO_STAFF = _sent.purpose.in_(("alert", "at-risk", "missed"))
 
 
 def record_named_tickets(connection: Connection, email: str, subject: str, named: Sequence[Row[Any]]) -> None:
-    """Note that an email with this subject names these rows of `tickets`. The caller has held the lock
-    "contacts" since before it read the rows, so that no requester was erased meanwhile."""
+    """Record that our `email` to staff mentions the tickets `named`. The caller must have taken the lock
+    "contacts" before it read these rows, so that no requester was erased meanwhile."""
     its_own = {"email": email, "subject_digest": _digest(subject.split())}
     rows = [its_own | {"ticket": row.ticket, "severity": row.severity} for row in named]
     insert_missing(connection, staff_email_tickets, rows)
 
 
 def select_staff_emails(message_ids: Collection[str]) -> Select[Any]:
-    """The query for those of the Message-IDs that are of our emails to staff, each with its ticket. The
-    ticket is NULL for an email about several tickets, or about none."""
+    """A query for our emails to staff that have one of these Message-IDs. Each row holds the Message-ID and
+    the ticket, which is NULL if the email is about several tickets or none."""
     only_ticket = select(case((func.count() == 1, func.min(_named.ticket)))).where(_named.email == _sent.id)
     return (
         select(_sent.message_id, func.coalesce(notifications.c.ticket, only_ticket.scalar_subquery()))
@@ -37,8 +37,9 @@ def select_staff_emails(message_ids: Collection[str]) -> Select[Any]:
 
 
 def find_repeated_subject(connection: Connection, subject: str) -> str | None:
-    """The Message-ID of an email to staff about tickets whose subject is the end of `subject`. Replies,
-    forwards and absence notices put their own words before the subject, and some have no references."""
+    """The Message-ID of our email to staff whose subject matches the end of `subject`, or None. Replies,
+    forwards and absence notices put their own words before the subject, and some have no References
+    header."""
     words = subject.split()
     endings = [_digest(words[start:]) for start in range(len(words))]
     query = select(_sent.message_id).join(staff_email_tickets, _named.email == _sent.id)

@@ -1,5 +1,5 @@
-"""Who wrote each email of a ticket, and whom it names. This is read from the stored emails, so it follows
-them when they are merged, split off or erased."""
+"""Read the sender and recipients of each email in a ticket. They come from the stored emails, so the result
+stays correct when emails are merged, split off or erased."""
 
 from __future__ import annotations
 
@@ -21,21 +21,21 @@ from services.support.tickets.ticket_events import email_origin
 _BEGINNING_BYTES = 100_000
 """How much of an email is read for its headers."""
 _EMAILS_AT_EACH_END = 100
-"""Of a longer ticket the oldest and the newest emails are read: a machine may write thousands."""
+"""Only this many of a ticket's oldest and of its newest emails are read: a machine may send thousands."""
 _MAX_SEARCHED_EMAILS = 500
-"""How many of the newest emails are searched for an address in copy. Recipients have no column."""
+"""How many of the newest emails are searched for a recipient. No column holds recipients, so each is read."""
 _SEARCHED_BYTES = 20_000
 _DELIVERED_TO = ("delivered-to", "x-original-to", "envelope-to", "x-envelope-to")
 
 
 class ThreadEmail(Struct, frozen=True):
-    """An email of a ticket. Addresses are in lower case.
+    """The people and flags of one email in a ticket. Addresses are in lower case.
 
-    `recipients` are those in To and Cc, `delivered_to` those by which it reached us. A ticket that it opened
-    may have been merged into this one. `was_released`: by staff, from quarantine; `is_verified` is False
-    where they did so although our mail server had not verified its sender. `is_reply`: it refers to another
-    email by its headers. `forwarded_sender`: whose email one of our staff passed on with it. `adds_copies`
-    is the column of `messages`.
+    `recipients` are in To and Cc, and `delivered_to` are the addresses by which the email reached us.
+    `has_opened_ticket` includes a ticket that was merged into this one. `was_released` means that staff
+    released it from quarantine, and `is_verified` is False if they did so for an unverified sender.
+    `is_reply` means that its headers refer to another email. `forwarded_sender` wrote the email that staff
+    forwarded with this one. With `adds_copies`, the people it names get copies of replies by default.
     """
 
     message: int
@@ -57,7 +57,7 @@ class ThreadEmail(Struct, frozen=True):
 
 
 def read_thread_emails(connection: Connection, settings: SupportSettings, ticket: str) -> list[ThreadEmail]:
-    """The emails that people wrote in the ticket, the oldest first; without erased ones."""
+    """The emails that people wrote in the ticket, oldest first, except erased ones."""
     c = messages.c
     written = (c.ticket == ticket) & c.state.in_((*BY_CUSTOMER, "staff")) & c.sender.is_not(None)
     numbers = connection.execute(select(c.message).where(written).order_by(c.message)).scalars().all()
