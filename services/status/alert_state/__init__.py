@@ -1,1 +1,1 @@
-"""What is remembered so that staff and subscribers are told each thing once, and not too often."""
+"""The state that keeps alerts and notifications from being sent twice or too often."""

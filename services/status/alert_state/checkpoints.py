@@ -1,5 +1,5 @@
-"""How far staff were alerted. It is in the database, and goes by ids and the events' own times, never by
-offsets: so a new snapshot, another instance or restored topics find the same."""
+"""Checkpoints record in the database what staff were already alerted about. They use ids and event times,
+never offsets, so they stay valid for a new snapshot, another instance or restored topics."""
 
 from __future__ import annotations
 
@@ -18,19 +18,19 @@ from services.status.tables import alert_checkpoints
 from shared.database import insert_missing, upsert_all
 
 STALE_MS = DAY
-"""Nobody is alerted of what was over so long ago."""
+"""No alert is sent about something that ended longer ago than this."""
 _TICKETS_KEPT_MS = 30 * DAY
 
 
 class Reached(Struct, frozen=True, tag=True):
-    """Something is done up to `at` (ms)."""
+    """A checkpoint which says that its subject has been handled up to `at` (ms)."""
 
     at: int
 
 
 class TargetAlerted(Struct, frozen=True, tag=True):
-    """Outages that ended by `until` (ms) are done with. `down_at` is when the outage began of which staff
-    heard last; None once they have heard that it is over."""
+    """A target's checkpoint. Outages that ended by `until` (ms) need no more alerts. `down_at` is the start
+    of the last outage that staff were alerted about, or None once they were told that it is over."""
 
     until: int = 0
     down_at: int | None = None
@@ -39,7 +39,7 @@ class TargetAlerted(Struct, frozen=True, tag=True):
 
 
 class BudgetAlerted(Struct, frozen=True, tag=True):
-    """Staff heard `at` (ms) that `percent` of a period's budget are used."""
+    """A budget's checkpoint: at `at` (ms), staff were alerted that `percent` of it was used."""
 
     period: str
     percent: int
@@ -54,7 +54,7 @@ class RecentAlerts(Struct, frozen=True, tag=True):
 
 Checkpoint = Reached | TargetAlerted | BudgetAlerted | RecentAlerts
 Checkpoints = Mapping[tuple[str, str], Checkpoint]
-"""By cause and subject, such as ("target", "shop")."""
+"""Checkpoints keyed by cause and subject, such as ("target", "shop")."""
 
 FIRST_START = ("first start", "")
 _encoder = msgspec.json.Encoder(enc_hook=int)  # for instants
@@ -63,9 +63,9 @@ T = TypeVar("T")
 
 
 class Finding(Struct, frozen=True):
-    """What is due: an alert, unless `describe` is None, and the checkpoints that are stored with it. Alerts
-    of one `sort` are paced together. `outage_at` is when the latest outage began that led to it (ms), if
-    further customers are likely to follow."""
+    """An alert that is due, and the checkpoints to store with it. If `describe` is None, only the checkpoints
+    are stored. Alerts of the same `sort` share a rate limit. `outage_at` is the start (ms) of the latest
+    outage that caused the alert, and is set if more customers are likely to be affected soon."""
 
     checkpoints: Checkpoints
     sort: str = ""
@@ -74,37 +74,37 @@ class Finding(Struct, frozen=True):
 
 
 def checkpoint_of(checkpoints: Checkpoints, cause: str, subject: str, default: T) -> T:
-    """The checkpoint, which has the type of `default`."""
+    """The checkpoint for `cause` and `subject`, or `default` if it is missing or of another type."""
     found: Any = checkpoints.get((cause, subject))
     return found if isinstance(found, type(default)) else default
 
 
 def first_start(checkpoints: Checkpoints) -> int:
-    """Since when there are alerts (ms). What was over by then is history."""
+    """When alerting first started (ms). Anything that had ended by then causes no alert."""
     return checkpoint_of(checkpoints, *FIRST_START, Reached(0)).at
 
 
 def note_first_start(connection: Connection, now: int) -> None:
-    """Only the first call changes anything."""
+    """Records `now` as the time when alerting first started. Later calls change nothing."""
     insert_missing(connection, alert_checkpoints, _rows({FIRST_START: Reached(now)}, now))
 
 
 def read_checkpoints(connection: Connection) -> dict[tuple[str, str], Checkpoint]:
-    """All of them."""
+    """All checkpoints, keyed by cause and subject."""
     c = alert_checkpoints.c
     rows = connection.execute(select(c.cause, c.subject, c.value))
     return {(cause, subject): _decoder.decode(value) for cause, subject, value in rows}
 
 
 def write_checkpoints(connection: Connection, changed: Checkpoints, now: int) -> None:
-    """Stores these, and deletes those of old tickets."""
+    """Stores the `changed` checkpoints, and deletes tickets' checkpoints that are older than 30 days."""
     upsert_all(connection, alert_checkpoints, _rows(changed, now))
     c = alert_checkpoints.c
     connection.execute(delete(alert_checkpoints).where(c.cause == "ticket", c.at < now - _TICKETS_KEPT_MS))
 
 
 def alert_id(finding: Finding) -> str:
-    """The same for the same causes."""
+    """An alert id derived from the finding's sort and checkpoints, so that equal findings get the same id."""
     causes = sorted(finding.checkpoints.items(), key=itemgetter(0))
     return sha256(_encoder.encode([finding.sort, causes])).hexdigest()[:20]
 

@@ -1,5 +1,5 @@
-"""Keeps alerts of one sort from becoming a flood. One that is held back is not lost: it is found again, with
-whatever has joined it."""
+"""Rate-limits alerts of the same sort. An alert that is held back is not lost: a later search finds it again,
+together with anything new."""
 
 from __future__ import annotations
 
@@ -13,23 +13,23 @@ from shared.alerts.pacing import is_flooding
 
 SETTLED_MS = SETTLED_MINUTES * MINUTE
 SAME_OUTAGE_MS = 15 * MINUTE
-"""How long customers wait for each other who cross a threshold later than the first ones, in the same
-outage."""
+"""The minimum time between two alerts about customers who cross a threshold in the same outage."""
 
 
 def is_third_outage(starts: Sequence[int]) -> bool:
-    """Whether the last of the outages that began at `starts` (ms) is the third within an hour: flapping."""
+    """Whether a target is flapping: the last three outages in `starts` (ms) began within an hour."""
     return len(starts) >= 3 and starts[-3] > starts[-1] - HOUR
 
 
 def down_sort(cause: str, told_until: Iterable[int], now: int) -> str:
-    """The `Finding.sort` of a message about failures. `told_until` has each subject's last told change (ms).
-    If all are within an hour, the message gets a sort of its own, so that flapping delays no new failure."""
+    """The `Finding.sort` for a message about failures. `told_until` has each subject's last reported change
+    (ms). If all lie within the last hour, the message gets a separate sort, so that flapping delays no new
+    failure."""
     return f"{cause}.down" if min(told_until) < now - HOUR else f"{cause}.down again"
 
 
 def is_held_back(finding: Finding, checkpoints: Checkpoints, now: int) -> bool:
-    """Whether it has to wait."""
+    """Whether the finding's alert must wait, because alerts of its sort were sent too recently."""
     times = checkpoint_of(checkpoints, "sent", finding.sort, RecentAlerts()).times
     if not times:
         return False
@@ -39,6 +39,6 @@ def is_held_back(finding: Finding, checkpoints: Checkpoints, now: int) -> bool:
 
 
 def note_sent(finding: Finding, checkpoints: Checkpoints, now: int) -> Checkpoints:
-    """The checkpoint to store with its alert."""
+    """Returns the checkpoint which records that an alert of the finding's sort was sent at `now`."""
     times = checkpoint_of(checkpoints, "sent", finding.sort, RecentAlerts()).times
     return {("sent", finding.sort): RecentAlerts((*times, now)[-BURST:])}

@@ -1,7 +1,7 @@
-"""The tickets that have lately been opened with the highest severity, or raised to it.
+"""Tracks the tickets that were recently opened with the highest severity, or raised to it.
 
-They are taken from the journal, which has every producer's tickets, and saved with the page's snapshot: a
-new process goes on where the last one stopped.
+They are read from the journal, which has every producer's tickets, and saved with the page's snapshot, so
+that a new process continues where the last one stopped.
 """
 
 from __future__ import annotations
@@ -14,12 +14,12 @@ from garant.time import HOUR
 from services.status.alert_state.checkpoints import STALE_MS
 
 BACKLOG_MS = 6 * HOUR
-"""A ticket that is recorded so long after its time comes from an import, or from a mailbox's backlog."""
+"""A ticket that is recorded this late is ignored: it comes from an import or a mailbox's backlog."""
 _ENDING = tuple(kind.__name__.encode() for kind in (SeverityChanged, TicketClosed, TicketWithdrawn))
 
 
 class UrgentTicket(Struct, frozen=True):
-    """It has had the highest severity since `at` (ms). `partition` is the journal's."""
+    """A ticket that has had the highest severity since `at` (ms). `partition` is its journal partition."""
 
     partition: int
     account: str
@@ -29,7 +29,7 @@ class UrgentTicket(Struct, frozen=True):
 
 
 def note_ticket(urgent: dict[str, UrgentTicket], partition: int, data: bytes) -> None:
-    """Applies an entry of the journal. Nearly none needs decoding. One that comes again changes nothing."""
+    """Updates `urgent` from a journal entry. Few entries need decoding, and a repeat changes nothing."""
     may_begin = b'"down"' in data and b'"severity"' in data
     if not may_begin and not (urgent and any(name in data for name in _ENDING)):
         return

@@ -1,4 +1,4 @@
-"""The routes that show which alerts staff were sent, and send a test."""
+"""The routes that list and send alerts to staff, including a test alert."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from shared.web.api import AnyId
 
 
 def alert_routes(engine: Engine, zone: Callable[[], str], console_url: str, clock: Clock) -> APIRouter:
-    """`zone` returns the time zone of the terms."""
+    """The routes for alerts to staff. `zone` returns the time zone of the terms."""
     routes = APIRouter(tags=["alerts"])
 
     @routes.get("/alerts")
@@ -43,8 +43,8 @@ def alert_routes(engine: Engine, zone: Callable[[], str], console_url: str, cloc
 
     @routes.post("/alerts", status_code=204)
     def raise_alert(alert: Annotated[StaffAlert, Body()]) -> None:
-        """Sends an alert of another service, once for its id."""
-        # Older alerts are deleted by this time, so it must not be in the future.
+        """Sends an alert on behalf of another service. An id that is already known is not sent again."""
+        # `queue_alert` deletes old alerts relative to this time, so it must not be in the future.
         alert = alert.model_copy(update={"at": min(alert.at, clock())})
         check_alert(alert)
         with write_transaction(engine) as connection:
@@ -52,7 +52,7 @@ def alert_routes(engine: Engine, zone: Callable[[], str], console_url: str, cloc
 
     @routes.post("/alerts/test", status_code=202)
     def test() -> SentAlert:
-        """Sends a test to all who get any alerts."""
+        """Sends a test alert to everybody who gets any alerts."""
         alert = StaffAlert(alert=secrets.token_hex(10), at=clock(), zone=zone(), about=TrialAlert())
         with write_transaction(engine) as connection:
             queue_alert(connection, alert, console_url)

@@ -1,6 +1,6 @@
 """Hands alerts over to the support service, which emails them to staff.
 
-Support knows an alert by its id, so it does no harm when an instance repeats it, or two hand it over.
+Support recognises an alert by its id, so a repeated handover, even from another instance, does no harm.
 """
 
 from __future__ import annotations
@@ -40,13 +40,13 @@ _REASONS = {
 async def deliver_alerts(
     engine: Engine, support: SupportClient, clock: Clock, beat: Callable[[], None]
 ) -> None:
-    """Delivers until it is cancelled or the database fails."""
+    """Hands queued alerts over to support, until the task is cancelled or the database fails."""
     send = partial(deliver_waiting, engine, support, clock)
     await keep_handing_over("status.alerts", send, beat, rest_until_work(engine, _CHECK_EVERY_S))
 
 
 async def deliver_waiting(engine: Engine, support: SupportClient, clock: Clock) -> None:
-    """Hands over the oldest alerts in their order. While support is away they wait, for a day."""
+    """Hands the oldest alerts to support, in order. If support is unreachable, they wait up to a day."""
     for row in await asyncio.to_thread(_read_waiting, engine, clock()):
         state: EmailState
         if row.at < clock() - STALE_MS:

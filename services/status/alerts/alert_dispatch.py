@@ -1,8 +1,9 @@
-"""Looks for what staff have to be alerted of, and queues it.
+"""Finds the alerts to staff that are due, and queues them.
 
-The checkpoints, the alert and its webhook calls are one transaction, in which instances take turns. While
-there is nothing new, the checkpoints in memory answer, and the database is left alone.
-Each kind is computed in a thread of its own and before that transaction, so a slow kind holds up no other.
+An alert, its checkpoints and its webhook calls are stored in one transaction, under a lock that all instances
+share. While there is nothing new, checkpoints are read from memory and the database is not touched.
+
+Each kind of alert is computed in its own thread before that transaction, so a slow kind delays no other.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ log = structlog.get_logger()
 _NAMES_WAIT_S = 2.0
 _CHECK_EVERY_S = 1.0
 _LOOK_EVERY = 10
-"""Without an event, every tenth check is a look: budgets are used up as time passes."""
+"""Without new events, every tenth check still searches for alerts, because time alone uses up budgets."""
 _PATIENCE_S = 1.0
 """How long a kind of alert waits for the kind before it, so that they usually arrive in order."""
 
@@ -61,7 +62,7 @@ _Finder = Callable[[Checkpoints], Iterable[Finding]]
 
 
 class AlertDispatcher:
-    """It must run in the projection's thread. `console_url` is for links; "" for none."""
+    """Finds and queues alerts. It must run in the projection's thread. An empty `console_url` omits links."""
 
     def __init__(
         self,
@@ -82,7 +83,7 @@ class AlertDispatcher:
         self._searches: dict[str, asyncio.Task[None]] = {}
 
     async def run(self, is_up_to_date: Callable[[], bool], gather_s: float, beat: Callable[[], None]) -> None:
-        """Runs until it is cancelled or the database fails. What happens within `gather_s` is one alert."""
+        """Queues alerts until cancelled or the database fails. Events within `gather_s` share one alert."""
         await asyncio.to_thread(self.start)
         seen, checks = -1, 0
         while True:
@@ -97,7 +98,7 @@ class AlertDispatcher:
             await asyncio.sleep(_CHECK_EVERY_S)
 
     def start(self) -> None:
-        """Reads the checkpoints. At the first start, alerts begin now. Raises DBAPIError."""
+        """Loads the checkpoints. The very first start also records when alerting began. Raises DBAPIError."""
         with write_transaction(self._engine) as connection:
             note_first_start(connection, self._clock())
             self._checkpoints = read_checkpoints(connection)
@@ -110,7 +111,7 @@ class AlertDispatcher:
             async for target in with_pauses(find_recent_outages(state, self._checkpoints, now)):
                 if target is not None:
                     targets.append(target)
-        except Exception as error:  # tickets need none of it
+        except Exception as error:  # ticket alerts do not need the outages
             log.error("status.alerts.failed", kind="target", error=str(error), exc_info=error)
         tickets = dict(state.journal.urgent_tickets)
         self._termination_watch.note_spans(self._read_spans)
@@ -163,7 +164,7 @@ class AlertDispatcher:
             for (finding, about), names in zip(due, customers, strict=True):
                 is_overtaken = any(checkpoints.get(key) != before.get(key) for key in finding.checkpoints)
                 if is_overtaken or is_held_back(finding, checkpoints, now):
-                    continue  # another instance was quicker; the next look finds what it has left
+                    continue  # another instance was quicker, and the next search finds the rest
                 changed = dict(finding.checkpoints)
                 if about is not None:
                     changed |= note_sent(finding, checkpoints, now)

@@ -1,4 +1,4 @@
-"""The alerts that were sent, and what became of them."""
+"""Stores the alerts to staff and their delivery state."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ KEPT_MS = 30 * DAY
 
 
 def check_alert(alert: StaffAlert) -> None:
-    """Raises InvalidRequest unless the alert can be stored, read back and put into words."""
+    """Raises InvalidRequest unless the alert can be stored, read back and rendered as text."""
     try:
         stored = StaffAlert.model_validate_json(alert.model_dump_json())
     except ValueError as error:
@@ -33,7 +33,7 @@ def check_alert(alert: StaffAlert) -> None:
 
 
 def queue_alert(connection: Connection, alert: StaffAlert, console_url: str) -> None:
-    """Queues its emails and webhook calls in the caller's transaction, unless its id is known."""
+    """Queues the alert's emails and webhook calls in the caller's transaction, unless its id exists."""
     row = {
         "alert": alert.alert,
         "at": alert.at,
@@ -54,7 +54,7 @@ def list_alerts(
     ibans: bool = True,
     without: Collection[str] = (),
 ) -> list[SentAlert]:
-    """The latest, the newest first, `without` some types; or `only` the one with that id."""
+    """The latest alerts, newest first, except the types in `without`. `only` selects one id."""
     query = select(alerts).order_by(alerts.c.at.desc(), alerts.c.alert).limit(limit)
     for left_out in without if ibans else (*without, "iban.changed"):
         query = query.where(~alerts.c.body.contains(f'"type":"{left_out}"'))
@@ -89,7 +89,7 @@ def list_alerts(
 
 
 def oldest_waiting(connection: Connection) -> int | None:
-    """When the oldest alert was queued that support or a webhook has not taken (ms)."""
+    """When the oldest alert still waiting for support or a webhook was queued (ms), or None if none waits."""
     c = webhook_calls.c
     queries = (
         select(func.min(alerts.c.at)).where(alerts.c.email == "waiting"),

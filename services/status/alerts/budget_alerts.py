@@ -1,8 +1,8 @@
-"""Alerts about error budgets that reach half or nine tenths, one for all subscriptions that do.
+"""Alerts about error budgets that are 50 % or 90 % used. One alert covers all affected subscriptions.
 
-Only an outage that probes have just measured is a cause. So a budget is compared with what it was before
-that outage, and once all budgets have counted an outage it causes nothing any more: not for customers or
-downtime that are imported later, either. Requests that failed lately are a cause, too, without any outage.
+Only a freshly measured outage, or recently failed requests, can cause an alert. So a budget is compared with
+its value before that outage. Once all budgets have counted an outage, it causes no more alerts, not even for
+customers or downtime that are imported later.
 """
 
 from __future__ import annotations
@@ -31,16 +31,16 @@ from services.status.alerts.recent_outages import MeasuredOutage, TargetOutages
 
 THRESHOLDS = (90, 50)
 _COUNTED_AFTER_MS = MINUTE
-"""The budgets follow the replica within seconds."""
+"""How long budgets get to count an outage once the replica knows its end. They need only seconds."""
 _REQUESTS_RECENT_MS = 2 * DAY
-"""Long enough for a whole day's count that is published on the next day."""
+"""How long failed requests count as recent. It allows for a whole day's count published on the next day."""
 _NEVER_ALERTED = BudgetAlerted("", 0, 0)
 
 Affected = list[tuple[BudgetGroup, Payer]]
 
 
 class BudgetWatch:
-    """Remembers since when the replica knows the end of each outage."""
+    """Finds budget alerts. It remembers when the replica learnt of each outage's end."""
 
     def __init__(self, replica: JournalReplica, budgets: BudgetBook) -> None:
         self._replica, self._budgets = replica, budgets
@@ -49,11 +49,12 @@ class BudgetWatch:
     def find_alerts(
         self, targets: Sequence[TargetOutages], now: int, checkpoints: Checkpoints
     ) -> Iterator[Finding]:
-        """One for each threshold; a budget that has crossed both is in the higher. Raises Unavailable."""
+        """Yields a finding for each crossed threshold. A budget that crossed both appears only under the
+        higher one. Raises Unavailable."""
         uncounted = {one.target: outages for one in targets if (outages := _uncounted(one, checkpoints))}
         findings = list(_find_crossings(self._budgets.groups(), uncounted, now, checkpoints))
         yield from findings
-        # An alert that is held back still needs its outage.
+        # Mark outages as counted only if no alert is pending: a held-back alert still needs its outage.
         if not findings and (counted := self._find_counted(uncounted, now)):
             yield Finding(counted)
 
@@ -101,7 +102,8 @@ def _find_crossings(
             continue
         for payer in group.payers:
             alerted = checkpoint_of(checkpoints, "budget", payer.subscription, _NEVER_ALERTED)
-            # One that was crossed before this outage, and is again, was restored by a correction.
+            # A threshold already alerted before this outage can be crossed again if a correction restored the
+            # budget.
             if alerted.period != budget.period or alerted.percent < percent or alerted.at < since:
                 crossed.setdefault(percent, []).append((group, payer))
                 causes.setdefault(percent, {}).update(starts)
@@ -115,7 +117,7 @@ def _find_crossings(
 
 
 def _threshold(budget: TimeBudget, used_ms: int) -> int:
-    """The highest that `used_ms` reach; 0 for none."""
+    """The highest threshold (in percent of the budget) that `used_ms` reaches, or 0."""
     return next((one for one in THRESHOLDS if used_ms and used_ms * 100 >= one * budget.allowed_ms), 0)
 
 
@@ -142,7 +144,7 @@ def _describe(percent: int, affected: Affected, targets: list[str]) -> BudgetsUs
 
 
 def sum_credits(amounts: Iterable[tuple[str, int]]) -> list[CreditSum]:
-    """Amounts (hundredths) added up by their currency, without sums of nothing."""
+    """Sums amounts (in hundredths) by currency, and leaves out the totals that are not positive."""
     sums: Counter[str] = Counter()
     for currency, amount in amounts:
         sums[currency] += amount

@@ -25,7 +25,8 @@ NEAR_PERCENT = 75
 
 
 class _Threshold(Struct, frozen=True):
-    """`is_own`: the outage earns a credit of its own, and not a day of the period's."""
+    """The length at which an outage earns a credit, and when it gets there (ms). `is_own` is True for a
+    credit for the outage itself, and False for a day's credit under the rule `per-day`."""
 
     length_ms: int
     reached_at: int
@@ -33,7 +34,7 @@ class _Threshold(Struct, frozen=True):
 
     @property
     def cause(self) -> str:
-        """Terms can have both thresholds, and each has its checkpoint."""
+        """The cause in the checkpoint's key. Terms can have both thresholds, so each needs its own."""
         return "outage" if self.is_own else "outage per day"
 
 
@@ -43,7 +44,7 @@ _Affected = list[tuple[_Threshold, BudgetGroup, Payer]]
 def find_outage_alerts(
     targets: Sequence[TargetOutages], budgets: BudgetBook, now: int, checkpoints: Checkpoints
 ) -> Iterator[Finding]:
-    """One for all subscriptions. Raises Unavailable."""
+    """Yields one finding for all subscriptions whose outage is close to a credit. Raises Unavailable."""
     down = {one.target for one in targets if one.outages[-1].ends_at is None}
     affected: _Affected = []
     began = first_start(checkpoints)
@@ -57,7 +58,7 @@ def find_outage_alerts(
                 for payer in group.payers
                 if checkpoint_of(checkpoints, threshold.cause, payer.subscription, Reached(0)).at
                 < budget.outage[0][0]
-                # Under `per-day` a second outage on one date costs nothing more, nor does any beyond a cap.
+                # Under `per-day`, a second outage on one date earns nothing. Nor does an outage beyond a cap.
                 and ((threshold.is_own and not payer.is_limited) or _credit(threshold, group, payer))
             ]
     if affected:
@@ -67,8 +68,8 @@ def find_outage_alerts(
 
 
 def _near_threshold(budget: TimeBudget) -> _Threshold | None:
-    """The first threshold that the outage is near. Under `per-day` only one that earns a credit: where the
-    period is missed by then, or with `even_if_met`."""
+    """The first threshold that the ongoing outage is close to, or None. A `per-day` threshold counts only if
+    it earns a credit: the period's promise is missed by then, or the terms have `even_if_met`."""
     thresholds = []
     if isinstance(rule := budget.promise.credit, PerDay) and budget.next_step is not None:
         thresholds.append(_Threshold(rule.longer_than_minutes * MINUTE, budget.next_step.until, is_own=False))

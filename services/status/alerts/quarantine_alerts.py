@@ -16,21 +16,22 @@ _ASK_EVERY_S = 30.0
 
 
 class QuarantineWatch:
-    """Keeps support's last answer: the quarantine is in no topic, and support cannot call this service."""
+    """Polls support for quarantined emails. No topic carries them, and support cannot call this service."""
 
     def __init__(self) -> None:
         self.waiting: list[QuarantinedAccount] = []
 
     async def run(self, support: SupportClient) -> None:
-        """Runs until it is cancelled."""
+        """Fetches the accounts with quarantined emails every 30 seconds, until the task is cancelled."""
         while True:
             await asyncio.sleep(_ASK_EVERY_S)
-            with suppress(SupportAway):  # or of an older release
+            with suppress(SupportAway):  # support is unreachable, or runs an older release
                 answer = await support.call(LIST_QUARANTINED_ACCOUNTS)
                 self.waiting = answer if isinstance(answer, list) else []
 
     def find_alerts(self, now: int, checkpoints: Checkpoints) -> Iterator[Finding]:
-        """Anybody can forge a contact's address, so a customer is reported once an hour at most."""
+        """Yields one finding for the accounts with newly quarantined emails. Anybody can forge a contact's
+        address, so an account is reported at most once an hour."""
         due = [
             one
             for one in self.waiting

@@ -1,5 +1,5 @@
-"""The outages that probes have measured lately, of public and private targets. What was imported or corrected
-is no outage here."""
+"""Finds the outages that probes measured recently, on public and private targets. Imported downtime and
+corrections are ignored."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ from shared.calendar import local_date
 from shared.terms.versions import TermsVersions
 
 _CLOCK_ERROR_MS = 5 * MINUTE
-"""A state that is dated further ahead waits: its checkpoint would hide all outages until then."""
+"""A state dated further ahead than this must wait: its checkpoint would hide all outages until then."""
 
 
 class MeasuredOutage(Struct, frozen=True):
-    """From when a target was down until it was up (ms). Unmeasured time does not end it, but
-    `unmeasured_ms` of an outage that has ended do not count as downtime."""
+    """The time from when a target went down until it was up again (ms). Unmeasured time does not end an
+    outage. Once the outage has ended, `unmeasured_ms` is the part that does not count as downtime."""
 
     starts_at: int
     ends_at: int | None
@@ -39,8 +39,8 @@ class MeasuredOutage(Struct, frozen=True):
 
 
 class TargetOutages(Struct, frozen=True):
-    """A copy of what alerts need to know of a target, for another thread. `outages` are the oldest first;
-    `failed` are the votes behind the last one. `maintenance` has the start and end of each (ms)."""
+    """A copy of the target data that alerts need, for use in another thread. `outages` are oldest first, and
+    `failed` has the votes behind the last one. `maintenance` has each window's start and end (ms)."""
 
     target: str
     name: str
@@ -52,8 +52,8 @@ class TargetOutages(Struct, frozen=True):
 def find_recent_outages(
     state: ProjectionState, checkpoints: Checkpoints, now: int
 ) -> Iterator[TargetOutages | None]:
-    """The targets with an outage that may still cause an alert. Yields None for others that took a closer
-    look, so that whoever calls it can pause."""
+    """Yields the targets with an outage that may still cause an alert. Also yields None after examining a
+    target that needs no alert, so that the caller can pause."""
     since = max(first_start(checkpoints), now - STALE_MS)
     changed = [
         (target, history)
@@ -89,7 +89,7 @@ def _is_done(line: Timeline, target: str, checkpoints: Checkpoints) -> bool:
 
 
 def _outages_since(line: Timeline, terms: TermsVersions, since: int, now: int) -> list[MeasuredOutage]:
-    """Those that began or ended after `since`, and the one that is still being reported."""
+    """The outages that began or ended after `since`, and an ongoing outage that is still being reported."""
     first = max(bisect_right(line.changed_at, since) - 1, 0)
     while first and line.states[first] != "up":
         first -= 1
@@ -111,6 +111,6 @@ def _outages_since(line: Timeline, terms: TermsVersions, since: int, now: int) -
 
 
 def _unmeasured_ms(line: Timeline, terms: TermsVersions, start: int, end: int) -> int:
-    """Without the gaps that the terms count as downtime."""
+    """The unmeasured time from `start` to `end`, except the gaps that the terms count as downtime."""
     spans = spans_between(line, start, end, lambda at: terms.bridge_hours(local_date(at, terms.zone)) * HOUR)
     return sum(ends - begins for begins, ends, state in spans if state is TimelineState.UNMEASURED)

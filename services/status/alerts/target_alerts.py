@@ -1,7 +1,7 @@
-"""Alerts about targets that are down, and back up. Those that are found together make one alert.
+"""Alerts about targets that go down or come back up. Targets that are found together share one alert.
 
-A target's third outage within an hour is flapping. From then on it counts as down until it has settled, so
-the last thing that staff have heard is never better than the truth.
+A target is flapping from its third outage within an hour. It then counts as down until it has settled, so
+staff's latest alert is never more optimistic than the truth.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from services.status.alert_state.pacing import SETTLED_MS, down_sort, is_third_o
 from services.status.alerts.recent_outages import MeasuredOutage, TargetOutages
 
 AFTER_MAINTENANCE_MS = 5 * MINUTE
-"""It takes some probes to confirm that a target came up at the end of its maintenance."""
+"""The grace time after maintenance ends. It takes a few probes to confirm that a target is up again."""
 
 FindDependents = Callable[[Collection[str]], Dependents | None]
 _Change = tuple[AlertedTarget, TargetAlerted]
@@ -34,7 +34,7 @@ _Change = tuple[AlertedTarget, TargetAlerted]
 def find_target_alerts(
     targets: Sequence[TargetOutages], dependents: FindDependents, now: int, checkpoints: Checkpoints
 ) -> Iterator[Finding]:
-    """One for the targets that are back up, and one for those that are down."""
+    """Yields up to two findings: one for the targets that are back up, and one for those that are down."""
     every = (
         _find_change(one, checkpoint_of(checkpoints, "target", one.target, TargetAlerted()), now)
         for one in targets
@@ -61,7 +61,8 @@ def _describe(
 
 
 def _find_change(target: TargetOutages, alerted: TargetAlerted, now: int) -> _Change | None:
-    """An instance that lags behind finds nothing: it knows less than staff have heard."""
+    """The target's change to alert about and its new checkpoint, or None if there is nothing new. An instance
+    that lags behind finds nothing, because it knows less than the checkpoint."""
     new = [
         one
         for one in target.outages
@@ -87,14 +88,14 @@ def _find_change(target: TargetOutages, alerted: TargetAlerted, now: int) -> _Ch
 
 
 def _has_outlasted(target: TargetOutages, outage: MeasuredOutage, alerted: TargetAlerted, now: int) -> bool:
-    """Whether staff heard that maintenance covers the outage, and it has gone on beyond that."""
+    """Whether staff were told that maintenance covers the outage, but the outage has lasted longer."""
     if alerted.maintenance_until is None or outage.ends_at is not None:
         return False
     return _maintenance_until(target, outage.starts_at, now - AFTER_MAINTENANCE_MS) is None
 
 
 def _maintenance_until(target: TargetOutages, start: int, end: int) -> int | None:
-    """The end of the maintenance that covers all from `start` to `end`."""
+    """The end of the maintenance that covers the whole time from `start` to `end`, or None."""
     return max(
         (until for since, until in target.maintenance if since <= start < until and end <= until),
         default=None,

@@ -18,17 +18,18 @@ from services.status.unconfirmed.reviews import mark_review, without_doubts
 
 
 class TerminationWatch:
-    """Reads all subscriptions only after a start, and after a month was closed with such a right."""
+    """Finds new rights to terminate. It scans all subscriptions only after a start, or after a month was
+    closed with such a right."""
 
     def __init__(self, replica: JournalReplica) -> None:
         self._replica = replica
         self._settled: int | None = None
-        """The replica's generation, while all its rights are known to be alerted."""
+        """The replica's generation in which all rights were alerted. None if a scan is needed."""
         self._spans: Sequence[ReportedSpan] | None = ()
         replica.listen(self._note_entry)
 
     def note_spans(self, read_spans: Callable[[], Sequence[ReportedSpan]]) -> None:
-        """Reads the downtime that rests on monitors alone, if the next search for alerts needs it."""
+        """Reads the downtime that only monitors reported, if the next search for alerts needs it."""
         self._spans = None if self._settled == self._replica.generation else read_spans()
 
     def _note_entry(self, _history: History, _entry: object, emitted: Sequence[EmittedEvent]) -> None:
@@ -36,7 +37,7 @@ class TerminationWatch:
             self._settled = None
 
     def find_alerts(self, now: int, checkpoints: Checkpoints) -> Iterator[Finding]:
-        """One for all subscriptions, with the latest right of each. Raises Unavailable."""
+        """Yields one finding with the latest new right of each subscription. Raises Unavailable."""
         if self._settled == self._replica.generation or self._spans is None:
             return
         with self._replica.reading() as histories:
@@ -55,7 +56,8 @@ class TerminationWatch:
 def _find_new_rights(
     histories: Iterable[History], spans: Sequence[ReportedSpan], now: int, checkpoints: Checkpoints
 ) -> Iterator[tuple[tuple[str, str], AlertedRight]]:
-    """The recent rights of subscriptions that have not ended, each with the key of its checkpoint."""
+    """Yields checkpoint key and right for each recent right to terminate that has not been alerted yet.
+    Subscriptions that have ended are left out."""
     for history in histories:
         months = recent_months(now, history.terms.zone)
         for name, subscription in history.subscriptions.items():

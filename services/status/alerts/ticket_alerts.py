@@ -23,7 +23,7 @@ from services.status.alert_state.ticket_events import UrgentTicket
 def find_ticket_alerts(
     urgent: Mapping[str, UrgentTicket], replica: JournalReplica, now: int, checkpoints: Checkpoints
 ) -> Iterator[Finding]:
-    """One for all that are new. Raises Unavailable."""
+    """Yields one finding for all urgent tickets that have not been alerted yet. Raises Unavailable."""
     since = max(first_start(checkpoints), now - STALE_MS)
     found = {
         key: ticket
@@ -38,7 +38,8 @@ def find_ticket_alerts(
 
 
 def _look_up(urgent: UrgentTicket, replica: JournalReplica) -> AlertedTicket | None:
-    """None where the event was rejected, or the replica has not come to it yet."""
+    """The ticket's details for an alert, from the replica. None if the ticket is not urgent there, for
+    example because its event was rejected or has not been applied yet."""
     with replica.reading() as histories:
         history = histories.get(urgent.partition)
         ticket = history.tickets.get(urgent.ticket) if history else None

@@ -1,1 +1,1 @@
-"""Tells people of the conditions of all services, and calls the heartbeat's URL while all is well."""
+"""Alerts staff to conditions (problems that need a person) in any service, and sends the heartbeat."""

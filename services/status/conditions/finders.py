@@ -48,8 +48,9 @@ def find_in_events(state: ProjectionState, results: LatestResults, now: int) -> 
 
 
 def find_in_alerts(engine: Engine, now: int) -> list[Finding]:
-    """Finds the webhooks that alerts do not reach, and whether support fails to accept them. Either lasts
-    until an alert gets through, even if the earlier ones were given up. Raises DBAPIError."""
+    """Finds the webhooks that alerts do not reach, and whether support fails to accept alerts. Both
+    conditions last until an alert gets through, even if the earlier alerts were given up. Raises
+    DBAPIError."""
     with read_transaction(engine) as connection:
         hooks = _check_webhooks(connection, now)
         found = [
@@ -64,7 +65,7 @@ def find_in_alerts(engine: Engine, now: int) -> list[Finding]:
 
 
 def _check_webhooks(connection: Connection, now: int) -> Iterator[tuple[Row[Any], str]]:
-    """Yields each webhook that gets alerts, and why they do not reach it; "" if they do."""
+    """Yields each webhook that gets alerts, with the reason why delivery fails, or "" if it works."""
     c = webhook_calls.c
     for hook in connection.execute(select(webhooks)).all():
         if hook.alerts:
@@ -85,6 +86,7 @@ def would_nobody_be_told(engine: Engine, support: SupportClient, now: int, last_
     with read_transaction(engine) as connection:
         if any(one.format != "json" and not why for one, why in _check_webhooks(connection, now)):
             return False
-    with suppress(SupportAway):  # that is a condition of its own, and alerts wait for it
+    # An unreachable support service is a separate condition, and alerts wait until it is back.
+    with suppress(SupportAway):
         return support.get(GET_SETUP, _SUPPORT_TIMEOUT_S).alert_recipients == []
     return last_known

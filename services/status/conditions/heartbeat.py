@@ -9,7 +9,7 @@ from garant.client.conditions import ActiveCondition
 
 _TIMEOUT_S = 10.0
 _VITAL_SERVICES = {"probe", "sla", "status", "support"}
-"""Those that measure, conclude and alert. If another one fails, Garant can still say so itself."""
+"""The services that measure, evaluate and alert. If any other service fails, Garant can still report it."""
 
 
 def list_obstacles(conditions: Iterable[ActiveCondition]) -> list[str]:
@@ -22,7 +22,7 @@ def list_obstacles(conditions: Iterable[ActiveCondition]) -> list[str]:
 
 
 def send_heartbeat(url: str) -> str:
-    """Returns why the monitor has not accepted the call, or "". The URL is a secret, and is left out."""
+    """Calls the monitor's URL. Returns "" on success, or else the error without the secret URL."""
     try:
         response = send_request("GET", url, headers={"User-Agent": "Garant-Status/1"}, timeout_s=_TIMEOUT_S)
     except OSError as error:

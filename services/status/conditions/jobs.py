@@ -32,12 +32,12 @@ from shared.web.support_client import SupportClient
 log = structlog.get_logger()
 
 _FIRST_ROUND_S = 15.0
-"""The other services may be starting, too."""
+"""The delay before the first round, because the other services may still be starting."""
 
 
 class ConditionRounds:
-    """`ready` returns why this service is not ready. `watch` has its conditions, and passes on those of the
-    agents and the other processes that only it asks."""
+    """Checks conditions periodically. `ready` returns why this service is not ready. `watch` holds this
+    service's conditions, and passes on those of the agents and other processes that only it polls."""
 
     def __init__(
         self,
@@ -58,7 +58,7 @@ class ConditionRounds:
         self.watch = ConditionWatch("status", metrics.REGISTRY, ready, self._find, clock)
 
     async def run(self, beat: Callable[[], None]) -> None:
-        """Runs until it is cancelled or the database fails. A round that fails sends no heartbeat."""
+        """Repeats rounds until cancelled or the database fails. A round that fails sends no heartbeat."""
         every_s = self._settings.conditions_every_s
         await asyncio.sleep(min(every_s, _FIRST_ROUND_S))
         while True:
@@ -68,12 +68,12 @@ class ConditionRounds:
             await asyncio.sleep(every_s - (time.monotonic() - started))
 
     async def make_round(self) -> None:
-        """Raises DBAPIError."""
+        """Collects all conditions, alerts staff to changes, and sends the heartbeat. Raises DBAPIError."""
         services = [(SLA.name, SLA.url), (BILLING.name, BILLING.url), ("support", self._settings.support_url)]
-        # What is passed on is up to a round old, so it leaves out the services that the console asks itself.
+        # Passed-on conditions are up to a round old, so leave out the services that the console asks itself.
         others = [one for one in self._settings.also_watched if one[0] not in dict(services)]
         services += [one for one in self._settings.also_watched if one not in others]
-        if not self._projection.state.locations:  # the receiver need not run before
+        if not self._projection.state.locations:  # the receiver need not run until a location exists
             others = [one for one in others if one[0] != "receiver"]
         sent = list_agents_conditions(self._projection.state, self._locations, self._clock())
         self.watch.passed_on = await asyncio.to_thread(collect_conditions, others, sent)
@@ -91,7 +91,7 @@ class ConditionRounds:
 
     def _tell(self, found: Sequence[ActiveCondition], zone: str) -> None:
         choice = self._settings.condition_alerts
-        # Somebody who was invited during this round must not be told that nobody would be.
+        # Do not send "nobody would be alerted" to somebody who was invited during this round.
         is_unheard = any(one.name == "nobody_alerted" for one in found)
         has_readers = bool(found) and not is_unheard and not self._is_unheard()
 

@@ -19,8 +19,8 @@ _REMIND_AFTER_MS = {"urgent": 7 * DAY, "soon": 30 * DAY}
 
 
 class TrackedCase(BaseModel):
-    """A case as it was last seen, in how many rounds it was `present`, and for how many it has been `absent`.
-    `told` is what staff last heard of it, at `told_at` (ms). `told_stage` is the worst stage they know of."""
+    """The latest state of one case of a condition. `present` and `absent` count rounds. `told` is the case as
+    last reported to staff, at `told_at` (ms), and `told_stage` is the worst stage reported."""
 
     case: ConditionCase
     present: int = 0
@@ -37,8 +37,8 @@ class TrackedCondition(BaseModel):
     cases: dict[str, TrackedCase] = {}
 
     def note_round(self, found: ActiveCondition | None, unwell: Collection[str]) -> list[ConditionCase]:
-        """Counts a round. Returns the cases that staff have heard of, and that are now over. A case does not
-        end while a service that reported it is among the `unwell` ones, which may not know."""
+        """Counts a round, and returns the reported cases that are now over. A case does not end while a
+        service that reported it is `unwell` (unreachable or not ready), because that service may not know."""
         present = {case.subject: case for case in found.cases} if found else {}
         for subject, case in present.items():
             one = self.cases.setdefault(subject, TrackedCase(case=case))
@@ -50,7 +50,7 @@ class TrackedCondition(BaseModel):
         return [one.told for one in over if one.told]
 
     def take_news(self, now: int) -> list[ConditionCase]:
-        """The cases that are new, have got worse, or are due for a reminder. They count as told at `now`."""
+        """Returns the cases that are new, worse or due for a reminder, and marks them as reported."""
         news = []
         for one in self.cases.values():
             is_due = one.told is None or abs(now - one.told_at) >= _REMIND_AFTER_MS[self.kind.urgency]

@@ -27,8 +27,8 @@ def record_round(
     zone: str,
     console_url: str,
 ) -> None:
-    """Queues an alert for each condition that has begun, got worse or ended, in the caller's transaction.
-    One that is not `is_wanted` stays untold, and is reported as soon as it is."""
+    """Queues an alert for each condition that has begun, got worse or ended, in the caller's transaction. A
+    condition that `is_wanted` rejects stays unreported until `is_wanted` accepts it."""
     lock_name(connection, "conditions")  # instances take turns
     stored = dict(connection.execute(select(conditions.c.name, conditions.c.cases)).all())
     active = {one.name: one for one in found if not one.has_own_alert}
