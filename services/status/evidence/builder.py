@@ -1,4 +1,4 @@
-"""Builds evidence files: one at a time and in a process of its own, because each takes a replay of a whole
+"""Builds evidence files, one at a time and in a separate process, because each needs a replay of a whole
 journal partition."""
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ log = structlog.get_logger()
 
 _KEPT_MOST = 20
 _WAIT_S = 5.0
-"""A build can take minutes, and proxies end a request long before."""
+"""How long a request waits for a build. A build can take minutes, and proxies end a request long before."""
 
 
 class _Build(BackgroundTask):
@@ -33,7 +33,8 @@ class _Build(BackgroundTask):
 
 
 class EvidenceBuilder:
-    """Reuses a file until the journal grows: an older one could not be compared with a new statement."""
+    """Builds and caches evidence files. A file is reused only until the journal grows, because an older file
+    could not be compared with a new statement."""
 
     def __init__(self, kafka: KafkaSettings, replica: JournalReplica) -> None:
         self._kafka, self._replica = kafka, replica
@@ -42,8 +43,9 @@ class EvidenceBuilder:
         replica.listen(self._note_change)
 
     def get(self, account: str, waited_s: float = 0) -> Evidence | None:
-        """The unsigned file, or None while it is being built. It has all that was recorded when the caller
-        first asked, `waited_s` ago. Raises Conflict if there can be no file, and Unavailable."""
+        """The account's unsigned file, or None while it is being built. The file includes everything recorded
+        before the caller first asked, `waited_s` ago. Raises Conflict if there can be no file, and
+        Unavailable."""
         asked_at = monotonic() - waited_s
         request = partial(self._builds.request, account, _Build, partial(self._build, account))
         build = request(wait_s=_WAIT_S)

@@ -1,4 +1,4 @@
-"""The routes for signed evidence files and their keys. None of them takes anything to sign."""
+"""The routes for signed evidence files and their keys. No route signs data from a request."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ Waited = Annotated[float, Query(ge=0, description="Seconds since you first asked
 
 
 def evidence_routes(builder: EvidenceBuilder, signer: Signer, page_url: str, engine: Engine) -> APIRouter:
-    """The routes for staff."""
+    """The staff's routes for evidence files and signing keys."""
     routes = APIRouter(tags=["evidence"])
 
     @routes.get("/accounts/{account}/evidence")
@@ -57,7 +57,7 @@ def evidence_routes(builder: EvidenceBuilder, signer: Signer, page_url: str, eng
 
 
 def portal_evidence_routes(builder: EvidenceBuilder, signer: Signer, page_url: str) -> APIRouter:
-    """The route for the portal, which gets neither the ids of targets nor messages for staff."""
+    """The portal's route for evidence. Its answers contain neither target ids nor messages for staff."""
     routes = APIRouter(tags=["evidence"])
 
     @routes.get("/accounts/{account}/evidence")

@@ -32,8 +32,8 @@ class Signer:
         return signatures.sign(content, self.current_key())
 
     def current_key(self, *, replace: bool = False) -> Ed25519PrivateKey:
-        """The key to sign with. It is created and published if need be, so no signature lacks its public
-        key. `replace` creates one in any case, and raises Conflict if the key comes from a file."""
+        """The key to sign with. It is created and published if need be, so no signature lacks its public key.
+        `replace` forces a new key, and raises Conflict if the key comes from a file."""
         if replace and self._own_key:
             raise Conflict(f"The key comes from {_SETTING}. Put a new one there, and restart the service.")
         is_current, now = signing_keys.c.retired_at.is_(None), self._clock()

@@ -39,8 +39,8 @@ def account_routes(
     name_target: Callable[[str], str] = lambda _: "",
     read_spans: _ReadSpans = _no_spans,
 ) -> APIRouter:
-    """They show nothing that the customer may not see, so the portal has them, too. The dependency
-    `read_spans` gives the downtime that rests on monitors alone."""
+    """The routes for one customer's figures. They show nothing that the customer may not see, so the portal
+    uses them too. The dependency `read_spans` gives the downtime that only monitors reported."""
     routes, reported = APIRouter(tags=["figures"]), Depends(read_spans)
 
     @routes.get("/accounts/{account}/months/{month}")
@@ -55,7 +55,8 @@ def account_routes(
         """A customer's uptime, outages, first responses and quota in a month, or in the `current` one.
         `signed` adds the signed list for a statement, which needs the database."""
         first_day = None if month == "current" else date.fromisoformat(f"{month}-01")
-        with replica.reading() as histories:  # no entry may come between the figures and their list
+        # The replica must not change between reading the figures and their signed list.
+        with replica.reading() as histories:
             figures = read_account_month(replica, account, first_day, clock())
             owned = [
                 (histories[number], ids.subscriptions) for number, ids in replica.ids_of(account).items()
@@ -80,8 +81,8 @@ def account_routes(
     def show_ticket_changes(
         account: AnyId, ticket: Annotated[list[AnyId], Query(default_factory=list, max_length=200)]
     ) -> dict[str, TicketChanges]:
-        """First deadlines and changes of severity of those of the tickets that are the account's and have
-        any. `ticket` may be repeated."""
+        """The first deadline and the severity changes of each given ticket. Tickets without changes, or of
+        another account, are left out. `ticket` may be repeated."""
         with replica.reading():
             journal = TicketJournal(replica)
             return {one: changes for one in ticket if (changes := journal.read_changes(account, one))}
@@ -92,14 +93,14 @@ def account_routes(
 def consequence_routes(
     replica: JournalReplica, clock: Clock, read_spans: _ReadSpans = _no_spans
 ) -> APIRouter:
-    """For the console's page of a customer."""
+    """The route for a customer's rights to terminate and zero credits, for the console's customer page."""
     routes, reported = APIRouter(tags=["figures"]), Depends(read_spans)
 
     @routes.get("/accounts/{account}/consequences")
     def list_consequences(
         account: AnyId, held: _Credits, released: _Credits, spans: Sequence[ReportedSpan] = reported
     ) -> list[Consequences]:
-        """A customer's rights to terminate, and credits that came to nothing, in the last twelve months."""
+        """A customer's rights to terminate, and credits that amounted to zero, in the last twelve months."""
         now, reviews = clock(), CreditReviews(held=held, released=released)
         with replica.reading() as histories:
             found = {shown.subscription: shown for shown in read_consequences(replica, account, now)}
@@ -116,12 +117,12 @@ def consequence_routes(
 
 
 def late_fact_routes(replica: JournalReplica) -> APIRouter:
-    """For staff alone: the facts name their authors and reasons."""
+    """The route for a customer's late facts. It is for staff only, because they name authors and reasons."""
     routes = APIRouter(tags=["figures"])
 
     @routes.get("/accounts/{account}/late-facts")
     def list_late_facts(account: AnyId) -> list[LateFact]:
-        """What was recorded late and changed a customer's downtime, verdicts or credits; the oldest first."""
+        """The late events that changed a customer's downtime, verdicts or credits, oldest first."""
         return replica.late_facts(account)
 
     return routes

@@ -45,7 +45,7 @@ def select_groups(page: BudgetPage, book: BudgetBook) -> Iterator[BudgetGroup]:
 
 
 def budget_routes(book: BudgetBook, name_of: Callable[[str], str] = lambda _: "") -> APIRouter:
-    """`name_of` gives a target's name, empty where it has none."""
+    """The routes for all customers' budgets. `name_of` returns a target's name, or "" if it has none."""
     routes = APIRouter(tags=["figures"])
 
     @routes.get("/budgets", responses=PAGED)
@@ -84,7 +84,7 @@ def budget_routes(book: BudgetBook, name_of: Callable[[str], str] = lambda _: ""
 
     @routes.get("/uptime-ranks")
     def rank_uptimes() -> list[list[str]]:
-        """Lists the accounts that have an uptime so far, grouped by their worst one, the lowest first."""
+        """Lists the accounts that have an uptime so far, grouped by their worst uptime, lowest first."""
         ranks = defaultdict(list)
         for account, uptime in find_worst_uptimes(list_uptimes()).items():
             ranks[uptime.uptime_percent].append(account)
@@ -94,7 +94,7 @@ def budget_routes(book: BudgetBook, name_of: Callable[[str], str] = lambda _: ""
 
 
 def account_budget_routes(replica: JournalReplica, clock: Clock) -> APIRouter:
-    """They show nothing that the customer may not see, so the portal has them, too."""
+    """The route for one customer's budgets. The customer may see all of it, so the portal uses it too."""
     routes = APIRouter(tags=["figures"])
 
     @routes.get("/accounts/{account}/budgets")
@@ -106,7 +106,7 @@ def account_budget_routes(replica: JournalReplica, clock: Clock) -> APIRouter:
 
 
 async def keep_budgets(book: BudgetBook, replica: JournalReplica, clock: Clock) -> None:
-    """Runs until it is cancelled. A failure leaves the rest of the service alone."""
+    """Keeps the budgets up to date until cancelled. A failure is logged and does not stop the service."""
     while True:
         if replica.problem is not None:
             await asyncio.sleep(_UNTIL_READY_S)
@@ -123,6 +123,6 @@ async def keep_budgets(book: BudgetBook, replica: JournalReplica, clock: Clock) 
 
 
 def _rest_s(took_s: float) -> float:
-    """The pause after an update that took `took_s`. Updates never stop while a target is down, so they get
-    a tenth of the time, or up to a half where budgets would otherwise be more than 15 s old."""
+    """The pause after an update that took `took_s`. Updates never stop while a target is down, so they may
+    use only a tenth of the time, or up to half if budgets would otherwise be more than 15 s old."""
     return max(_UPDATE_EVERY_S, took_s, min(9 * took_s, 15 - took_s))

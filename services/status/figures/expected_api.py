@@ -30,8 +30,8 @@ def expected_credit_routes(replica: JournalReplica, clock: Clock) -> APIRouter:
 
     @routes.get("/expected-credits", response_model=list[ExpectedCredit])
     def list_expected_credits() -> list[dict[str, Any]]:
-        """The credits that the periods which have begun and the ongoing outages will still bring, if all
-        measured targets are up from now on."""
+        """The credits still to come from the current periods and ongoing outages, assuming that all measured
+        targets are up from now on."""
         with replica.reading(_PATIENCE_S) as histories:
             copies = [encode_state(history) for history in histories.values()]
         now, expected = clock(), dict[str, dict[str, Any]]()
@@ -45,8 +45,8 @@ def expected_credit_routes(replica: JournalReplica, clock: Clock) -> APIRouter:
 
 
 def _conclude_periods(history: History, now: int) -> Iterator[Credit]:
-    """Ends the outages at `now` (ms), closes the periods that have begun, and yields the revisions that the
-    SLA service would publish. `history` is of no other use afterwards."""
+    """Ends the outages at `now` (ms), closes the periods that have begun, and yields the credit revisions
+    that the SLA service would publish. This modifies `history`, so pass a copy."""
     timelines = {name: forecast_timeline(timeline, now) for name, timeline in history.targets.items()}
     today, cache = local_date(now, history.terms.zone), dict[Any, Any]()
     for subscription in history.subscriptions.values():

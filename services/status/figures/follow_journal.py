@@ -1,7 +1,7 @@
 """Keeps the replica of the SLA projection up to date: from the SLA service's snapshots, then the journal.
 
-It has a thread of its own, because one entry can close thousands of months. Whatever goes wrong in it leaves
-the public page alone: the replica says why it cannot answer, and begins again.
+This runs in its own thread, because one entry can close thousands of months. A failure does not affect the
+public page: the replica reports why it cannot answer, and starts again.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ _STOP_S = 2.0
 
 
 async def follow_journal(replica: JournalReplica, kafka: KafkaSettings, clock: Clock) -> None:
-    """Runs until it is cancelled."""
+    """Applies the journal to the replica in a separate thread, until the task is cancelled."""
     stop = threading.Event()
 
     async def follow_until_stopped() -> None:
@@ -81,7 +81,8 @@ async def _follow(replica: JournalReplica, kafka: KafkaSettings, clock: Clock) -
 
 
 async def _read_snapshots(replica: JournalReplica, kafka: KafkaSettings) -> list[History]:
-    """Nothing where they may not be read: the whole journal gives the same, only later."""
+    """The histories in the SLA service's snapshots, or [] if they cannot be read. Replaying the whole journal
+    then gives the same result, only more slowly."""
 
     async def find_partitions() -> list[TopicPartition]:
         async with follow_partitions(kafka, _CLIENT) as reader:
@@ -108,7 +109,7 @@ async def _read_snapshots(replica: JournalReplica, kafka: KafkaSettings) -> list
 
 
 def _restore_built_in_answer(histories: list[History], kafka: KafkaSettings) -> None:
-    """A snapshot that went through an earlier release does not say whether the built-in terms applied."""
+    """Fills in whether the built-in terms applied, which snapshots of earlier releases do not record."""
     if unsure := [
         one.terms for one in histories if one.terms.accepted and one.terms.built_in_applied is UNSET
     ]:
@@ -118,7 +119,8 @@ def _restore_built_in_answer(histories: list[History], kafka: KafkaSettings) -> 
 
 
 def _read_facts(kafka: KafkaSettings) -> dict[int, Facts]:
-    """Snapshots do not say when anything was recorded; the checkpoints do, and so does the whole journal."""
+    """Each partition's events from the saved checkpoints, because snapshots do not say when anything was
+    recorded. Returns {} if the checkpoints cannot be read, and the whole journal is then read instead."""
     try:
         return read_saved_facts(kafka)
     except (KafkaError, OperatorError, OSError) as error:
@@ -132,7 +134,9 @@ async def _apply_journal(
     facts = await asyncio.to_thread(_read_facts, kafka) if histories else {}
     replica.restart(histories, facts)
     if replica.generation > 1:
-        gc.unfreeze()  # or the projections before, which have cycles, would stay: see `short_collections`
+        # Otherwise the old projections, which have reference cycles, are never freed: see
+        # `short_collections`.
+        gc.unfreeze()
     follower = TopicFollower(kafka, _CLIENT, (JOURNAL,), clock)
 
     def apply(records: Records) -> None:
@@ -142,7 +146,7 @@ async def _apply_journal(
     def note_progress() -> None:
         if follower.caught_up and any(positions[name] <= one.position for name, one in by_name.items()):
             raise TopicReplaced("a snapshot is ahead of the journal")
-        # Without Kafka the last state of a target would seem to last, and use up budgets that are whole.
+        # Without Kafka, a target's last state would seem to continue, and wrongly use up budgets.
         behind = None if follower.caught_up else "the journal is still being read"
         replica.problem = follower.problem or behind
 

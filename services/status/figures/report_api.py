@@ -21,12 +21,12 @@ log = structlog.get_logger()
 _MONTH = r"^[12][0-9]{3}-(0[1-9]|1[0-2])$"
 _LOOK_EVERY_S = 1.0
 _WORK_S = _PAUSE_S = 0.01
-"""The public page runs in the same process, and gets at least half of the time."""
+"""Work and pauses alternate, so that the public page in the same process gets at least half the time."""
 _AFTER_FAILURE_S = 60.0
 
 
 def report_routes(store: ReportStore, clock: Clock) -> APIRouter:
-    """For staff alone: the report is about all customers."""
+    """The report's route. It is for staff only, because the report covers all customers."""
     routes = APIRouter(tags=["figures"])
 
     @routes.get("/report", response_model=Report)
@@ -39,11 +39,11 @@ def report_routes(store: ReportStore, clock: Clock) -> APIRouter:
         offset: Annotated[int, Query(ge=0)] = 0,
         limit: Annotated[int | None, Query(ge=0, description="How many customers; all without it")] = None,
     ) -> Response:
-        """Uptime, credits, first responses and quota, in all, by month and by customer. Unless told, it
-        covers the last twelve months that have ended."""
+        """Uptime, credits, first responses and quota: in total, by month and by customer. By default the
+        report covers the last twelve completed months."""
         page = CustomerPage(search, frozenset(also or ()), offset, limit)
         report = encode_report(store, clock(), _first_day(first), _first_day(last), account, page)
-        # FastAPI would write it on the event loop, which the public page needs.
+        # Return bytes: FastAPI would serialise a model on the event loop, which the public page needs.
         return Response(report, media_type="application/json")
 
     return routes
@@ -54,7 +54,7 @@ def _first_day(month: str | None) -> date | None:
 
 
 async def keep_report_ready(store: ReportStore, clock: Clock) -> None:
-    """Runs until it is cancelled. Whatever goes wrong in it leaves the public page alone."""
+    """Keeps the report's figures up to date until cancelled. A failure does not affect the public page."""
     while True:
         try:
             while store.has_work(clock()):

@@ -26,7 +26,8 @@ _RETRY_S = 5.0
 async def record_published(
     engine: Engine, kafka: KafkaSettings, clock: Clock, beat: Callable[[], None]
 ) -> None:
-    """Runs until it is cancelled. Raises DBAPIError, and TopicReplaced, after which it must be run again."""
+    """Copies events from `uptime.changes` to the activity log until cancelled. Raises DBAPIError and
+    TopicReplaced. After TopicReplaced, the caller must run it again."""
     waiting: list[dict[str, Any]] = []
 
     def note(records: Records) -> None:

@@ -1,8 +1,7 @@
-"""One component's part of the page: its condition, days, months, outages and changes.
+"""Computes one component's part of the page: its condition, days, months, outages and changes.
 
-The figures are computed by the functions that credits are computed by, as if the component were a
-subscription to its targets. Days and months before the first that an event or the clock has changed are kept
-as they are.
+The figures come from the same functions as credits, with the component treated as a subscription to its
+targets. Days and months are recomputed only from the first one that an event or the clock has changed.
 """
 
 from __future__ import annotations
@@ -67,9 +66,8 @@ from shared.terms.versions import TermsVersions
 
 
 class PageTime(Struct, frozen=True):
-    """The instant `at` that the page is made for, and what follows from it. `shown_from` is the first instant
-    of `first_month`. Figures are counted up to `counted_until`, a full minute: so they differ once a minute,
-    not from each page to the next."""
+    """The instant `at` that the page is made for, and the times derived from it. `shown_from` is the start of
+    `first_month`. Figures are counted up to `counted_until`, a whole minute, so they change once a minute."""
 
     at: int
     zone: str
@@ -79,11 +77,13 @@ class PageTime(Struct, frozen=True):
     counted_until: int
     silent_after_ms: int
     ahead_since: Mapping[str, int] = {}
-    """See `PageProjection`. The condition of a component with one of these targets is unknown."""
+    """When each target was found to be measured ahead of the clock, which makes its components' condition
+    unknown (see `PageProjection`)."""
 
 
 def page_time(at: int, zone: str, silent_after_ms: int, consumed_until: int | None = None) -> PageTime:
-    """The page's time at `at`; events were read up to `consumed_until`, None: all that there are."""
+    """Builds the `PageTime` for `at`. Events were read up to `consumed_until`, or completely if it is
+    None."""
     today = calendar.local_date(at, zone)
     first_month = calendar.add_months(calendar.month_of(today), 1 - MONTHS)
     known_until = at if consumed_until is None else min(at, consumed_until)
@@ -93,8 +93,9 @@ def page_time(at: int, zone: str, silent_after_ms: int, consumed_until: int | No
 
 
 class ComponentHistory(Struct):
-    """`changed_since`: the first instant that events since the last refresh were about. `refresh_at`: when
-    the clock alone changes figures, each minute. `settled_until`: up to there every target had reported."""
+    """A component's cached figures. `changed_since` is the earliest instant affected by events since the last
+    refresh. `refresh_at` is the next minute, when the clock alone changes figures. Every target had reported
+    up to `settled_until`."""
 
     config: ComponentConfig
     targets: tuple[TargetHistory, ...]
@@ -104,17 +105,17 @@ class ComponentHistory(Struct):
     days: dict[date, Day] = {}
     months: dict[date, Month] = {}
     changes: dict[date, tuple[ConditionChange, ...]] = {}
-    """By month, the newest first."""
+    """The component's changes of condition by month, each month's newest first."""
     component: Component | None = None
 
     @property
     def last_report_at(self) -> int:
-        """When any of its targets reported last, -NEVER where none ever did."""
+        """The latest report of any of the component's targets (ms), or -NEVER if there is none."""
         return max(each.timeline.observed_until for each in self.targets)
 
 
 def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> set[date]:
-    """Brings `history` up to date. Returns the months whose changes are different now."""
+    """Brings `history` up to date. Returns the months whose list of condition changes is now different."""
     last_report = history.last_report_at
     fresh_since = last_report - now.silent_after_ms
     silent = last_report < now.at - now.silent_after_ms
@@ -196,7 +197,7 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
 
 
 def refresh_month(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> Month | None:
-    """The current month alone, which takes a fraction of the time; None where nothing is known."""
+    """Computes only the current month, which is much faster than `refresh`. None if there is no data."""
     first_known, last_report = min(each.first_known for each in history.targets), history.last_report_at
     if first_known == NEVER:
         return None
@@ -220,14 +221,14 @@ def refresh_month(history: ComponentHistory, terms: TermsVersions, now: PageTime
 
 
 def _corrections(history: ComponentHistory, now: PageTime) -> tuple[Correction, ...]:
-    """What staff corrected of the time that is shown. The same correction of several targets counts once."""
+    """Staff's corrections in the time shown. The same correction of several targets counts once."""
     shown = index_staff_corrections(history.targets).between(now.shown_from, now.at)
     return tuple(sorted({Correction(one.at, history.config.id, one.starts_at, one.ends_at) for one in shown}))
 
 
 def _lasting(timeline: Timeline, until: int, fresh_since: int) -> Timeline:
-    """The timeline with its last state until `until`, unless its next report is overdue: a target reports
-    when its state changes, and once an hour."""
+    """Extends the timeline's last state to `until`, unless the target has not reported since `fresh_since`. A
+    target reports only when its state changes, and once an hour."""
     last_report = timeline.observed_until
     return timeline if last_report < fresh_since or last_report >= until else replace(timeline, through=until)
 
@@ -235,8 +236,8 @@ def _lasting(timeline: Timeline, until: int, fresh_since: int) -> Timeline:
 def _view(
     config: ComponentConfig, timelines: Sequence[Timeline], starts_on: date, terms: TermsVersions
 ) -> SubscriptionView:
-    """The component as the SLA service sees a subscription, but without a price. It has only the exclusions
-    that apply to all, even if a subscription has the component's id."""
+    """Presents the component as a subscription without a price, for the SLA service's functions. Only the
+    exclusions for all customers apply, even if a real subscription has the component's id."""
     timelines = [
         replace(line, exclusions={id: one for id, one in line.exclusions.items() if one.applies_to("")})
         for line in timelines
@@ -257,16 +258,17 @@ def _view(
 
 
 def _first_instant(view: SubscriptionView, timelines: Iterable[Timeline], now: PageTime) -> int:
-    """From where on the past is looked at: from before the months shown, as an outage may have begun
-    there."""
+    """The instant from which history is evaluated. It can lie before the months shown, because an outage may
+    have begun earlier."""
     oldest = min((each.changed_at[0] for each in timelines if each.changed_at), default=NEVER)
     needed = calendar.day_start(first_month_needed(view.terms, now.first_month), now.zone)
     return max(view.window_start, min(needed, oldest))
 
 
 def _counted_until(timelines: Iterable[Timeline], fresh_since: int, now: PageTime) -> int:
-    """Up to where days and months are counted: as far as all targets that still report have reported, but at
-    least up to the last midnight for which no report is awaited any more, and never beyond today."""
+    """The instant up to which days and months are counted: the oldest last report of the targets that still
+    report. It is no earlier than the last midnight for which no report is awaited, and no later than today's
+    end."""
     zone = now.zone
     midnight = calendar.day_start(calendar.local_date(now.at - now.silent_after_ms, zone), zone)
     reported = [
@@ -286,12 +288,12 @@ def _count(
     settled: int,
     now: PageTime,
 ) -> None:
-    """Counts days and months up to `until`, from the first on that may have changed. Those that ended before
-    `settled` are over."""
+    """Recounts days and months up to `until`, starting with the first that may have changed. Days and months
+    that ended by `settled` are marked as over."""
     changed = max(min(history.changed_since, history.settled_until, settled), now.shown_from)
     changed_on = max(calendar.local_date(changed, view.zone), view.subscription.starts_on)
     changed_month = first_month_changed(view, changed_on)
-    if view.uses.requests:  # a year of counts is too much to go through each minute
+    if view.uses.requests:  # a year of request counts is too much to process each minute
         view = without_old_counts(view, changed_month)
         start = max(start, month_bounds(view, changed_month)[0])
     spans = availability_between(view, start, end)
@@ -319,7 +321,7 @@ def _count(
 def _mark_start(
     history: ComponentHistory, view: SubscriptionView, spans: list[Span], start: int, figure: Figure
 ) -> Figure:
-    """The figure of the time from `start`, with how much of it lies before the component's first report."""
+    """Returns `figure` with its time from `start` until the component's first report filled in."""
     start = max(start, view.window_start)
     end = min(start + figure.window_ms, *(each.first_known for each in history.targets))
     if end <= start:
@@ -344,6 +346,6 @@ def _mark_corrected(corrections: CorrectionIndex, view: SubscriptionView, month:
 
 
 def _by_month(changes: Sequence[ConditionChange], zone: str) -> dict[date, tuple[ConditionChange, ...]]:
-    """Changes, given the oldest first, by local month, the newest first."""
+    """Groups `changes` (oldest first) by local month. Within each month, the newest comes first."""
     months = groupby(changes, key=lambda change: calendar.month_of(calendar.local_date(change.at, zone)))
     return {month: tuple(reversed(list(found))) for month, found in months}

@@ -1,8 +1,7 @@
 """The condition of a component at each instant, and the changes and outages that follow from it.
 
-A component is down when any of its targets is down, else unmeasured when any target is not known to be up,
-else up. So are credits computed, too; only in maintenance that does not count, a target that is down is still
-shown as down.
+A component is down if any of its targets is down, else unmeasured if any target is not known to be up, else
+up. Credits follow the same rule, except that the page also shows downtime during excluded maintenance.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ from services.status.site.model import SHORT_GAP_MS as SHORT_GAP_MS
 from services.status.site.model import ComponentOutage, ConditionChange, FailureCause
 
 ConditionSpan = tuple[int, int, Condition]
-"""From when until when (ms, half-open) a component had a condition. Neighbours differ."""
+"""The start and end (ms, half-open) of a component's condition. Adjacent spans have different conditions."""
 
 _CONDITION = {
     Availability.UP: Condition.UP,
@@ -45,14 +44,13 @@ _CONDITION = {
 
 
 def public_id(*parts: object) -> str:
-    """An id that is the same for the same parts and gives nothing away."""
+    """An id hashed from `parts`, so it is stable and does not reveal them."""
     return sha256("\0".join(map(str, parts)).encode()).hexdigest()[:20]
 
 
 def conditions_between(view: SubscriptionView, start: int, end: int) -> list[ConditionSpan]:
-    """The conditions of a component from `start` to `end`; it is silent until the first thing is known of it.
-    The timelines of `view` are without maintenance: what is down then is shown as down, whether it counts or
-    not."""
+    """A component's conditions from `start` to `end`. The condition is "silent" until the first data arrives.
+    The timelines in `view` must have no maintenance, so that downtime is shown even if it does not count."""
     spans: list[ConditionSpan] = []
     for begins, ends, availability in availability_between(view, start, end):
         condition = _CONDITION[availability]
@@ -67,8 +65,8 @@ def conditions_between(view: SubscriptionView, start: int, end: int) -> list[Con
 def without_short_gaps(
     spans: Sequence[ConditionSpan], targets: Sequence[TargetHistory]
 ) -> list[ConditionSpan]:
-    """The spans as the list of changes has them: a condition lasts through a short gap in monitoring, unless
-    staff have corrected that time. Figures still count the gap."""
+    """Merges each short gap in monitoring into the preceding condition, for the page's list of changes. A gap
+    that staff have corrected is kept. Figures still count the gap."""
     kept: list[ConditionSpan] = []
     corrections = index_staff_corrections(targets)
     for begins, ends, condition in spans:
@@ -124,8 +122,8 @@ def component_outages(
 ) -> list[ComponentOutage]:
     """The outages in `spans`, as credits count them, the oldest first.
 
-    `down_since`: the component is down now, since then. How long that has lasted is known with the next
-    report; until then it is an outage of no length.
+    If the component is down now, `down_since` says since when. That outage has length zero until the next
+    report shows how long it has lasted.
     """
     corrections = index_staff_corrections(targets)
     imports = CorrectionIndex(one for target in targets for one in target.imported)

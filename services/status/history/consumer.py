@@ -1,8 +1,8 @@
-"""Reads every record of `uptime.changes` and `probe.targets` into the projection, and the terms with the
-journal's verdicts on them, from where the last run stopped.
+"""Feeds the projection from Kafka, from where the last run stopped: `uptime.changes`, `probe.targets`, the
+terms, and the journal's verdicts on the terms.
 
 The page shows a change of state as soon as it is published, whether the SLA service runs or not. The journal
-is read beside that, so that nothing about it can hold back an outage.
+is read separately, so that a problem with the journal cannot delay the display of an outage.
 """
 
 from __future__ import annotations
@@ -43,12 +43,12 @@ from shared.tracing.context import cause_of
 log = structlog.get_logger()
 
 TOPICS = (TERMS_EVENTS, PROBE_TARGETS, UPTIME_CHANGES)
-"""The topics of what staff state."""
+"""The topics on which staff's changes are published."""
 RETRY_S = 1.0
 CHECK_EVERY_S = 5.0
 _ENDS_TIMEOUT_S = 4.0
 _TURNS_TO_END = 150
-"""Three seconds; with the request before it, less than the console waits for an answer."""
+"""How many times `read_to_end` polls. That takes three seconds, which ends before the console times out."""
 _SAVING_SHARE = 50
 """At most a fiftieth of the time goes into saving snapshots."""
 _CATCHING_UP = "events from Kafka are still being read"
@@ -58,23 +58,22 @@ _CATCHING_UP = "events from Kafka are still being read"
 async def follow_partitions(
     kafka: KafkaSettings, client_id: str, starts: Mapping[TopicPartition, int]
 ) -> AsyncIterator[AIOKafkaConsumer]:
-    """Opens a consumer that reads these partitions from the given offsets on. For programs written against
-    0.1.0: `shared.kafka.topic_reader.follow_partitions` gives a reader that loses no record after an
-    error."""
+    """Opens a consumer that reads these partitions from the given offsets. Kept for programs written against
+    0.1.0. Prefer `shared.kafka.topic_reader.follow_partitions`, which loses no record after an error."""
     async with topic_reader.follow_partitions(kafka, client_id, starts) as reader:
         yield reader.consumer
 
 
 class _InStep(Exception):
-    """Ends the second reading of the journal."""
+    """Raised to stop rereading the journal once the rereading has caught up with the main reader."""
 
 
 class EventConsumer:
     """Applies events to `projection`, and saves it at `snapshot_path` every `save_every_s` seconds and at the
-    end. Whoever calls the projection must run in the same thread.
+    end. All users of the projection must run in the same thread.
 
-    `caught_up`: all events that were on the topics when they were reached are applied, and the journal was
-    read as far as the page depends on it.
+    `caught_up` is True once all events that existed when Kafka was reached are applied, and the journal has
+    been read as far as the page depends on it.
     """
 
     def __init__(
@@ -100,7 +99,7 @@ class EventConsumer:
         self._saved_positions = self._positions()
 
     def problems(self) -> list[str]:
-        """Why no events arrive; empty while they do."""
+        """The reasons why no events arrive from Kafka. The list is empty while all is well."""
         if problem := self._events.problem or self._journal.problem:
             return [problem]
         return [] if self._events.reached_at else ["Kafka has not been reached yet"]
@@ -111,8 +110,7 @@ class EventConsumer:
             raise _unavailable(next(iter(self.problems()), _CATCHING_UP))
 
     async def read_to_end(self, topic: Topic) -> None:
-        """Returns once all that is on `topic` now is applied, whoever has published it. Raises
-        Unavailable."""
+        """Waits until every record now on `topic` is applied, whoever published it. Raises Unavailable."""
         self.check_caught_up(topic)
         follower = self._journal if topic is TERMS_EVENTS else self._events
         if problem := self._events.problem or follower.problem:
@@ -120,7 +118,7 @@ class EventConsumer:
         name = self._kafka.topic(topic)
         partitions = [TopicPartition(name, number) for number in range(follower.partitions[topic])]
         try:
-            # The very end: an earlier attempt may wait, unread, behind somebody's open transaction.
+            # Include uncommitted offsets: an earlier attempt may be hidden behind another open transaction.
             async with (
                 asyncio.timeout(_ENDS_TIMEOUT_S),
                 open_consumer(self._kafka, isolation_level="read_uncommitted") as consumer,
@@ -133,8 +131,8 @@ class EventConsumer:
             raise _unavailable(f"{name} is not read to its end; another producer may have a transaction open")
 
     async def run(self, on_change: Callable[[], None]) -> None:
-        """Reads until it is cancelled. Calls `on_change` once it has caught up, and from then on after each
-        batch that may have changed the page."""
+        """Consumes events until cancelled. Calls `on_change` once it has caught up, and then after each batch
+        that may have changed the page."""
         self._on_change = on_change
         try:
             while True:
@@ -162,8 +160,8 @@ class EventConsumer:
         await self._journal.run(positions, self._apply_journal, self._note_progress, RETRY_S, CHECK_EVERY_S)
 
     async def _read_earlier_subscriptions(self) -> None:
-        """After an upgrade, reads the journal once more for the subscriptions that the snapshot lacks, until
-        it has come as far as `_follow_journal`. The page does not wait for that."""
+        """After an upgrade, rereads the journal for the subscriptions that the snapshot lacks, until it has
+        caught up with `_follow_journal`. The page does not wait for that."""
         state, positions = self._projection.state.journal, dict[str, int]()
 
         def note(records: Records) -> None:
@@ -190,7 +188,7 @@ class EventConsumer:
         if events.caught_up:
             self._events_read.set()
         changed = self._take_verdicts()
-        # Where the journal cannot be read, the terms that the page had stand in: outages must still be shown.
+        # If the journal cannot be read, keep the page's previous terms: outages must still be shown.
         keeps_terms = journal.problem is not None and not projection.state.partial
         if not self.caught_up and events.caught_up and (self._has_verdicts or keeps_terms):
             self.caught_up, projection.state.partial, changed = True, False, True
@@ -242,7 +240,7 @@ class EventConsumer:
         self._apply_events([(topic, record) for topic, record in records if topic is TERMS_EVENTS])
 
     def _apply(self, topic: Topic, record: KafkaRecord) -> str:
-        """What became of the record, as `metrics.RECORDS` names it."""
+        """Applies a record, and returns its label for `metrics.RECORDS`: "shown", "unused" or "unusable"."""
         value = record.value or b""
         if len(value) > MAX_EVENT_BYTES:
             value = b""  # the SLA service cannot use it either
@@ -259,7 +257,7 @@ class EventConsumer:
         return "shown" if changed else "unused"
 
     def _positions(self) -> tuple[dict[str, int], dict[str, int], bool, bool]:
-        """What tells one snapshot from another."""
+        """The offsets and flags that show whether the state has changed since the last snapshot."""
         state = self._projection.state
         journal = state.journal
         return dict(state.positions), dict(journal.positions), state.partial, journal.subscriptions.is_in_step
@@ -272,7 +270,8 @@ class EventConsumer:
             tasks.create_task(self._save_snapshots())
 
     async def _save_snapshots(self) -> None:
-        """Saves also while Kafka is away: a process that starts then writes its pages from the snapshot."""
+        """Saves snapshots periodically, even while Kafka is unreachable. A process that starts during that
+        time writes its pages from the snapshot."""
         pause_s = self._save_every_s
         while True:
             with contextlib.suppress(TimeoutError):

@@ -1,8 +1,8 @@
-"""The figures of a component's days, months and longer periods, under the base of the terms.
+"""The figures of a component's days, months and longer periods, under the base terms (no plan).
 
-A day shows all downtime. A month counts it as credits do: without what the terms' minimum and step of an
-outage leave out, and without standing windows and exclusions. A component has no days out of service, so
-`whole_period` plays no part.
+A day shows all downtime. A month counts downtime as credits do: it applies the terms' minimum length and step
+of an outage, and leaves out standing maintenance windows and exclusions. A component has no days out of
+service, so `whole_period` plays no part.
 """
 
 from __future__ import annotations
@@ -40,12 +40,12 @@ from shared.terms.versions import TermsVersions
 
 
 def promises(terms: TermsVersions) -> list[UptimeTerms]:
-    """What the base of each version promises of uptime."""
+    """The uptime promise in the base terms of each version that has one."""
     return [one.terms.uptime for one in terms.since(date.min) if one.terms.uptime is not None]
 
 
 def first_month_needed(terms: TermsVersions, month: date) -> date:
-    """The first month that the figures of `month` may depend on, but for an outage that lasts into it."""
+    """The first month that the figures of `month` may depend on, apart from an outage that began earlier."""
     periods: set[str] = {one.period for one in promises(terms)}
     periods |= {one.maintenance.limit.per for one in promises(terms) if one.maintenance.limit is not None}
     return calendar.period_containing(
@@ -54,7 +54,7 @@ def first_month_needed(terms: TermsVersions, month: date) -> date:
 
 
 def changes_earlier_months(terms: TermsVersions) -> bool:
-    """Whether what happens in a month can change what is shown of the one before."""
+    """Whether events in one month can change the figures of an earlier month."""
     return any(one.period != "month" or one.min_outage_minutes or one.step_minutes for one in promises(terms))
 
 
@@ -68,8 +68,8 @@ def first_month_changed(view: SubscriptionView, day: date) -> date:
 
 
 def without_old_counts(view: SubscriptionView, month: date) -> SubscriptionView:
-    """The view with only the counts of requests that `month` and later months depend on. The month before is
-    among them, because a week of maintenance can begin there."""
+    """The view with only the request counts that `month` and later months depend on. The month before is kept
+    too, because a week of maintenance can begin there."""
     since = month_bounds(view, calendar.add_months(first_month_needed(view.terms, month), -1))[0]
     recent = {
         name: replace(timeline, counts=[one for one in timeline.counts if one.ends_at > since])
@@ -79,13 +79,13 @@ def without_old_counts(view: SubscriptionView, month: date) -> SubscriptionView:
 
 
 def without_windows(view: SubscriptionView) -> SubscriptionView:
-    """The view as if no terms had standing windows."""
+    """The view as if no terms had standing (recurring) maintenance windows."""
     return replace(view, cache={TermsUse: replace(view.uses, windows=frozenset())})
 
 
 def shown_spans(view: SubscriptionView, start: int, end: int) -> list[Span]:
-    """The availability with what really happened under exclusions, and in standing windows, which only the
-    SLA page announces."""
+    """The availability as the page shows it. Time under exclusions and in standing maintenance windows
+    appears as it was measured, because only the SLA page announces those windows."""
     if has_exclusions(view):
         measured = {name: replace(timeline, exclusions={}) for name, timeline in view.targets.items()}
         view = replace(view, targets=measured, cache={})
@@ -114,15 +114,16 @@ def excluded_downtime(view: SubscriptionView, spans: list[Span]) -> ExcludedDown
 
 
 def decides_credits(terms: Terms, public_plans: Iterable[str]) -> bool:
-    """Whether the credits of the base and of every public plan follow from figures that are counted like the
-    page's. Other plans must not show, not even in this."""
+    """Whether credits under the base terms and every public plan are based on figures counted like the
+    page's. Private plans are ignored, so that even this flag reveals nothing about them."""
     if terms.uptime is None or any(terms.for_plan(plan).uptime != terms.uptime for plan in public_plans):
         return False
     return terms.uptime.credit != Tiers(()) or terms.outage is not None
 
 
 def counted_spans(view: SubscriptionView, spans: list[Span], until: int) -> list[Span]:
-    """`spans` with the downtime that does not count as up; an outage ends at `until` at the latest."""
+    """Returns `spans` with the downtime that does not count, such as too short outages, turned into uptime.
+    An ongoing outage is cut off at `until`."""
     if not any(one.min_outage_minutes or one.step_minutes for one in promises(view.terms)):
         return spans
     so_far = clip_spans(spans, view.window_start, until)
@@ -130,7 +131,7 @@ def counted_spans(view: SubscriptionView, spans: list[Span], until: int) -> list
 
 
 def figure_between(view: SubscriptionView, spans: list[Span], month: date, start: int, end: int) -> Figure:
-    """How [start, end) was spent, by the terms of `month`."""
+    """The total, excluded, unmeasured and down time in [start, end), under the terms of `month`."""
     totals = dict.fromkeys(Availability, 0)
     for begins, ends, status in clip_spans(spans, start, end):
         totals[status] += ends - begins
@@ -154,8 +155,8 @@ def judge_month(
     until: int,
     settled: int,
 ) -> Month:
-    """The month up to `until` against the promise of its period. `counted` is from `counted_spans`. What
-    ended before `settled` is over."""
+    """Compares the month, up to `until`, with its period's uptime promise. `counted` comes from
+    `counted_spans`. A month or period that ended by `settled` is marked as over."""
     start, end = month_bounds(view, month)
     figure = figure_between(view, counted, month, start, min(end, until))
     excluded = excluded_downtime(view, clip_spans(spans, start, min(end, until)))
@@ -163,7 +164,7 @@ def judge_month(
     if (uptime := judged_by.terms.uptime) is None:
         return Month(month, figure, None, None, settled >= end, excluded=excluded)
     all_of_it = figure if counted is spans else figure_between(view, spans, month, start, min(end, until))
-    # As if it ended with this month, so that the present period is judged as far as it has come.
+    # Pretend that the subscription ends this month, so that the current period is judged up to now.
     so_far = replace(view.subscription, ends_on=calendar.next_month(calendar.month_of(today)))
     first, last = period_bounds(view, month)
     in_period = clip_spans(counted, first, min(last, until))
@@ -199,8 +200,8 @@ def judge_month(
 def _is_met_at_best(
     view: SubscriptionView, month: date, uptime: UptimeTerms, so_far: list[Span], until: int
 ) -> bool:
-    """Whether the month's period keeps the promise if all of it is up from `until` on, as an error budget
-    assumes. Announced maintenance is then no time in which uptime could recover."""
+    """Whether the month's period meets the promise if the targets stay up from `until` on, as an error budget
+    assumes. Announced maintenance does not help the uptime to recover."""
     rising = {name: staying_up(timeline, until) for name, timeline in view.targets.items()}
     best = SubscriptionView(view.subscription, rising, view.terms, {})
     first, last = period_bounds(view, month)
@@ -208,7 +209,7 @@ def _is_met_at_best(
 
 
 def clip_spans(spans: list[Span], start: int, end: int) -> list[Span]:
-    """What of `spans` lies in [start, end)."""
+    """The parts of `spans` that lie in [start, end)."""
     first = max(bisect_right(spans, start, key=lambda span: span[0]) - 1, 0)
     found = []
     for begins, ends, status in map(spans.__getitem__, range(first, len(spans))):

@@ -25,9 +25,9 @@ def planned_maintenance(
     terms: TermsVersions,
     texts: Mapping[str, MaintenanceText],
 ) -> dict[str, MaintenanceWindow]:
-    """Every maintenance of `components` at `now` (ms) by the id that it has on the log, the newest first.
-    `texts` are by that id, too. Where its targets have different times, it lasts from the first start to the
-    last end, and was announced when the last of them became known."""
+    """Every maintenance of `components` at `now` (ms), newest first. The result and `texts` are keyed by the
+    id in the maintenance's events. If its targets have different times, a maintenance lasts from the first
+    start to the last end, and counts as announced when the last of them became known."""
     announced: dict[str, list[PlannedMaintenance]] = {}
     announced_at: dict[str, int] = {}
     concerned: dict[str, dict[str, None]] = {}
@@ -83,7 +83,7 @@ def _combined(
 
 
 def _is_cancelled(part: PlannedMaintenance) -> bool:
-    """Whether it was cancelled before it began. One that is cancelled later has an earlier end."""
+    """Whether the maintenance was cancelled before it began. A later cancellation only moves its end."""
     return part.cancelled_at is not None and part.cancelled_at <= part.starts_at
 
 
@@ -92,21 +92,21 @@ def _ends_at(part: PlannedMaintenance) -> int:
 
 
 def is_excluded(starts_at: int, announced_at: int, terms: TermsVersions) -> bool:
-    """Whether the time of a maintenance does not count: the terms of its month say so, and it was
-    announced early enough (ms)."""
+    """Whether a maintenance is excluded from downtime: the terms of its month must allow that, and it must
+    have been announced early enough. Times are in ms."""
     uptime = _promise_at(starts_at, terms)
     return uptime is not None and excludes_maintenance(uptime.maintenance, starts_at - announced_at)
 
 
 def exclusion_at(starts_at: int, terms: TermsVersions) -> Exclusion:
-    """How much of a maintenance that starts then (ms) can be excluded."""
+    """How much of a maintenance that begins at `starts_at` (ms) the terms allow to be excluded."""
     if (uptime := _promise_at(starts_at, terms)) is None:
         return "no promise"
     return "all" if uptime.maintenance.limit is None else "limited"
 
 
 def _promise_at(instant: int, terms: TermsVersions) -> UptimeTerms | None:
-    """That of the instant's month, or of its quarter or year where that is judged as a whole."""
+    """The uptime promise for the instant's month, or for its quarter or year if that is judged as a whole."""
     month = calendar.month_of(calendar.local_date(instant, terms.zone))
     return terms_of_month(terms.as_promised().on, month).terms.uptime
 

@@ -1,8 +1,8 @@
-"""The projection of the public page: events are applied to it, and it gives the page as a `Site`.
+"""The projection of the public page: it applies events, and returns the page as a `Site`.
 
-It knows no clock, no broker and no file. Every instance applies every event for itself; one that it has
-applied before, or that the SLA service would reject, changes nothing. Where that depends on when or in which
-order events were recorded, the journal decides.
+It uses no clock, broker or file. Every instance applies every event for itself. A repeated event, or an event
+that the SLA service would reject, changes nothing. If a rejection depends on the time or order in which
+events were recorded, the journal decides.
 """
 
 from __future__ import annotations
@@ -63,21 +63,21 @@ from shared.terms.versions import TermsRejected, TermsVersion, TermsVersions, pu
 from shared.topics import LOCATION_KEY_PREFIX, PROBE_TARGETS, TERMS_EVENTS, UPTIME_CHANGES, Topic
 
 _FORGET_EVERY = 256
-"""After so many states of a target the old ones are dropped: a long topic is read in bounded memory."""
+"""Old states are dropped each time a target has gained this many, to keep memory bounded."""
 
 _NO_TEXTS: Mapping[str, MaintenanceText] = MappingProxyType({})
 
 
 class ConfiguredTarget(Struct, frozen=True):
-    """A target that staff have configured in the console, `at` (ms)."""
+    """A target that staff configured in the console, and when they did so (ms)."""
 
     event: TargetConfigured
     at: int
 
 
 class JournalState(Struct):
-    """What is remembered of `terms.events` and the journal; `positions` and `origins` are like those of the
-    other topics. `to_order` has events in the journal's order, until they were read from their own topic."""
+    """The state read from `terms.events` and the journal. `positions` and `origins` are as in
+    `ProjectionState`. `to_order` holds events in the journal's order until they are read from their topic."""
 
     positions: dict[str, int] = {}
     origins: dict[str, tuple[int, int]] = {}
@@ -88,12 +88,14 @@ class JournalState(Struct):
 
 
 class ProjectionState(Struct):
-    """All that is remembered of the topics, to be saved. `positions`: by "topic/partition" the offset of the
-    next record. `origins`: how far each source topic has come. `recorded_at`: of the last terms (ms).
-    `targets` are all that there ever were, and `declared` those that agents said they probe. `removed` has
-    when staff removed a target (ms), and `former_names` what it was called. `terms` are those that the whole
-    journal has accepted. `scattered` are the targets that have events in several partitions. `partial`: the
-    topics were never read to their end."""
+    """The projection's state, which is saved in snapshots.
+
+    `positions` has the next offset by "topic/partition", and `origins` how far each source topic was read.
+    `terms` are the terms that the whole journal accepted, and `recorded_at` is the time of the last terms
+    (ms). `targets` has every target that ever existed, and `declared` the ones that agents say they probe.
+    `removed` has when staff removed a target (ms), and `former_names` its last name. `scattered` has the
+    targets with events in several partitions. `partial` means that the topics were never read to their end.
+    """
 
     positions: dict[str, int] = {}
     origins: dict[str, tuple[int, int]] = {}
@@ -120,12 +122,13 @@ class UnusableRecord(ValueError):
 
 
 class PageProjection:
-    """`state` was saved by an earlier projection. While Kafka is away, `consumed_until` says up to when all
-    events were read (ms). `knows_subscriptions` is False while those in the state may be incomplete.
-    `ahead_since` has the targets whose state is unknown because they were measured ahead of the clock, with
-    when that was noticed (ms).
+    """The public page's state, built from events. It resumes from `state`, saved by an earlier projection.
 
-    `config` is the page as the file has it, with the components that staff have added."""
+    `config` is the page's configuration file plus the components that staff have added. While Kafka is
+    unreachable, `consumed_until` is the time up to which all events were read (ms). `knows_subscriptions` is
+    False while the state's subscriptions may be incomplete. `ahead_since` has the targets whose state is
+    unknown because they were measured ahead of the clock, with when that was noticed (ms).
+    """
 
     def __init__(
         self, config: PageConfig, now_ms: int, silent_after_ms: int, state: ProjectionState | None = None
@@ -139,9 +142,9 @@ class PageProjection:
         self.restart(state)
 
     def restart(self, state: ProjectionState | None = None) -> None:
-        """Begins with `state`; None: as if no event had been applied yet."""
+        """Resets the projection to `state`, or to an empty state if `state` is None."""
         self.counted_targets: dict[str, ComponentHistory] = {}
-        """The figures that staff have asked for of targets with counts of requests, which are costly."""
+        """A cache of the figures that staff asked for about targets with request counts, which are costly."""
         self.state = state or ProjectionState()
         self.watch = TargetWatch(self.state.targets, (*self.state.configured, *self.state.declared))
         self._components: list[ComponentHistory] = []
@@ -155,8 +158,8 @@ class PageProjection:
         self._update_components()
 
     def _update_components(self) -> None:
-        """Shows the components of the file and those of configured targets. What is known of components that
-        stay is kept."""
+        """Rebuilds the list of components from the configuration file and the configured targets. Unchanged
+        components keep their history."""
         self.config = add_components(self._file_config, [one.event for one in self.state.configured.values()])
         known = {one.config.id: one for one in self._components}
         self._components = [
@@ -179,7 +182,7 @@ class PageProjection:
 
     @property
     def positions(self) -> dict[str, int]:
-        """By "topic/partition" the offset of the next record to apply."""
+        """The offset of the next record to apply, by "topic/partition"."""
         return self.state.positions
 
     def apply(
@@ -192,11 +195,12 @@ class PageProjection:
         timestamp_ms: int = 0,
         key: bytes | None = None,
     ) -> bool:
-        """Applies the record at `offset`. Returns whether the page may be different now. Raises
-        UnusableRecord; the next record can be applied all the same.
+        """Applies the record at `offset`, and returns whether the page may have changed. Raises
+        UnusableRecord, after which the next record can still be applied.
 
-        Terms take effect at once, as recorded at `timestamp_ms`. Whoever does not have the journal's time for
-        them calls `note_terms` instead."""
+        Terms take effect at once, as if recorded at `timestamp_ms`. A caller that does not have the journal's
+        time for them must call `note_terms` instead.
+        """
         position = f"{topic.name}/{partition}"
         if offset < self.positions.get(position, 0):
             return False
@@ -219,8 +223,8 @@ class PageProjection:
         return self._apply_to_target(event)
 
     def note_terms(self, offset: int, data: bytes, headers: Iterable[tuple[str, bytes]] = ()) -> bool:
-        """Notes a record of `terms.events`, whose terms wait for the journal's verdict. Returns whether they
-        are new. Raises UnusableRecord."""
+        """Stores a record of `terms.events` until the journal has accepted or rejected its terms. Returns
+        False for a repeated record. Raises UnusableRecord."""
         journal = self.state.journal
         event = _decode_new(TERMS_EVENTS, 0, data, headers, journal.origins)
         if isinstance(event, TermsPublished):
@@ -228,7 +232,7 @@ class PageProjection:
         return event is not None
 
     def note_entry(self, partition: int, offset: int, data: bytes) -> None:
-        """Notes an entry of the journal. `accept_terms` and `follow_journal_order` bring it to the page."""
+        """Stores a journal entry. It affects the page only after `accept_terms` or `follow_journal_order`."""
         journal, may_have_terms = self.state.journal, has_terms(data)
         note_ticket(journal.urgent_tickets, partition, data)
         entry = decode_entry_with_event(data) if may_have_terms or partition == 0 else None
@@ -241,7 +245,7 @@ class PageProjection:
             journal.to_order.append((entry.source, entry.event))
 
     def judged_terms(self, partitions: int = 0) -> list[JudgedTerms]:
-        """All terms with the journal's verdicts. The journal has at least so many `partitions`."""
+        """All terms with the journal's verdicts. `partitions` is the minimum number of journal partitions."""
         records = self.state.journal.terms
         for number in range(partitions):
             if number not in records.entries:
@@ -251,8 +255,8 @@ class PageProjection:
         return self._judged
 
     def accept_terms(self, judged: list[JudgedTerms]) -> bool:
-        """From now on the page has those of `judged` that the whole journal has accepted, and no others.
-        Returns whether it may be different now."""
+        """Replaces the page's terms with the ones in `judged` that every journal partition accepted. Returns
+        whether the page may have changed."""
         if judged is self._accepted_of:
             return False
         self._accepted_of, terms = judged, accepted_terms(judged)
@@ -263,11 +267,12 @@ class PageProjection:
         return True
 
     def follow_journal_order(self) -> bool:
-        """Applies the events of scattered targets once more, in the order of the journal's first partition,
-        and so those that a repair has added. Returns whether the page may be different now.
+        """Reapplies events in the order of the journal's first partition, if their target has events in
+        several partitions or a repair added them. Returns whether the page may have changed.
 
-        Kafka orders the records of one partition only, and other producers choose other partitions. Read in
-        the wrong order, a cancellation would be lost, or count although the journal has rejected it."""
+        Kafka orders records only within a partition, and other producers choose other partitions. In the
+        wrong order, a cancellation would be lost, or would count although the journal rejected it.
+        """
         waiting, done, changed = self.state.journal.to_order, 0, False
         for source, event in waiting:
             if source.topic == UPTIME_CHANGES.name:
@@ -282,13 +287,13 @@ class PageProjection:
         return changed
 
     def add_missing_exclusions(self, target: str, exclusions: dict[str, Exclusion]) -> None:
-        """Adds those of the exclusions whose ids the target does not have."""
+        """Adds the `exclusions` whose ids the target does not have yet."""
         if exclusions and exclusions.keys() - (line := self._history(target).timeline).exclusions.keys():
             line.exclusions = exclusions | line.exclusions
             self._mark_target(target, -NEVER)
 
     def _apply_configuration(self, key: bytes, data: bytes, timestamp_ms: int) -> bool:
-        """Applies a record of probe.targets; one without data removes what `key` names."""
+        """Applies a record of `probe.targets`. An empty record removes the target or location in `key`."""
         try:
             event = decode_configuration(data) if data else None
         except Undecodable as error:
@@ -311,14 +316,15 @@ class PageProjection:
             self.state.configured[event.target] = ConfiguredTarget(event, timestamp_ms)
             self.watch.note(event.target)
             if last and (last.event.name, last.event.page_group) == (event.name, event.page_group):
-                return False  # making all components anew is slow, and one new location can change thousands
+                # Rebuilding all components is slow, and one new location can change thousands of targets.
+                return False
         before = self.config
         self._update_components()
         return self.config != before
 
     def note_declaration(self, event: TargetDeclared) -> None:
-        """Remembers how agents probe a target: they say it only when that changes. What they said of one that
-        was removed since may be read later, or again."""
+        """Stores how agents probe a target, which they declare only when it changes. A declaration from
+        before the target's removal is ignored, because it may be read late or twice."""
         if event.at <= self.state.removed.get(event.target, -1):
             return
         known = self.state.declared.get(event.target)
@@ -359,7 +365,7 @@ class PageProjection:
         return self._mark_target(event.target, since)
 
     def _mark_target(self, name: str, since: int) -> bool:
-        """Notes that the target's timeline has changed from `since` on. Returns whether the page shows it."""
+        """Marks the target's timeline as changed from `since` on. Returns whether the page is affected."""
         if name in self.counted_targets:
             self._mark_changed([self.counted_targets[name]], since)
         public = self._by_target.get(name, ())
@@ -384,14 +390,14 @@ class PageProjection:
 
     @property
     def _needed_from(self) -> int:
-        """What says nothing about this instant (ms) or later is forgotten: it is a month before the first
-        that the page depends on."""
+        """The instant (ms) before which history can be dropped. It lies one month before the first month that
+        the page depends on."""
         first = first_month_needed(self.state.terms, self._now.first_month)
         return calendar.day_start(calendar.add_months(first, -1), self.state.terms.zone)
 
     def refresh(self, now_ms: int) -> Iterator[None]:
-        """Brings the components up to date for a page at `now_ms`, one in each step: a long history takes
-        some ms, and whoever calls this may do something else in between."""
+        """Updates the components for a page at `now_ms`, and yields after each one. A long history takes some
+        ms, so the caller can do other work in between."""
         first_month = self._now.first_month
         now = page_time(now_ms, self.state.terms.zone, self._silent_after_ms, self._consumed_until())
         self._now = replace(now, ahead_since=self.ahead_since)
@@ -410,7 +416,7 @@ class PageProjection:
         maintenance_texts: Mapping[str, MaintenanceText] = _NO_TEXTS,
         language: Language = "en",
     ) -> Site:
-        """The page at `now_ms`, with what staff wrote. `language` is the vendor's default."""
+        """Builds the page at `now_ms`, with staff's texts. `language` is the vendor's default."""
         for _ in self.refresh(now_ms):
             pass
         self._collect_changes()
@@ -457,7 +463,7 @@ class PageProjection:
         return self._sla
 
     def _collect_changes(self) -> None:
-        """Puts the changes of all components together, in those months where any of them differ."""
+        """Merges all components' lists of changes, for each month in which one of the lists has changed."""
         for month in self._months_changed:
             found = [change for one in self._components for change in one.changes.get(month, ())]
             self._changes[month] = tuple(sorted(found, key=lambda change: (-change.at, change.component)))
@@ -468,7 +474,7 @@ class PageProjection:
     def planned_maintenance(
         self, now_ms: int, texts: Mapping[str, MaintenanceText] = _NO_TEXTS
     ) -> dict[str, MaintenanceWindow]:
-        """Every maintenance that concerns the page, by the id that it has on the log, the newest first."""
+        """Every maintenance that concerns the page, keyed by the id in its events, the newest first."""
         components, targets = self.config.components, self.state.targets
         return planned_maintenance(components, targets, now_ms, self.state.terms, texts)
 
@@ -486,7 +492,7 @@ def _decode_new(
     headers: Iterable[tuple[str, bytes]],
     origins: dict[str, tuple[int, int]],
 ) -> Event | None:
-    """The event of a record; None where its origin says that it is a repeat. Raises UnusableRecord."""
+    """Decodes a record's event. Returns None if its origin header shows a repeat. Raises UnusableRecord."""
     try:
         origin = origin_of(headers)
         if origin and not remember_origin(origins, origin_scope(topic.name, partition, origin), origin):
@@ -500,7 +506,7 @@ def _decode_new(
 
 
 def _choose_by_component(incident: Incident, config: PageConfig) -> Incident:
-    """The incident with staff's choices of outages for components instead of targets."""
+    """The incident with staff's outage choices translated from targets to their components."""
     choices = tuple(
         replace(choice, target=component.id)
         for choice in incident.outage_choices

@@ -1,7 +1,7 @@
-"""The projection saved in a file, so that the next start goes on from there instead of from the first event.
+"""Saves the projection in a file, so that the next start resumes there instead of at the first event.
 
-Losing the file costs time and nothing else: one that is damaged, of another version or of other targets is
-not used, and all events are read again.
+Losing the file only costs time. A file that is damaged, of another version or of other targets is ignored,
+and all events are read again.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ from shared.topics import TERMS_EVENTS
 log = structlog.get_logger()
 
 _HEAD = b"garant status 3\n"
-"""The file's first bytes. The number is that of `ProjectionState`: count it up when that changes,
-but not for a new field with a default."""
+"""The snapshot file's first bytes. The number is the version of `ProjectionState`: increase it when that
+class changes, but not for a new field with a default."""
 _DIGEST_BYTES = 32
 _decoder = state_decoder(ProjectionState)
 
 
 def open_projection(config: PageConfig, path: Path, now_ms: int, silent_after_ms: int) -> PageProjection:
-    """The projection saved at `path`, or a new one where that cannot be used."""
+    """Loads the projection saved at `path`, or starts a new one if the file is missing or unusable."""
     state: ProjectionState | None = None
     try:
         state = _check_imports(_check_terms(decode_snapshot(path.read_bytes())))
@@ -41,13 +41,13 @@ def open_projection(config: PageConfig, path: Path, now_ms: int, silent_after_ms
     except (ValueError, msgspec.DecodeError, OSError) as error:
         log.warning("status.snapshot.unusable", path=str(path), why=str(error), next="reads all events")
     projection = PageProjection(config, now_ms, silent_after_ms, state)
-    projection.state.journal.terms.knows_v2 = True  # for an earlier release, after a rollback
+    projection.state.journal.terms.knows_v2 = True  # an earlier release reads this after a rollback
     projection.state.journal.terms.known_form = LATEST_FORM
     return projection
 
 
 def _check_terms(state: ProjectionState) -> ProjectionState:
-    """Raises ValueError where an earlier release has skipped a record that may have terms."""
+    """Returns `state`, or raises ValueError if an earlier release skipped a record that may contain terms."""
     terms, read = state.journal.terms, state.journal.positions.get(f"{TERMS_EVENTS.name}/0", 0)
     if terms.known_form < LATEST_FORM and len(terms.published) < read:
         raise ValueError(f"an earlier release has skipped a record of {TERMS_EVENTS.name}")
@@ -55,8 +55,8 @@ def _check_terms(state: ProjectionState) -> ProjectionState:
 
 
 def _check_imports(state: ProjectionState) -> ProjectionState:
-    """Raises ValueError where an earlier release has stored imports like corrections, which hide counts,
-    or has not noted that only a monitor saw an outage."""
+    """Returns `state`, or raises ValueError if an earlier release stored imports as corrections (which hide
+    request counts) or did not mark the outages that only a monitor saw."""
     for target in state.targets.values():
         if target.last_failure and find_lone_monitors(target.last_failure.because) and not target.monitors:
             raise ValueError("an earlier release has not marked the outages that monitors reported")
@@ -66,8 +66,8 @@ def _check_imports(state: ProjectionState) -> ProjectionState:
 
 
 async def restore_exclusions(projection: PageProjection, replica: JournalReplica) -> None:
-    """Adds the journal's exclusions that the snapshot lacks, and then waits until it is cancelled. An earlier
-    release that ran beside this one has skipped their events, and its snapshot does not show that."""
+    """Adds the journal's exclusions that the snapshot lacks, and then waits until cancelled. An earlier
+    release that ran beside this one may have skipped their events, and its snapshot does not show that."""
 
     def read() -> dict[str, dict[str, Exclusion]]:
         with replica.reading() as histories:  # every partition has every target
@@ -83,13 +83,13 @@ async def restore_exclusions(projection: PageProjection, replica: JournalReplica
 
 
 def encode_snapshot(state: ProjectionState) -> bytes:
-    """The bytes of the file: head, SHA-256, state."""
+    """Encodes the snapshot file: a header, the state's SHA-256, and the state."""
     data = encode_state(state)
     return _HEAD + sha256(data).digest() + data
 
 
 def decode_snapshot(data: bytes) -> ProjectionState:
-    """The state in a file. Raises ValueError where it cannot be used."""
+    """Decodes a snapshot file. Raises ValueError if it is damaged or of another version."""
     head = len(_HEAD) + _DIGEST_BYTES
     if not data.startswith(_HEAD) or sha256(data[head:]).digest() != data[len(_HEAD) : head]:
         raise ValueError("it is damaged or of another version")

@@ -1,5 +1,5 @@
-"""What is known of one target: the timeline that credits are computed from too, and beside each of its states
-when that was confirmed and why the target was down.
+"""One target's history: the timeline that credits are also computed from, and for each state, when it was
+confirmed and why the target was down.
 
 An event that the SLA service would reject is ignored here as well. Instants are in ms.
 """
@@ -66,14 +66,19 @@ _CAUSES_BY_PREFIX = {
 
 
 class TargetHistory(Struct):
-    """`confirmed_at` and `causes` have an element for each state of the timeline. `first_known` is the first
-    instant that any event was about, also when that event is forgotten. `corrections` say who corrected what,
-    and why: for staff. `announced_at` has for each maintenance when its present times became known: not
-    when they were announced once more. `partition` is that of its last event. `imported` is history from a
-    former monitor, which is in the timeline like corrections, but not shown as such. `last_failure` is the
-    latest change to down, with the checks that failed. `monitors` has, by its instant, each change to down
-    that only monitors voted for, with their locations. `expired` maps the start of an outage to the monitors
-    that stopped repeating it, if that left the target unmeasured."""
+    """A target's timeline, with the details that the page and staff need.
+
+    - `confirmed_at` and `causes` have an element for each state of the timeline.
+    - `first_known` is the earliest instant that any event was about, even if that event was dropped since.
+    - `corrections` tell staff who corrected what, and why.
+    - `announced_at` has when each maintenance's current times were first announced.
+    - `partition` is the partition of the target's last event.
+    - `imported` is a former monitor's history. The timeline treats it as corrections, but the page does not.
+    - `last_failure` is the latest change to down, with the checks that failed.
+    - `monitors` maps each change to down that only monitors voted for, by its instant, to their locations.
+    - `expired` maps an outage's start to the monitors that stopped repeating it, leaving the target
+      unmeasured.
+    """
 
     timeline: Timeline = msgspec.field(default_factory=Timeline)
     confirmed_at: list[int] = []
@@ -89,7 +94,7 @@ class TargetHistory(Struct):
 
 
 def apply_event(history: TargetHistory, event: EventOfOneTarget) -> int:
-    """Applies `event`. Returns the first instant whose meaning it may change, NEVER where it changes none."""
+    """Applies `event`. Returns the earliest instant that it may affect, or NEVER if it changes nothing."""
     line = history.timeline
     since = NEVER
     if isinstance(event, TargetStateChanged):
@@ -138,7 +143,7 @@ def _apply_state(history: TargetHistory, event: TargetStateChanged) -> int:
     was_down = history.timeline.states[index - 1 : index] == ["down"]
     if was_down and (stopped := {one.location for one in event.because if one.error == REPEATS_STOPPED}):
         history.expired[ats[index - 1]] = tuple(sorted(stopped))
-    # A change that takes an ending back repeats the state without its votes.
+    # An event that retracts an outage's end repeats the state "down" without its votes.
     is_repeat = was_down and not event.because
     if event.state == "down" and not is_repeat and (history.last_failure or event).at <= event.at:
         history.last_failure = event
@@ -146,12 +151,12 @@ def _apply_state(history: TargetHistory, event: TargetStateChanged) -> int:
 
 
 def forget_before(history: TargetHistory, instant: int) -> None:
-    """Drops what says nothing about any time from `instant` on. All since the first outage that only a
-    monitor saw is kept: forgetting that would release the credits that rest on it."""
+    """Drops the history that is not needed for the time from `instant` on. Everything since the first outage
+    that only a monitor saw is kept, because dropping it would release the credits held for that outage."""
     line, instant = history.timeline, min([instant, *history.monitors])
     first = bisect_right(line.changed_at, instant) - 1
     while first > 0 and line.states[first] == "unmeasured":
-        first -= 1  # an unmeasured time may count as down where the target was down before and after it
+        first -= 1  # unmeasured time may count as down if the target was down before and after it
     if first > 0:
         for values in (line.changed_at, line.states, history.confirmed_at, history.causes):
             del values[:first]
@@ -159,7 +164,8 @@ def forget_before(history: TargetHistory, instant: int) -> None:
         later = [each for each in line.corrections if each.ends_at > instant]
         numbers = {each.number: index for index, each in enumerate(sorted(later, key=lambda c: c.number))}
         line.corrections = [
-            msgspec.structs.replace(each, number=numbers[each.number])  # the next one gets their count
+            # Renumber them, because the next correction's number is the length of this list.
+            msgspec.structs.replace(each, number=numbers[each.number])
             for each in later
         ]
     del line.counts[: bisect_right(line.counts, instant, key=lambda one: one.ends_at)]
@@ -170,7 +176,7 @@ def forget_before(history: TargetHistory, instant: int) -> None:
 
 
 def state_index(history: TargetHistory, at: int) -> int | None:
-    """The index of the state that began exactly at `at`, None where none did."""
+    """The index of the state that began exactly at `at`, or None."""
     ats = history.timeline.changed_at
     index = bisect_left(ats, at)
     return index if index < len(ats) and ats[index] == at else None
@@ -184,7 +190,7 @@ def causes_between(history: TargetHistory, start: int, end: int) -> set[FailureC
 
 
 class CorrectionIndex:
-    """Finds corrections by their time. A target can have thousands, so no outage may go through them all."""
+    """An index of corrections by time. A target can have thousands, too many to scan for each outage."""
 
     def __init__(self, corrections: Iterable[DowntimeCorrected]) -> None:
         self.all = sorted(corrections, key=lambda one: one.starts_at)
@@ -192,7 +198,7 @@ class CorrectionIndex:
         self._latest_ends = list(accumulate((one.ends_at for one in self.all), max))
 
     def between(self, start: int, end: int) -> Iterator[DowntimeCorrected]:
-        """The corrections that are about any part of [start, end)."""
+        """The corrections that overlap [start, end)."""
         for index in range(bisect_right(self._latest_ends, start), bisect_left(self._starts, end)):
             if self.all[index].ends_at > start:
                 yield self.all[index]
@@ -204,13 +210,12 @@ def index_staff_corrections(targets: Iterable[TargetHistory]) -> CorrectionIndex
 
 
 def is_corrected(history: TargetHistory, start: int, end: int) -> bool:
-    """Whether a person's correction is about any part of [start, end)."""
+    """Whether a correction by staff overlaps [start, end)."""
     return any(each.ends_at > start and each.starts_at < end for each in staff_corrections(history))
 
 
 def staff_corrections(history: TargetHistory) -> list[DowntimeCorrected]:
-    """The corrections that people have made, without those of no length and those that only confirm an outage
-    that a monitor has reported."""
+    """The corrections that people made, except empty ones and ones that only confirm a monitor's outage."""
     made = [each for each in history.corrections if each.starts_at < each.ends_at]
     if not history.monitors or history.timeline.counts:
         return made
@@ -237,12 +242,12 @@ def is_imported(history: TargetHistory, at: int, imports: CorrectionIndex | None
 
 
 def causes_of(evidence: Iterable[Evidence]) -> Causes:
-    """The causes that the agents' `error` texts amount to."""
+    """The distinct public failure causes for the `error` texts in `evidence`."""
     return _in_order(frozenset(failure_cause(vote.error) for vote in evidence))
 
 
 def failure_cause(error: str | None) -> FailureCause:
-    """What an agent's `error` means to the public."""
+    """Maps an agent's `error` text to the cause that the public page shows."""
     if error is None:
         return FailureCause.OTHER
     by_prefix = (cause for start, cause in _CAUSES_BY_PREFIX.items() if error.startswith(start))
@@ -250,7 +255,7 @@ def failure_cause(error: str | None) -> FailureCause:
 
 
 def shown_causes(causes: Iterable[FailureCause]) -> Causes:
-    """Causes as the page lists them: "other" only where nothing says more."""
+    """The causes in the page's order. "other" is listed only if there is no more specific cause."""
     found = frozenset(causes)
     return _in_order(found - {FailureCause.OTHER} or found)
 

@@ -1,4 +1,4 @@
-"""Knows the few targets that may not be up, so that nobody has to look at the thousands that are."""
+"""Tracks the few targets that may not be up, so that callers need not scan the thousands that are."""
 
 from __future__ import annotations
 
@@ -10,8 +10,9 @@ from services.status.history.target_history import TargetHistory
 
 
 class TargetWatch:
-    """A target stops being up only through an event, of which `note` must be told, or when its report is
-    overdue. `histories` are the projection's own, and `others` the targets that may have none."""
+    """Tracks the targets that may not be up. A target stops being up only when its report is overdue, or
+    through an event, for which `note` must be called. `histories` is the projection's own mapping, and
+    `others` are targets that may have no history."""
 
     def __init__(self, histories: Mapping[str, TargetHistory], others: Iterable[str]) -> None:
         self._histories = histories
@@ -26,7 +27,7 @@ class TargetWatch:
         self._doubtful.add(target)
 
     def list_doubtful(self, silent_before: int) -> set[str]:
-        """All targets but those that are up, and were reported at `silent_before` (ms) or later."""
+        """All targets except those that were reported as up at `silent_before` (ms) or later."""
         if self._oldest_report < silent_before:
             self._doubtful.update(self._histories)
             self._oldest_report = NEVER
@@ -47,7 +48,7 @@ class TargetWatch:
         return set(doubtful)
 
     def list_reported(self) -> tuple[str, set[str]]:
-        """The targets that had a state at the last `list_doubtful`, with a version that is the same in every
-        instance that has the same."""
+        """Returns a version and the set of targets that had a state at the last `list_doubtful`. The version
+        is a hash of the set, so instances with the same set agree on it."""
         self._version = self._version or sha256(repr(sorted(self._reported)).encode()).hexdigest()[:32]
         return self._version, self._reported

@@ -1,7 +1,7 @@
 """Follows every partition of some topics from where the last run stopped, for as long as the process lives.
 
-There is no consumer group: each instance reads all partitions for itself and writes nothing. Kafka may be
-away at any time, and the topics may not exist yet: both are tried again.
+There is no consumer group: each instance reads all partitions for itself and writes nothing. If Kafka is
+unreachable or a topic does not exist yet, the follower retries.
 """
 
 from __future__ import annotations
@@ -32,13 +32,13 @@ Records = Sequence[tuple[Topic, KafkaRecord]]
 
 
 class TopicReplaced(Exception):
-    """The topic is not the one that was read: it was deleted and made again."""
+    """The topic was deleted and created again since it was last read."""
 
 
 class TopicFollower:
-    """`caught_up`: all records that were on the topics when they were reached are handled. `problem`: why
-    none arrive; None while they do. `reached_at`: when Kafka answered last (ms). `partitions`: how many each
-    topic has, once that is known."""
+    """Reads all partitions of some topics. `caught_up` is True once all records that existed when Kafka was
+    reached are handled. `problem` says why no records arrive, or is None. `reached_at` is when Kafka last
+    answered (ms). `partitions` has each topic's number of partitions, once known."""
 
     def __init__(self, kafka: KafkaSettings, client_id: str, topics: Sequence[Topic], clock: Clock) -> None:
         self.caught_up = False
@@ -58,8 +58,8 @@ class TopicFollower:
         retry_s: float,
         check_every_s: float,
     ) -> None:
-        """Gives `handle` the records from `positions` on ("topic/partition"), and moves these, until it is
-        cancelled. Calls `on_progress` after each batch and each failure. Raises TopicReplaced."""
+        """Passes records to `handle` until cancelled, starting at `positions` (by "topic/partition"), which
+        it advances. Calls `on_progress` after each batch and each failure. Raises TopicReplaced."""
         self._positions = positions
         reconnector = Reconnector(self._kafka, retry_s)
 
@@ -77,7 +77,7 @@ class TopicFollower:
         await reconnector.run(lambda: self._consume(handle, on_progress, check_every_s), note_failure)
 
     def forget(self) -> None:
-        """Forgets how far it has come, before it is run from other positions."""
+        """Resets the follower's progress, so that it can be run again from other positions."""
         self.caught_up, self._positions, self._ends = False, {}, {}
 
     def has_read(self, ends: Mapping[TopicPartition, int]) -> bool:
@@ -85,7 +85,7 @@ class TopicFollower:
         return all(self._position(partition) >= end for partition, end in ends.items())
 
     def has_caught_up_on(self, topic: Topic) -> bool:
-        """Whether `caught_up` is true of one of the topics."""
+        """Whether the follower has caught up on `topic`, even if it has not on the other topics."""
         ends = {one: end for one, end in self._ends.items() if self._topics[one.topic] is topic}
         return self.caught_up or (bool(ends) and self.has_read(ends))
 
@@ -109,10 +109,10 @@ class TopicFollower:
         self, handle: Callable[[Records], None], on_progress: Callable[[], None], check_every_s: float
     ) -> None:
         async with follow_partitions(self._kafka, self._client_id) as reader:
-            # Not with the blocking client: it waits for ever for a broker that goes away while it is asked.
+            # Avoid the blocking client: it waits for ever if the broker goes down during the request.
             self._ends = await self._end_offsets(reader)
             reader.assign({partition: self._position(partition) for partition in self._ends})
-            # After a failure an answer is not enough: the records that wait may be what could not be read.
+            # After a failure, report recovery only once the waiting records are read: they may be the cause.
             is_recovering = self.problem is not None
             if not is_recovering:
                 self._report_reached()
@@ -134,7 +134,7 @@ class TopicFollower:
                     next_check = time.monotonic() + check_every_s
 
     async def _check_broker(self, reader: TopicReader) -> bool:
-        """Asks the broker whether it is there: the reader itself waits for it in silence."""
+        """Returns whether the broker answers. The reader itself would just wait in silence."""
         try:
             async with asyncio.timeout(_CHECK_TIMEOUT_S):
                 ends = await reader.end_offsets()
@@ -146,8 +146,7 @@ class TopicFollower:
         return True
 
     async def _end_offsets(self, reader: TopicReader) -> dict[TopicPartition, int]:
-        """Every partition with the offset up to which it can be read. Raises TopicReplaced; OperatorError
-        where a topic does not exist yet."""
+        """The end offset of every partition. Raises TopicReplaced, or OperatorError for a missing topic."""
         partitions = await list_partitions(reader.consumer, self._topics)
         for name, topic in self._topics.items():
             if count := sum(one.topic == name for one in partitions):

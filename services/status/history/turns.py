@@ -1,6 +1,6 @@
-"""Lets requests that publish take turns, within an instance and among all that share the database.
+"""Serialises the requests that publish events, within an instance and across all that share the database.
 
-Each of them first looks whether its event was published already. That is worth something only if the instance
+Each request first checks whether its event was already published. That check is reliable only if the instance
 has read the topic to its end, and nobody else publishes in between.
 """
 
@@ -20,13 +20,13 @@ from shared.database import lock_name
 from shared.topics import Topic
 
 _WAIT_S = 20
-"""Longer than a turn takes while Kafka does not answer."""
+"""How long to wait for the lock. It is longer than a request holds the lock while Kafka does not answer."""
 _BUSY = "Another request is still being published. Nothing was changed; send it again in a few seconds."
 
 
 class PublishingTurns:
-    """While `database_away` says so, only this instance's requests take turns: staff must be able to change
-    targets without the database."""
+    """Lets one request at a time publish on a topic. While `database_away` returns True, the lock covers only
+    this instance, because staff must be able to change targets without the database."""
 
     def __init__(self, consumer: EventConsumer, engine: Engine, database_away: Callable[[], bool]) -> None:
         self._consumer, self._engine, self._database_away = consumer, engine, database_away
@@ -34,7 +34,7 @@ class PublishingTurns:
 
     @asynccontextmanager
     async def take(self, topic: Topic) -> AsyncIterator[None]:
-        """The turn to publish on `topic`, all of which is applied by then. Raises Unavailable."""
+        """Holds the lock for publishing on `topic`, after applying all of its records. Raises Unavailable."""
         self._consumer.check_caught_up(topic)
         async with self._locks[topic.name]:
             is_shared = self._engine.dialect.name == "postgresql" and not self._database_away()
@@ -47,7 +47,7 @@ class PublishingTurns:
                     await asyncio.to_thread(_close, connection)
 
     def _lock_others_out(self, topic: Topic) -> Connection | None:
-        """A connection that holds the topic's lock until it is closed; None where the database is away."""
+        """A connection that holds the topic's lock until closed, or None if the database is down."""
         connection = None
         try:
             connection = self._engine.connect()

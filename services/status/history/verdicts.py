@@ -1,8 +1,8 @@
-"""What the journal has decided about each version of the terms.
+"""Works out whether the journal accepted or rejected each version of the terms.
 
-Every journal partition records the terms for itself and judges them by its own `recorded_at`, so that around
-midnight some may accept what others reject. Nothing is judged here: the entries are given to the SLA
-projection, which needs no others for this.
+Every journal partition records the terms separately and judges them by its own `recorded_at`, so around
+midnight some may accept terms that others reject. This module judges nothing itself: it gives the entries
+with terms to the SLA projection, which needs no other entries for this.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ from shared.topics import TERMS_EVENTS
 
 
 class TermsRecords(Struct):
-    """`published` has the terms on `terms.events` by their offset. `entries` has for every journal partition
-    its entries with terms, each with its offset. `knows_v2`: they were not read by a release that skips
-    `TermsPublishedV2`. `known_form` is the latest form of the terms that their reader knew."""
+    """The records with terms that were read. `published` has the terms on `terms.events` by offset. `entries`
+    has each journal partition's entries with terms, each with its offset. `knows_v2` means that the release
+    that read them did not skip `TermsPublishedV2`. `known_form` is the latest form of terms that it knew."""
 
     published: dict[int, AnyTermsPublished] = {}
     entries: dict[int, list[tuple[int, bytes]]] = {}
@@ -34,8 +34,8 @@ class TermsRecords(Struct):
 
 
 class JudgedTerms(Struct):
-    """Terms and what the journal's `partitions` (their number) made of them. `accepted` has when a partition
-    recorded them (ms), `rejected` why it rejected them."""
+    """Published terms and the verdict of each journal partition, of which there are `partitions`. `accepted`
+    maps a partition to when it recorded the terms (ms), and `rejected` maps a partition to its reason."""
 
     event: TermsPublished
     partitions: int
@@ -44,24 +44,24 @@ class JudgedTerms(Struct):
 
     @property
     def is_judged(self) -> bool:
-        """Whether every partition has decided."""
+        """Whether every journal partition has accepted or rejected the terms."""
         return 0 < self.partitions <= len(self.accepted) + len(self.rejected)
 
     @property
     def verdict(self) -> Verdict:
-        """Terms are accepted only once they apply to every customer."""
+        """The overall verdict. Terms are "accepted" only once they apply to every customer."""
         if self.rejected:
             return "partly rejected" if self.accepted else "rejected"
         return "accepted" if self.is_judged else "not judged yet"
 
     @property
     def reason(self) -> str | None:
-        """Why they were rejected, in the SLA projection's words."""
+        """The SLA projection's reason for rejecting the terms, or None if no partition rejected them."""
         return self.rejected[min(self.rejected)] if self.rejected else None
 
 
 def has_terms(entry: bytes) -> bool:
-    """Whether a journal entry may have terms. It is much quicker than decoding, and nearly none has."""
+    """Whether a journal entry may contain terms. Few do, and this test is much quicker than decoding."""
     return TERMS_EVENTS.name.encode() in entry or TermsPublished.__name__.encode() in entry
 
 
@@ -81,7 +81,8 @@ def judge_terms(records: TermsRecords) -> list[JudgedTerms]:
             terms = judged.setdefault(key, JudgedTerms(entry.event, len(records.entries)))
             if len(history.terms.accepted) > known:
                 terms.accepted[partition] = history.recorded_at
-                if entry.source is not None and entry.source.repair:  # of two for one date the later counts
+                # Move repaired terms to the end: of two versions for the same date, the later one counts.
+                if entry.source is not None and entry.source.repair:
                     judged[key] = judged.pop(key)
             for event, _ in emitted:
                 if isinstance(event, EventRejected) and partition not in terms.accepted:
