@@ -1,6 +1,6 @@
-"""The HTTP API for staff, on a port of its own: the routes of all subjects, health and metrics.
+"""The status service's HTTP API for staff, on its own port, with the health and metrics routes.
 
-Every route but health and metrics wants `Authorization: Bearer TOKEN`. Errors say what to do next.
+All other routes require `Authorization: Bearer TOKEN`. Error messages say what to do next.
 """
 
 from __future__ import annotations
@@ -53,24 +53,27 @@ def build_api(
     serving: Check = list,
     knows_target: Callable[[str], bool] = lambda _: True,
 ) -> FastAPI:
-    """The application; `page` returns what is public now, `rules` say which addresses webhooks may have.
-    `more_routes` are those that need events. `check_caught_up` raises Unavailable while `page` may lack
-    components; `serving` says why there is no page to show."""
+    """Builds the staff API. `page` returns the current public configuration, and `rules` limit the addresses
+    of webhooks. `more_routes` are the routes that need events. `check_caught_up` raises Unavailable while
+    `page` may lack components. `serving` returns the reasons why there is no page to show."""
     api = new_api("Garant status")
     api.description = _DESCRIPTION
-    for kind in (OperationalError, InterfaceError, ProgrammingError):  # the last before its tables are made
+    # ProgrammingError is raised until the tables have been created.
+    for kind in (OperationalError, InterfaceError, ProgrammingError):
         api.add_exception_handler(kind, _answer_database_away)
     add_health(api, live, ready, metrics.REGISTRY)
     guard_bodies(api, TOKEN, token, larger={"/subscriber-imports": 2 * MAX_TABLE_BYTES})
 
     @api.get("/serving", tags=["health"], responses={200: {"model": Health}, 503: {"model": Health}})
     async def is_serving() -> Response:
-        """Whether this instance has a page to show, whatever is away: what a load balancer should ask."""
+        """The check for load balancers: whether this instance has a page to show, even if Kafka or the
+        database is unreachable."""
         wrong = serving()
         return JSONResponse({"ok": not wrong, "wrong": wrong}, 503 if wrong else 200)
 
     def public_ids(wanted: Collection[str] | None) -> list[str]:
-        """Incidents are written without Kafka, too. But a component is unknown only once all are read."""
+        """The ids of the public components. Incidents can be written without Kafka, so this raises
+        Unavailable only if a `wanted` id is missing while events are still being read."""
         known = [component.id for component in page().components]
         if not set(wanted or ()) <= set(known):
             check_caught_up()
@@ -97,7 +100,7 @@ def build_api(
 
 
 def only_when(check: Callable[[], None], routes: APIRouter) -> APIRouter:
-    """`routes`, each of which calls `check` first, on the event loop."""
+    """Wraps `routes` so that each request first calls `check`, on the event loop."""
 
     async def checked() -> None:
         check()

@@ -1,8 +1,8 @@
-"""The status service as a process: it reads events, writes the pages, answers staff, and notifies
+"""The status service's process: it reads events, writes the pages, serves the staff API and notifies
 subscribers, until one of these parts fails or it is asked to stop. Another process serves the public.
 
-Kafka, the database and the support service may each be away, also at the start: the pages that are there are
-served, and say as of when they are true.
+Kafka, the database and the support service may each be unreachable, even at the start. The existing pages are
+then still served, and show how current they are.
 """
 
 from __future__ import annotations
@@ -106,7 +106,7 @@ _DATABASE_RETRY_S = 2.0
 async def serve(
     settings: StatusSettings, kafka: KafkaSettings, home: Path, clock: Clock = wall_clock
 ) -> None:
-    """Runs until SIGTERM or SIGINT, or until a part fails: then its exception ends the whole process.
+    """Runs the status service until SIGTERM or SIGINT. An exception in any part ends the whole process.
 
     Raises ConfigurationInvalid, DatabaseUnusable, PortTaken, PublicProcessFailed.
     """
@@ -196,7 +196,7 @@ async def _run(
         return name_of_target(projection.state, target)
 
     async def read_spans(signed: bool = False) -> list[ReportedSpan]:
-        if signed:  # a statement is kept, so it waits for what a page can do without
+        if signed:  # A signed statement is permanent, so it waits for fresh data. A page need not.
             consumer.check_caught_up()
             await monitors.read_spans()
         return monitors.spans_until_now()
@@ -273,7 +273,7 @@ async def _run(
     forms = build_forms(engine, lambda: writer.site, clock, support=support)
 
     async def with_database(name: str, part: Callable[[Callable[[], None]], Task]) -> None:
-        """Runs a part as soon as the database answers, and again whenever the database has failed it."""
+        """Runs a part once the database answers, and restarts the part after each database error."""
         await database_ready.wait()
         beat, problem = partial(heartbeat.beat, name), ""
         while True:
@@ -329,7 +329,7 @@ async def _run(
 def _public_parts(
     settings: StatusSettings, url: str, folder: Path, feed: PageFeed, forms: ASGIApp
 ) -> dict[str, Task]:
-    """The origin, and the public process unless it is run separately."""
+    """The tasks that run the origin server and, unless it runs separately, the public process."""
     if settings.origin_port is not None:
         return {"origin": serve_origin(listen(settings.api_host, settings.origin_port), feed, forms)}
     visitors, origin = listen(settings.host, settings.port), listen("127.0.0.1", 0)
@@ -340,8 +340,8 @@ def _public_parts(
 
 
 async def _prepare_database(engine: Engine, signer: Signer, ready: asyncio.Event) -> None:
-    """Migrates the database as soon as it answers, and publishes the signing key. Raises DatabaseUnusable
-    where a newer version has changed the database."""
+    """Migrates the database as soon as it answers, and publishes the signing key. Raises DatabaseUnusable if
+    a newer version has changed the database."""
     problem = ""
     while True:
         try:

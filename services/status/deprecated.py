@@ -1,4 +1,4 @@
-"""Released names that the status service itself no longer uses."""
+"""Names from earlier releases, kept for compatibility. The status service itself does not use them."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Keeps the gauges about targets and error budgets up to date, for Prometheus' alerts.
 
-What an instance does not know for sure has no series: the rules then believe another instance, or keep what
-they knew.
+An instance exports no series for a value that it is unsure of. The alert rules then use another instance's
+value, or keep their last state.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from services.status.targets.target_view import TargetViews
 from shared.clock import Clock
 
 Series = Mapping[tuple[str, ...], float]
-"""The values of a gauge, by the values of its labels."""
+"""A gauge's values, keyed by label values."""
 
 _EVERY_S = 5.0
 
@@ -37,7 +37,7 @@ async def keep_gauges(
     book: BudgetBook,
     clock: Clock,
 ) -> None:
-    """Runs until it is cancelled."""
+    """Updates the gauges of targets and budgets every few seconds, until the task is cancelled."""
     shown: dict[Gauge, Series] = {}
     counted: Sequence[BudgetGroup] | None = None
     while True:
@@ -58,16 +58,16 @@ async def keep_gauges(
 
 
 async def targets_not_up(projection: PageProjection, views: TargetViews, now_ms: int) -> Series:
-    """Since when (s) each has its state. Those that are up are left out: thousands of series would hold up
-    the public page at each scrape."""
+    """The time (s) since which each target has had its state, by target and state. Targets that are up are
+    left out, because thousands of series would slow the public page at each scrape."""
     found: dict[tuple[str, ...], float] = {}
     state = projection.state
     async for name in with_pauses(views.perhaps_not_up(now_ms)):
         view = views.find(name, now_ms)
         if view is None or view.since is None or view.condition is Condition.UP:
             continue
-        # The last state of a removed target stands for a while. One that no agent has ever named is
-        # reported by another producer.
+        # A removed target keeps its last state for a while. A target that no agent has ever named is reported
+        # by another producer.
         is_gone = view.settings is not None or name in state.removed or view.condition is Condition.SILENT
         if view.source is None and is_gone:
             continue
@@ -87,7 +87,7 @@ def _in_maintenance(timeline: Timeline, now_ms: int) -> bool:
 
 
 def budget_series(groups: Sequence[BudgetGroup] | None) -> Mapping[Gauge, Series]:
-    """What the gauges say of all budgets, or of None that are known: by cause, never by customer."""
+    """The budget gauges' series, by cause and never by customer. They are empty if `groups` is None."""
     counts = dict.fromkeys(() if groups is None else ("under-half", "half", "nine-tenths", "missed"), 0)
     used: dict[tuple[str, ...], float] = {}
     credit_at: dict[tuple[str, ...], float] = {}

@@ -1,4 +1,4 @@
-"""What the status page counts, for Prometheus."""
+"""The status service's Prometheus metrics."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ LEAVERS_UNPROTECTED = register_leavers_gauge(REGISTRY)
 
 
 def _counter(name: str, text: str, label: str = "", *values: str) -> Counter:
-    """A counter that has 0 for each value from the start."""
+    """Creates a counter that exports 0 for each of the label's `values` from the start."""
     counter = Counter(f"garant_status_{name}", text, [label] if label else [], registry=REGISTRY)
     for value in values:
         counter.labels(value)

@@ -1,4 +1,4 @@
-"""What the status service does about a restore of its database."""
+"""Handles a restore of the status service's database."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def describe_database(engine: Engine, support: SupportClient, clock: Clock) -> W
 
 
 def align_stopped(home: Path) -> list[str]:
-    """Notes a restore for `garant archive align`, in the database that the settings name."""
+    """Marks the configured database as restored, for `garant archive align`. Returns report lines."""
     database = open_stopped_database(StatusSettings().engine_url(home), DATABASE)
     with database as engine, write_transaction(engine) as connection:
         note_restored(connection, metadata, "status", wall_clock())

@@ -15,7 +15,7 @@ from shared.settings import ServiceSettings, check_web_address
 
 TOKEN = Token("status", "GARANT_STATUS_TOKEN")
 SUPPORT_TOKEN = Token("support", "GARANT_STATUS_SUPPORT_TOKEN")
-"""The token that the status page shows to the support service, which sends its emails."""
+"""The token with which the status service calls the support service, which sends its emails."""
 DATABASE = DatabaseConfig(
     "status",
     "GARANT_STATUS_DATABASE_URL",
@@ -25,54 +25,54 @@ DATABASE = DatabaseConfig(
 
 
 class StatusSettings(ServiceSettings):
-    """`folder` None is `GARANT_HOME/status`."""
+    """The status service's settings, read from the `GARANT_STATUS_...` environment variables."""
 
     model_config = SettingsConfigDict(env_prefix="GARANT_STATUS_", extra="ignore", env_ignore_empty=True)
 
     config: Path | None = None
-    """The file that says what is public; None is the demo's (`example.yaml`)."""
+    """The file that says what is public. None means the demo's file, `example.yaml`."""
     folder: Path | None = None
-    """Where the pages are written and served from."""
+    """The folder that the pages are written to and served from. None means `GARANT_HOME/status`."""
     port: int = Field(default=28087, ge=1, le=65_535)
-    """Of the pages, for everybody."""
+    """The port of the public pages."""
     public_url: str = ""
-    """Where people find the page, if the configuration does not say."""
+    """The public URL of the status page, unless the configuration file sets one."""
     api_host: str = "127.0.0.1"
     api_port: int = Field(default=28088, ge=1, le=65_535)
-    """Of the staff's API, health and metrics: not for everybody."""
+    """The port of the staff's API, health and metrics. It must not be public."""
     origin_port: int | None = Field(default=None, ge=1, le=65_535)
-    """Where `garant run status-public` finds this service, at `api_host`. None: the service starts the public
-    process itself."""
+    """The port on `api_host` at which `garant run status-public` reaches this service. If None, the service
+    starts the public process itself."""
     silent_after_minutes: float = Field(default=90.0, ge=1)
-    """After so long without a report the page says that the current state is unknown. Targets that are up
-    report once an hour."""
+    """After this many minutes without a report, the page says that the current state is unknown. Targets that
+    are up report once an hour."""
     save_every_s: float = Field(default=5.0, gt=0)
     """How often a snapshot is saved, so that the next start need not read all events again."""
     support_url: str = "http://127.0.0.1:28084"
-    """The support service, which writes and sends the emails."""
+    """The URL of the support service, which writes and sends the emails."""
     support_token: SecretStr = SecretStr("")
     console_url: str = ""
-    """Where staff find the console, for the links in alerts to webhooks; empty: no links."""
+    """The console's URL, for the links in alerts to webhooks. If empty, alerts have no links."""
     receiver_url: str = ""
-    """Where agents and other monitors reach the receiver, with its path `/receiver`; empty: it is off."""
+    """The receiver's URL for agents and monitors, including `/receiver`. If empty, the receiver is off."""
     gather_s: float = Field(default=5.0, ge=0)
-    """How long a change waits for others before subscribers are notified of them together."""
+    """How long changes are collected, so that subscribers get one notification for all of them."""
     webhook_allow_http: bool = False
     """Whether webhooks may have http:// addresses."""
     webhook_allow_private: bool = False
     """Whether webhooks may have private and loopback addresses."""
     webhook_private_hosts: str = Field(default="", pattern=r"^[A-Za-z0-9._:, -]*$")
-    """The only hosts that may have such addresses otherwise, separated by commas."""
+    """Comma-separated hosts that may have private or loopback addresses without `webhook_allow_private`."""
     webhook_ca_file: Path | None = None
     """Certificates that webhooks trust instead of the system's."""
     signing_key_file: Path | None = None
     """The private key that signs evidence. None: the service creates one, and keeps it in its database."""
     condition_alerts: Literal["all", "without-rule", "none"] = "all"
-    """Which conditions go to email and chat. without-rule: those that no Prometheus rule has."""
+    """Which conditions go to email and chat. `without-rule` sends those without a Prometheus rule."""
     conditions_every_s: float = Field(default=60.0, gt=0, le=100)
     """How often the services are asked for their conditions, and the heartbeat is sent."""
     also_watch: str = Field(default="", pattern=r"^([a-z-]+=https?://[^\s,]+,?)*$")
-    """Further processes to ask, such as agents: `probe=http://host:28091`, separated by commas."""
+    """More processes to ask for conditions, separated by commas, such as `probe=http://host:28091`."""
     heartbeat_url: SecretStr = SecretStr("")
     """The URL of an outside monitor, which is called while probes, projections and email work."""
 
@@ -99,11 +99,11 @@ class StatusSettings(ServiceSettings):
 
     @property
     def private_hosts(self) -> frozenset[str]:
-        """Those of `webhook_private_hosts`."""
+        """The host names in `webhook_private_hosts`, in lower case."""
         return frozenset(self.webhook_private_hosts.lower().replace(",", " ").split())
 
     def folder_path(self, home: Path) -> Path:
-        """Where the pages are."""
+        """The folder that holds the generated pages."""
         return self.folder or home / "status"
 
     def snapshot_path(self, home: Path) -> Path:
@@ -111,5 +111,5 @@ class StatusSettings(ServiceSettings):
         return home / "status.snapshot"
 
     def service_url(self) -> str:
-        """Where the staff's API answers."""
+        """The URL of the staff's API."""
         return self.url or f"http://127.0.0.1:{self.api_port}"

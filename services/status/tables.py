@@ -1,8 +1,8 @@
-"""The tables of the status page: incidents, and who is notified of what.
+"""The status service's tables: incidents, and who is notified of what.
 
 Constraints make sure that nothing is published or sent twice. Instants are ms since the epoch. Email
-addresses are personal data: they stand in `subscription_requests` and `subscribers` only, and are deleted
-with their rows.
+addresses are personal data: they are stored only in `subscription_requests` and `subscribers`, and are
+deleted with their rows.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ incidents = Table(
     CheckConstraint("impact IN ('none', 'minor', 'major', 'critical')", name="known_impact"),
     info=PRIMARY,
 )
-"""What staff write about. `title` is by language; `components` are public ids. See `Incident`."""
+"""Staff's incidents. `title` is by language, and `components` are public ids. See `Incident`."""
 
 incident_updates = Table(
     "incident_updates",
@@ -77,8 +77,8 @@ incident_updates = Table(
     ),
     info=PRIMARY,
 )
-"""What staff wrote, in the order in which they did; `text` by language. `request_digest` (SHA-256) tells
-whether an idempotency key comes again with the same request."""
+"""The updates of incidents, in the order in which staff wrote them. `text` is by language. `request_digest`
+(SHA-256) shows whether a repeated idempotency key comes with the same request."""
 
 maintenance_changes = Table(
     "maintenance_changes",
@@ -98,8 +98,8 @@ maintenance_changes = Table(
     CheckConstraint("action IN ('planned', 'changed', 'cancelled')", name="known_action"),
     info=PRIMARY,
 )
-"""What staff did to planned maintenance. The last plan or change has the texts that the page shows (as they
-were written, by language); the times are on `uptime.changes`."""
+"""Each planning, change and cancellation of maintenance. The last plan or change holds the texts that the
+page shows, by language and as they were written. The times are on `uptime.changes`."""
 
 published_terms = Table(
     "published_terms",
@@ -127,7 +127,7 @@ announced = Table(
     Column("at", BigInteger, nullable=False, index=True),
     info=PRIMARY,
 )
-"""The changes of the page that were seen, whether anybody was notified or not: nobody is notified twice."""
+"""The page's changes that were handled, with or without a notification, so that none is sent twice."""
 FEED_REVISIONS = "feed-revisions"
 """The key in `announced` under which an upgrade has stored `Site.feed_revisions_since`."""
 
@@ -143,8 +143,8 @@ subscription_requests = Table(
     Column("subscriber", String(64)),
     info=PRIMARY,
 )
-"""Who asked to be notified, and must confirm it within 48 hours. `components`: public ids, NULL for all.
-`subscriber`: who came of it."""
+"""Requests to subscribe, which must be confirmed within 48 hours. `components` are public ids, or NULL for
+all. `subscriber` is the subscriber that the confirmation created."""
 
 subscribers = Table(
     "subscribers",
@@ -159,9 +159,10 @@ subscribers = Table(
     Column("signed_up_at", BigInteger),
     info=PRIMARY,
 )
-"""Who is notified by email of what happens after `confirmed_at`. For somebody who was imported, that is the
-time of the import, and `subscribed_at` the time that the file gave. `signed_up_at` is when the person last
-confirmed the page's form, which overrides an earlier opt-out; NULL for imports and for releases up to 0.5."""
+"""The people who are emailed about changes after their `confirmed_at`. For an imported subscriber, that is
+the time of the import, and `subscribed_at` is the time in the file. `signed_up_at` is when the person last
+confirmed the page's form, which overrides an earlier opt-out. It is NULL for imports and releases up to
+0.5."""
 
 former_subscribers = leavers_table(metadata, "former_subscribers")
 hash_keys = hash_key_table(metadata)
@@ -175,7 +176,7 @@ counters = Table(
     Column("last", BigInteger, nullable=False),
     info=PRIMARY,
 )
-"""The times of a restore, until support has them for its review."""
+"""Holds the times of a database restore until they have been reported to support for its review."""
 
 notifications = Table(
     "notifications",
@@ -188,8 +189,8 @@ notifications = Table(
     CheckConstraint("purpose IN ('confirm', 'change', 'erase')", name="known_purpose"),
     info=PRIMARY,
 )
-"""Requests that the support service still has to get: an email to `recipient` (a subscription request or a
-subscriber), or the order to erase what it knows of that recipient. A row goes when support has answered."""
+"""The outbox of requests to the support service: send an email to `recipient` (a subscription request or a
+subscriber), or erase that recipient's data. A row is deleted once support has answered."""
 
 webhooks = Table(
     "webhooks",
@@ -209,9 +210,9 @@ webhooks = Table(
     Column("paused_until", BigInteger, nullable=False, server_default="0"),
     info=PRIMARY,
 )
-"""Where changes are posted to. `stopped`: why nothing is posted any more. `announcements`: whether it gets
-the page's; `alerts`: the kinds of alerts to staff that it gets, NULL for none. `paused_until`: the end of
-the wait that its receiver asked for with Retry-After."""
+"""The webhooks that changes are posted to. `stopped` is the reason why a webhook was disabled.
+`announcements` is whether it gets the page's announcements, and `alerts` lists the kinds of staff alerts that
+it gets (NULL for none). `paused_until` ends the wait that its receiver asked for with Retry-After."""
 
 webhook_calls = Table(
     "webhook_calls",
@@ -231,8 +232,8 @@ webhook_calls = Table(
     Index("webhook_calls_of", "hook", "created_at"),
     info=PRIMARY,
 )
-"""What is posted to a webhook. `call` is the header webhook-id. `created_at` gives the order of a webhook's
-waiting calls. Calls that ended are kept for 30 days."""
+"""The outbox of webhook calls. `call` is sent as the header webhook-id. A webhook's waiting calls are ordered
+by `created_at`. Finished calls are kept for 30 days."""
 
 signing_keys = Table(
     "signing_keys",
@@ -268,8 +269,8 @@ alert_checkpoints = Table(
     Column("at", BigInteger, nullable=False),
     info=PRIMARY,
 )
-"""How far staff were alerted about each target, ticket and subscription: nothing is sent twice. `value` is
-JSON, and `at` when it was written."""
+"""The last alerted state of each target, ticket and subscription, so that no alert is sent twice. `value` is
+JSON, and `at` is when it was written."""
 
 conditions = Table(
     "conditions",
@@ -278,7 +279,7 @@ conditions = Table(
     Column("cases", Text, nullable=False),
     info=PRIMARY,
 )
-"""The conditions that hold, and how far staff were told of them. `cases` is a `TrackedCondition` as JSON."""
+"""The active conditions, and what staff were told about them. `cases` is a `TrackedCondition` as JSON."""
 
 lone_votes = Table(
     "lone_votes",
@@ -306,4 +307,4 @@ target's last change to down before that."""
 activity = activity_table(metadata)
 
 positions = offsets_table(metadata)
-"""How far `uptime.changes` was read for the activity log."""
+"""The offsets up to which `uptime.changes` was read for the activity log."""

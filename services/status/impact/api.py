@@ -28,7 +28,7 @@ from shared.database import Clock, read_transaction
 def impact_routes(
     engine: Engine, projection: PageProjection, views: TargetViews, replica: JournalReplica, clock: Clock
 ) -> APIRouter:
-    """The routes. They are coroutines, because the projection belongs to the event loop."""
+    """The impact routes. They are coroutines, because the projection belongs to the event loop."""
     routes, costs = APIRouter(tags=["incidents"]), CostCache(replica, clock)
 
     def read(incident: str) -> Incident:
@@ -50,8 +50,8 @@ def impact_routes(
 
     @routes.get("/incidents/{incident}/impact")
     async def show_impact(incident: IncidentId) -> IncidentImpact:
-        """The incident's measured outages, others around that time, and the customers who use its targets or
-        those of its outages."""
+        """The incident's measured outages, other outages around that time, and the customers who use the
+        incident's targets or the targets of its outages."""
         found = await asyncio.to_thread(read, incident)
         outages, customers = await list_outages(found), None
         own = [outage for outage in outages if outage.is_included]

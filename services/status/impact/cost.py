@@ -1,4 +1,4 @@
-"""What outages cost: the preview of corrections that would remove them."""
+"""Computes what outages cost in credits, by previewing corrections that would remove the outages."""
 
 from __future__ import annotations
 
@@ -47,8 +47,8 @@ class CostCache:
 
 
 def compute_cost(replica: JournalReplica, outages: Sequence[IncidentOutage], now: int) -> list[CreditShare]:
-    """The credits that would change if the targets had been up instead. An outage that still lasts is ended
-    `now` (ms) first, because its own credit is granted only at its end. Raises Unavailable."""
+    """The credits that would change if the targets had been up instead. An ongoing outage is first ended at
+    `now` (ms), because its own credit is granted only at its end. Raises Unavailable."""
     at = Instant(now)
     endings = [TargetStateChanged(one.target, at, "up", at, ()) for one in outages if one.ends_at is None]
     corrections = [

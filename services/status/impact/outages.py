@@ -16,7 +16,7 @@ from services.status.targets.target_name import name_of_target
 from services.status.targets.target_view import TargetViews
 
 _NEARBY_MS = DAY
-"""Staff are offered the outages that lie no further from the incident than this."""
+"""Outages within this time of an incident are offered to staff, who can add them to it."""
 
 
 def find_outages(

@@ -68,8 +68,8 @@ def own_incident_routes(
     replica: JournalReplica,
     clock: Clock,
 ) -> APIRouter:
-    """The routes, for `add_portal_routes`. They are coroutines, because the projection belongs to the event
-    loop."""
+    """The portal's incident routes, for `add_portal_routes`. They are coroutines, because the projection
+    belongs to the event loop."""
     routes = APIRouter(tags=["incidents"])
     cached: dict[tuple[str, str], tuple[object, int, list[IncidentOutage]]] = {}
 
@@ -87,8 +87,9 @@ def own_incident_routes(
         return {target: name_of_target(projection.state, target) or target for target in sorted(targets)}
 
     async def list_outages(incident: Incident, target: str, now: int) -> list[IncidentOutage]:
-        """The incident's outages of one target. They are costly and every open page asks again, so they are
-        kept until the incident or the timeline changes, and for a minute while something lasts."""
+        """The incident's outages of one target. They are costly and every open page polls, so they are cached
+        until the incident or the timeline changes, but only for a minute while the incident or an outage
+        lasts."""
         line = projection.state.targets[target].timeline
         scope = incident.resolved_at, incident.all_components, incident.targets, incident.outage_choices
         version = scope, line.observed_until, len(line.states), len(line.corrections)
@@ -172,8 +173,9 @@ def own_incident_routes(
         language: Language = "en",
         customer: _Customer = of_account,
     ) -> OwnIncidents:
-        """The customer's incidents that were open between `since` and `until`, or to which staff have added
-        an outage of that time, and all of the customer's running and coming maintenance."""
+        """The customer's running and upcoming maintenance, and the customer's incidents between `since` and
+        `until`. An incident counts if it was open in that time, or if staff added an outage of that time to
+        it."""
         incidents = []
         for incident in all_incidents():
             times = [(incident.opened_at, incident.resolved_at or NEVER)]
@@ -189,7 +191,7 @@ def own_incident_routes(
     async def show_own_incident(
         incident: AnyId, language: Language = "en", customer: _Customer = of_account
     ) -> OwnIncident:
-        """An incident with all its updates. Another customer's is answered like one that does not exist."""
+        """An incident with all its updates. The answer is 404 if it does not concern this customer."""
         found = next((one for one in all_incidents() if one.id == incident), None)
         if found is None or (own := await describe(found, customer, language)) is None:
             raise NotFound("this account has no such incident")

@@ -1,5 +1,5 @@
-"""Tells support which subscriptions have had an outage or an incident within the last day, so that their
-tickets can know of it. Each report is complete and replaces the one before, so every instance may send it."""
+"""Reports to support which subscriptions had an outage or an incident within the last day, so that it can
+mark their tickets. Each report is complete and replaces the last, so every instance may send it."""
 
 from __future__ import annotations
 
@@ -34,10 +34,10 @@ _OUTAGES_PER_SECOND, _LONGEST_PAUSE_S = 250, 10
 second longer for every 250 outages that have not ended."""
 _RETRY_S = 5.0
 _TRUSTED_MS = 5 * MINUTE
-"""A report is repeated every minute, and vouches for this much of the future. So if this service stops during
-an outage, support does not take the target to be down for ever."""
+"""How far into the future a report claims that an outage continues. Reports are repeated every minute, so if
+this service stops during an outage, support does not consider the target down for ever."""
 _MAX_OUTAGES = 20
-"""How many outages of a target that keeps failing are reported."""
+"""The maximum number of outages that are reported for one target."""
 
 
 async def report_outages(
@@ -48,7 +48,8 @@ async def report_outages(
     is_up_to_date: Callable[[], bool],
     clock: Clock,
 ) -> None:
-    """Reports each change until it is cancelled. It must run in the projection's thread."""
+    """Sends support a report whenever outages or incidents change, until cancelled. It must run in the
+    projection's thread."""
     seen: object = None
     reported: object = None
 
@@ -92,9 +93,9 @@ def _find_all(state: ProjectionState, now: int) -> Iterator[tuple[str, list[Down
 
 
 def find_downtime(line: Timeline, interval_ms: int, now: int) -> list[Downtime]:
-    """The outages that probes have measured within the day before `now` (ms), for a target that is probed
-    every `interval_ms`. A gap in the measurements does not end an outage, but is not among its `spans`. What
-    staff have corrected or imported is no outage here."""
+    """The outages that probes measured in the day before `now` (ms), for a target probed every `interval_ms`.
+    A gap in the measurements does not end an outage, but is left out of its `spans`. Corrections and imports
+    are ignored."""
     first = max(bisect_right(line.changed_at, now - DAY) - 1, 0)
     while first and line.states[first] != "up":
         first -= 1
@@ -132,7 +133,8 @@ def _describe(
     incidents: Sequence[Incident],
     now: int,
 ) -> RecentOutages:
-    """Adds names and subscriptions. Raises Unavailable while customers' figures are not ready."""
+    """Builds the report for support, with the targets' names and the affected subscriptions. Raises
+    Unavailable while customers' figures are not ready."""
     config, users = projection.config, defaultdict[str | None, list[str]](list)
     for affected in find_affected(replica, None, now, now) if outages or incidents else ():
         for target in (None, *affected.targets):  # None stands for "everything"

@@ -49,7 +49,7 @@ def incident_routes(
     public_ids: PublicIds,
     check_targets: Callable[[Collection[str]], None] = lambda _: None,
 ) -> APIRouter:
-    """The routes. `check_targets` raises an error if one of the given targets is not known."""
+    """The staff's routes for incidents. `check_targets` raises an error if a target is unknown."""
     routes = APIRouter(tags=["incidents"])
     page_url = f"{page().url}/{page().language}"
 
@@ -72,7 +72,7 @@ def incident_routes(
     def update(
         incident: IncidentId, new: NewUpdate, response: Response, key: IdempotencyKey = None
     ) -> IncidentResponse:
-        """Adds an update. The status resolved ends the incident, any other opens a resolved one again."""
+        """Adds an update. The status `resolved` ends the incident, and any other status reopens it."""
         check_targets(new.targets or ())
         with write_transaction(engine) as connection:
             found, is_new = update_incident(connection, incident, new, public_ids(new.components), clock, key)
@@ -112,7 +112,7 @@ def incident_routes(
 
     @routes.post("/incidents/{incident}/outages")
     def choose(incident: IncidentId, outage: ChosenOutage) -> IncidentResponse:
-        """Adds a measured outage to the incident, or removes it. No figure and no credit changes."""
+        """Adds a measured outage to the incident, or removes it. Figures and credits are not affected."""
         check_targets([outage.target])
         return apply(choose_outage, incident, outage, clock())
 
@@ -123,8 +123,8 @@ def incident_routes(
         withdrawn: bool = False,
         private: bool = False,
     ) -> list[IncidentResponse]:
-        """The incidents of the last `days` and all that are open, the newest first. `open`: only these.
-        `withdrawn` and `private`: also those, which the public must not see."""
+        """All open incidents and those of the last `days`, newest first. With `open`, only open ones are
+        listed. `withdrawn` and `private` add such incidents, which the public must not see."""
         with read_transaction(engine) as connection:
             found = all_incidents_since(connection, clock() - days * DAY)
             shown = (one for one in found if withdrawn or one.withdrawn_at is None)
@@ -149,8 +149,8 @@ def incident_routes(
 def incident_response(
     incident: Incident, authors: Mapping[str, str | None], page_url: str
 ) -> IncidentResponse:
-    """`authors` by the ids of updates; `page_url` is the page in the language in which people read it by
-    default."""
+    """Builds the API's response for an incident. `authors` is keyed by update id. `page_url` is the status
+    page's URL in its default language."""
     updates = [asdict(one) | {"update": one.id, "author": authors[one.id]} for one in incident.updates]
     fields = {"incident": incident.id, "status": incident.updates[0].status, "updates": updates}
     url = "" if incident.is_private else f"{page_url}/incidents/{incident.id}/"

@@ -29,8 +29,8 @@ class AffectedSubscription(Struct, frozen=True):
 def affected_targets(
     config: PageConfig, components: Collection[str], targets: Collection[str] = ()
 ) -> frozenset[str] | None:
-    """The named `targets`, and all targets of each component of which none is named. None if nothing is
-    named, which means that everything is affected."""
+    """The given `targets`, plus all targets of each component that has no target among them. Returns None if
+    no component or target is given, which means that everything is affected."""
     if not components and not targets:
         return None
     component_targets = (one.targets for one in config.components if one.id in components)
@@ -43,7 +43,7 @@ def incident_targets(config: PageConfig, incident: Incident) -> frozenset[str] |
 
 
 def used_targets(subscription: SubscriptionHistory, first: date, last: date) -> frozenset[str] | None:
-    """The subscription's targets from the day `first` to the day `last`; None if it does not run then."""
+    """The subscription's targets from day `first` to day `last`, or None if it is not active in that time."""
     changes = (day for day in (subscription.starts_on, *subscription.targets.days) if first < day <= last)
     days = [day for day in (first, *changes) if is_active(subscription, day)]
     return frozenset(target for day in days for target in subscription.targets.on(day)) if days else None
@@ -52,8 +52,8 @@ def used_targets(subscription: SubscriptionHistory, first: date, last: date) -> 
 def find_affected(
     replica: JournalReplica, targets: Collection[str] | None, start: int, end: int
 ) -> Iterator[AffectedSubscription]:
-    """The subscriptions that use one of the targets at any time from `start` to `end` (ms). If `targets` is
-    None, those are all that run then. Raises Unavailable while customers' figures are not ready."""
+    """The subscriptions that use one of `targets` at any time from `start` to `end` (ms), or all active ones
+    if `targets` is None. Raises Unavailable while customers' figures are not ready."""
     with replica.reading(_PATIENCE_S) as histories:
         partitions = [(one.terms.zone, list(one.subscriptions.values())) for one in histories.values()]
     for zone, subscriptions in partitions:

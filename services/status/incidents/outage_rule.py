@@ -1,4 +1,4 @@
-"""Decides which outages an incident is about, alike for the public page, the console and the portal."""
+"""Decides which outages belong to an incident. The page, the console and the portal share this rule."""
 
 from __future__ import annotations
 
@@ -9,20 +9,23 @@ from services.sla.projections.measures.timeline import NEVER
 from services.status.site.model import ComponentOutage, Incident
 
 NEAR_MS = HOUR
-"""A short outage is often over before staff have written about it."""
+"""An outage that ended up to this long before an incident still belongs to it, because a short outage is
+often over before staff have written about it."""
 MAX_UNNOTICED_MS = 5 * MINUTE
-"""An outage is dated from the first failed probe, but a customer can notice it up to one probing interval
-earlier. Of a longer interval, only this much counts."""
+"""The limit on how far an outage's start is moved back for tickets. An outage is dated from the first failed
+probe, but a customer can notice it up to one probing interval earlier."""
 
 
 def belongs_to(
     incident: Incident, named: Collection[str] | None, outage: ComponentOutage, lead_ms: int = NEAR_MS
 ) -> bool:
-    """Whether one of the `named` components or targets (None: all) had the outage while the incident was
-    open or up to `lead_ms` before, unless staff have chosen otherwise. Their last choice counts.
+    """Whether the outage belongs to the incident. Staff's last choice about the outage decides. Otherwise it
+    belongs if it hit a `named` component or target (None means all) while the incident was open, or up to
+    `lead_ms` before.
 
-    A mere notice, and an incident that names nothing, can stay open for days, so they are only about outages
-    near their opening."""
+    A notice (impact "none"), or an incident that names nothing, can stay open for days. Only outages near its
+    opening belong to it.
+    """
     if incident.is_private and outage.component not in incident.targets:
         return False  # it would show the incident to other customers
     ends_at, is_notice = outage.ends_at or NEVER, incident.impact == "none"
@@ -41,8 +44,8 @@ def belongs_to(
 
 
 def tickets_since(incident: Incident, outage_starts: Collection[int]) -> int:
-    """From when (ms) a customer's ticket may be about the incident, given the starts of its outages. If no
-    probe noticed the incident, staff have often learnt of it from the tickets of the hour before."""
+    """The earliest time (ms) at which a ticket may be about the incident, given its outages' starts. Without
+    outages, this is an hour before the opening, because staff often learn of such incidents from tickets."""
     if not outage_starts:
         return incident.opened_at - NEAR_MS
     return min(incident.opened_at, min(outage_starts) - MAX_UNNOTICED_MS)

@@ -1,5 +1,5 @@
-"""Incidents as staff write them: opened, updated, resolved, edited and withdrawn. Who wrote what is for
-staff only: the page speaks for the vendor."""
+"""Stores incidents as staff open, update, resolve, edit and withdraw them. Only staff see the authors,
+because the page speaks for the vendor."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from shared.locales.locale import read_translations
 from shared.requests.status.page import ChosenOutage, NewIncident, NewPostMortem, NewUpdate
 
 _CLOCK_SLACK_MS = 5 * MINUTE
-"""How far ahead of ours the clock of a caller may be."""
+"""How far a caller's clock may be ahead of ours."""
 _ID_LETTERS = "abcdefghjkmnpqrstuvwxyz23456789"
 _ID_LENGTH = 12
 
@@ -31,11 +31,10 @@ _ID_LENGTH = 12
 def open_incident(
     connection: Connection, new: NewIncident, public: Collection[str], clock: Clock, key: str | None = None
 ) -> tuple[Incident, bool]:
-    """Opens an incident; returns it and whether it is new: the same idempotency key again opens no second
-    one.
+    """Opens an incident. Returns the incident and whether it is new, which is False for a repeated key.
 
-    Raises InvalidRequest for a component that is not in `public` or a time in the future, and Conflict where
-    the key was used for another request.
+    Raises InvalidRequest for a component that is not in `public` or a time in the future, and Conflict if the
+    key was used for another request.
     """
     digest = digest_request(new)
     if (known := find_repeated(connection, incident_updates, key, digest)) is not None:
@@ -67,10 +66,11 @@ def update_incident(
     clock: Clock,
     key: str | None = None,
 ) -> tuple[Incident, bool]:
-    """Adds an update; returns the incident and whether the update is new. Any status but resolved opens a
-    resolved incident again; without one, the incident stays as it was at the time of the update.
+    """Adds an update, and returns the incident and whether the update is new. Any status but `resolved`
+    reopens a resolved incident. An update without a status keeps the status that applied at its time.
 
-    Raises what `open_incident` raises, NotFound, and Conflict where it is resolved already or withdrawn.
+    Raises the errors of `open_incident`, NotFound, and Conflict if the incident is withdrawn or resolved
+    twice.
     """
     digest, found = digest_request(new, incident), _lock_incident(connection, incident)
     if find_repeated(connection, incident_updates, key, digest) is not None:
@@ -82,7 +82,8 @@ def update_incident(
         raise InvalidRequest("components: a private incident has targets only; open a new one for the page")
     updated = found.with_components(new.components)
     targets = found.targets if new.targets is None else new.targets
-    if targets and not updated.all_components and not found.is_private:  # it would read as "everything"
+    # An incident without components would read as affecting everything.
+    if targets and not updated.all_components and not found.is_private:
         raise InvalidRequest(
             "components: a public incident with targets needs a component; or open a private one"
         )
@@ -261,7 +262,7 @@ def _insert_update(
 
 
 def _resolved_at(statuses: Sequence[tuple[int, Status]]) -> int | None:
-    """Since when the incident is resolved (ms), by its updates in order of time; None while it is open."""
+    """When the incident was resolved (ms), or None if it is open. `statuses` are in order of time."""
     since = None
     for at, status in statuses:
         since = (since or at) if status == "resolved" else None

@@ -25,8 +25,8 @@ def apply_change(
     heard: HeardLocations,
     now: int,
 ) -> LocationConfigured:
-    """The location after `change`, without what concerns neither its `targets` nor the reports that are still
-    known. Raises InvalidRequest."""
+    """Returns the location with `change` applied. Entries that refer neither to its `targets` nor to a report
+    that is still known are dropped. Raises InvalidRequest."""
     given = change.model_dump(exclude_unset=True, exclude={"targets"})
     if not location.monitor and (options := [name for name, value in given.items() if value]):
         raise InvalidRequest(f"{options[0]}: only a monitor has this, and an agent does not; leave it out")
@@ -62,7 +62,7 @@ def apply_change(
 def assign_target(
     location: LocationConfigured, target: str, views: TargetViews, now: int
 ) -> TargetConfigured:
-    """The target with `location` among its locations. Raises InvalidRequest."""
+    """Returns the target's configuration with `location` added. Raises InvalidRequest."""
     view = views.find(target, now)
     if view is None or view.source is None:
         raise InvalidRequest(f"targets: there is no target {target}; `garant target list` lists them")
@@ -80,7 +80,8 @@ def assign_target(
 def unassign_targets(
     name: str, targets: Collection[TargetConfigured], working: Collection[str]
 ) -> list[TargetConfigured]:
-    """The targets without the location `name`. Raises Conflict unless each keeps a `working` location."""
+    """Returns `targets` without the location `name`. Raises Conflict if that leaves a target without any
+    `working` location."""
     left = [replace(one, locations=tuple(each for each in one.locations if each != name)) for one in targets]
     if lost := sorted(one.target for one in left if not any(each in working for each in one.locations)):
         raise Conflict(

@@ -14,9 +14,9 @@ from services.status.targets.target_locations import kafka_locations
 from shared.conditions.declarations import Finding, group_findings, read_declarations
 
 _SETUP_MS = 15 * MINUTE
-"""How long staff may take to install a location."""
+"""How long staff have to install a new location before its silence is reported."""
 _MOST_VALUE = 2**32
-"""A larger value could not be written as a time."""
+"""The cap on the value of an agent's condition. A larger value could not be formatted as a time."""
 
 
 def find_in_locations(
@@ -45,7 +45,7 @@ def find_in_locations(
                 condition,
                 ConditionCase(subject=name, value=len(unmeasured), detail=", ".join(unmeasured[:10])),
             )
-        if one.problem:  # without its text: no public process may put any into an alert
+        if one.problem:  # Leave out the problem's text: no public process may put text into an alert.
             yield "location_call_wrong", ConditionCase(subject=name)
         unmatched = (each for each in one.names if not (each.target or each.is_passed_test))
         if count := sum(each.state == "down" for each in unmatched):
@@ -57,8 +57,8 @@ def find_in_locations(
 
 
 def list_agents_conditions(state: ProjectionState, views: LocationViews, now: int) -> list[ActiveCondition]:
-    """The conditions that agents behind firewalls have sent, since nobody can ask them. An agent only chooses
-    among our own sentences, and only about its own targets."""
+    """The conditions sent by agents behind firewalls, which cannot be polled. An agent can only report
+    predefined conditions, and only about its own targets."""
     kinds, found = read_declarations("services.probe"), list[Finding]()
     for name, location in state.locations.items():
         heard = views.heard.last_call(location)

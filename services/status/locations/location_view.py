@@ -28,7 +28,7 @@ from shared.locations.monitors import (
 
 AGENT_SILENT_MS = 5 * MINUTE
 _PROBLEM_KEPT_MS = 15 * MINUTE
-"""A good report ends a problem only after this time, because it may be about another name."""
+"""How long a problem stays visible despite a later good report, which may be about another name."""
 
 
 class LocationViews:
@@ -39,7 +39,7 @@ class LocationViews:
 
     @property
     def unreadable(self) -> str:
-        """Why it is unknown what the locations have reported; empty if it is known."""
+        """The reason why the locations' reports cannot be read, or "" if they can."""
         return self.heard.problem or ("" if self.heard.is_read else "the topic is still being read")
 
     def targets_of(self, name: str) -> dict[str, TargetConfigured]:
@@ -70,7 +70,7 @@ class LocationViews:
         return sorted(targets.keys() - {*tested, *location.dismissed})
 
     def describe(self, location: LocationConfigured, now: int) -> RemoteLocation:
-        """The location as a list shows it. While its calls cannot be read, it counts as silent."""
+        """The location's summary for lists. While its calls cannot be read, it counts as silent."""
         heard = self.heard.last_call(location) or LocationHeard(location.location)
         targets, refused_at = self.targets_of(location.location), heard.problem_at or 0
         if (heard.reported_at or 0) > refused_at and now - refused_at > _PROBLEM_KEPT_MS:
@@ -101,7 +101,7 @@ class LocationViews:
         return RemoteLocation.model_validate(fields)
 
     def describe_fully(self, location: LocationConfigured, now: int) -> RemoteLocationDetails:
-        """The location with a monitor's names, and the corrections that its calls suggest."""
+        """The location with the names that a monitor reported, and the suggested corrections."""
         alerts, targets = self.heard.alerts(location).values(), self.targets_of(location.location)
         matched = match_names({one.name for one in alerts}, location, targets)
         originals = match_names({remove_test_prefix(one.name) for one in alerts}, location, targets)
@@ -133,7 +133,8 @@ class LocationViews:
 def _describe_name(
     location: LocationConfigured, alerts: list[MonitorReported], target: str | None, now: int
 ) -> dict[str, Any]:
-    """A name is down while any of its `alerts` is. The first of them has arrived last."""
+    """Describes a name that a monitor reported. The name is down while any of its `alerts` is down. `alerts`
+    must be sorted newest first."""
     name, last = alerts[0].name, [one.changes[-1] for one in alerts]
     outages = [one for one in alerts if is_down(one, location)]
     ends = (one.at if one.state == "up" else location.cleared.get(name, 0) for one in last)

@@ -13,7 +13,7 @@ _EVERY_S = 2.0
 
 
 async def keep_receiver_marker(home: Path, consumer: EventConsumer, projection: PageProjection) -> None:
-    """Keeps the file in `home` while there are locations, until this task is cancelled."""
+    """Keeps the marker file in `home` while there are locations, until this task is cancelled."""
     marker, kept = home / RECEIVER_MARKER, None
     while True:
         if consumer.caught_up and (wanted := bool(projection.state.locations)) != kept:

@@ -48,7 +48,7 @@ def location_routes(
     receiver_url: str,
     clock: Clock,
 ) -> APIRouter:
-    """The routes. They are coroutines, because the projection belongs to the event loop."""
+    """The routes for locations. They are coroutines, because the projection belongs to the event loop."""
     routes, in_turn, url = (
         APIRouter(tags=["locations"]),
         events.in_turn(PROBE_TARGETS),
@@ -61,7 +61,7 @@ def location_routes(
         return projection.state.locations[name]
 
     def reassign(location: LocationConfigured, wanted: Collection[str]) -> list[TargetConfigured]:
-        """The targets that change if the location is to have the `wanted` ones, and no others."""
+        """The changed targets that give the location exactly the `wanted` targets."""
         before, state = views.targets_of(location.location), projection.state
         added = [assign_target(location, one, targets, clock()) for one in sorted({*wanted} - before.keys())]
         dropped = [event for one, event in before.items() if one not in wanted]
@@ -71,7 +71,7 @@ def location_routes(
     async def save(
         location: LocationConfigured, changed: Sequence[TargetConfigured] = ()
     ) -> LocationConfigured:
-        """Publishes the location before its targets, so that no reader takes a monitor for an agent."""
+        """Publishes the location before its targets, so no consumer mistakes a monitor for an agent."""
         location, author = replace(location, author=request_author()), request_author()
         if projection.state.locations.get(location.location) != location:
             await events.publish(location)
@@ -103,7 +103,7 @@ def location_routes(
 
     @routes.get("/receiver")
     async def show_receiver() -> ReceiverStatus:
-        """Where locations reach the receiver."""
+        """The URL at which locations reach the receiver."""
         return ReceiverStatus(url=url or None)
 
     @routes.get("/locations")
@@ -118,7 +118,7 @@ def location_routes(
 
     @routes.post("/locations", status_code=201, dependencies=in_turn)
     async def add_location(new: NewLocation) -> LocationToken:
-        """Adds an agent or another monitor. Its token is in this answer only."""
+        """Adds an agent or another monitor. Its token is shown only in this response."""
         name, state, now = new.location, projection.state, clock()
         if new.monitor is not None and new.monitor not in FORMATS:
             raise InvalidRequest(

@@ -24,7 +24,8 @@ def suggest_corrections(
     history: TargetHistory,
     now: int,
 ) -> Iterator[MissedSpan]:
-    """The spans that the `alerts` about one target have missed, and that staff have yet to decide on."""
+    """The spans of one target that a monitor's late or lost `alerts` missed, and that staff have not decided
+    on."""
     timeline = replace(history.timeline, through=now)  # an unchanged state is confirmed only once an hour
     interval_ms = target.interval_s * SECOND
     for alert in alerts:
@@ -54,8 +55,8 @@ def suggest_corrections(
 
 
 def _date_by_history(alert: MonitorReported, target: TargetConfigured, timeline: Timeline) -> MonitorReported:
-    """The alert as if each outage had been reported only when the history begins to show it. A call that came
-    in time has no effect either while its name has no target, or while the monitor counts as silent."""
+    """The alert with each outage's time of receipt moved to when the timeline first shows that outage. Even a
+    punctual call has no effect while its name has no target, or while the monitor counts as silent."""
     usual_ms, changes = LATE_MS + target.confirm_down * target.interval_s * SECOND, []
     since = min(timeline.through - 1, *(one.received_at for one in alert.changes))
     spans = spans_between(timeline, since, timeline.through, lambda _: 0)

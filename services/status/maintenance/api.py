@@ -38,7 +38,7 @@ def maintenance_routes(
     events: EventPublisher,
     clock: Clock,
 ) -> APIRouter:
-    """The routes. They are coroutines, because the projection belongs to the event loop."""
+    """The routes for maintenance. They are coroutines, because the projection belongs to the event loop."""
     routes = APIRouter(tags=["maintenance"])
 
     def windows() -> dict[str, MaintenanceWindow]:
@@ -68,7 +68,7 @@ def maintenance_routes(
         }
 
     async def respond(found: Mapping[str, MaintenanceWindow]) -> list[MaintenanceResponse]:
-        """The answers about these, with their texts as they were written."""
+        """Builds the API's response for each maintenance in `found`, with its texts as they were written."""
         changes = await asyncio.to_thread(_read, engine, found)
         return [
             MaintenanceResponse.model_validate(
@@ -86,7 +86,7 @@ def maintenance_routes(
         return found
 
     async def announce(maintenance: str, targets: Collection[str], plan: MaintenancePlan, at: int) -> None:
-        """Publishes the times for each target. The page has the texts by then."""
+        """Publishes the maintenance's times for each target. Its texts must already have reached the page."""
         times = Instant(plan.starts_at), Instant(plan.ends_at)
         for target in targets:
             await events.publish(MaintenanceAnnounced(target, maintenance, *times, Instant(at)))
@@ -116,9 +116,9 @@ def maintenance_routes(
         name, at, is_new = await write(partial(plan_maintenance, plan=new, now=clock(), key=key))
         await until_applied(lambda: name in written.texts.maintenance)
         targets = dict.fromkeys(target for one in new.components for target in components[one])
-        # When the request is repeated, some may have been announced, and moved or cancelled since.
+        # On a retry, some targets may have been announced already, and moved or cancelled since.
         known = times_by_target(name)
-        if clock() - at > MINUTE:  # a late repeat must not count the notice from its first attempt
+        if clock() - at > MINUTE:  # A late retry must not count the notice period from the first attempt.
             at = clock()
         await announce(name, [one for one in targets if one not in known], new, at)
         response.status_code = 201 if is_new else 200
@@ -126,13 +126,13 @@ def maintenance_routes(
 
     @routes.put("/maintenance/{maintenance}", dependencies=events.in_turn(UPTIME_CHANGES))
     async def change(maintenance: AnyId, new: MaintenancePlan) -> MaintenanceResponse:
-        """Changes texts and times. Other times are a new announcement: it goes to those whom the request
-        names, and the notice that the terms may ask for begins anew. New texts alone notify nobody. Who
-        hears of the start and end stays as it is, unless the request moves it or says otherwise. To change
-        components, cancel it and plan another."""
+        """Changes a maintenance's texts and times. New times are announced to the audience in the request,
+        and restart any notice period in the terms. New texts alone notify nobody. The audience for the start
+        and end changes only if the request sets one or changes the times. To change components, cancel the
+        maintenance and plan another."""
         find_current(maintenance)
         known = times_by_target(maintenance)
-        # An earlier change may have reached Kafka for some of them only.
+        # An earlier change may have reached Kafka for only some of the targets.
         moved = [target for target, times in known.items() if times != (new.starts_at, new.ends_at)]
         if moved and new.ends_at <= clock():
             raise InvalidRequest("ends_at: this time is in the past; cancel the maintenance to end it now")
@@ -159,7 +159,7 @@ def maintenance_routes(
             partial(store_change, maintenance=maintenance, action="cancelled", now=now, audience=audience)
         )
         for target in times_by_target(maintenance):
-            # An earlier attempt may have reached Kafka for some of them only.
+            # An earlier attempt may have reached Kafka for only some of the targets.
             cancelled_at = projection.state.targets[target].timeline.maintenance[maintenance].cancelled_at
             if cancelled_at is None or cancelled_at > now:
                 await events.publish(MaintenanceCancelled(target, maintenance, Instant(now)))

@@ -20,9 +20,9 @@ from shared.requests.status.page import MaintenancePlan, Post
 def plan_maintenance(
     connection: Connection, plan: MaintenancePlan, now: int, key: str | None
 ) -> tuple[str, int, bool]:
-    """Stores a plan under a new id. Returns that id, when it was stored (ms), and whether it is new: the same
-    idempotency key again stores no second one, and neither does a plan that is there already, word for word.
-    Raises Conflict where the key was used for another request."""
+    """Stores a plan under a new id. Returns the id, when the plan was stored (ms), and whether it is new. A
+    repeated idempotency key, or an identical plan, returns the existing one. Raises Conflict if the key was
+    used for another request."""
     digest = digest_request(plan)
     known = find_repeated(connection, maintenance_changes, key, digest) or _find_unchanged(connection, digest)
     if known is not None:
@@ -35,7 +35,7 @@ def plan_maintenance(
 
 
 def _find_unchanged(connection: Connection, digest: str) -> Row[Any] | None:
-    """The plan of the same request, unless it was changed or cancelled since."""
+    """The stored plan with this request digest, unless it was changed or cancelled since."""
     c = maintenance_changes.c
     changed = select(c.maintenance).where(c.action != "planned")
     same = select(maintenance_changes).where(c.request_digest == digest, c.maintenance.not_in(changed))
@@ -51,8 +51,8 @@ def store_change(
     audience: Post | None = None,
     **more: str | None,
 ) -> None:
-    """Stores what was done to a maintenance. Without a new `plan` its texts stay. Without a new `audience`,
-    its start and end go to the same people as before."""
+    """Stores an action on a maintenance. Without a new `plan`, the texts stay. Without a new `audience`, the
+    same people as before are notified of its start and end."""
     audience = audience or find_audience(read_changes(connection, [maintenance])[maintenance])
     texts = {"title": plan.title, "text": plan.text, "ends_at": plan.ends_at} if plan else {}
     change = {"maintenance": maintenance, "action": action, "at": now, **texts, **more}
@@ -73,7 +73,7 @@ def read_maintenance_texts(connection: Connection, since_ms: int) -> dict[str, M
 
 
 def read_changes(connection: Connection, maintenance: Collection[str]) -> dict[str, list[Row[Any]]]:
-    """What was done to each of these, and by whom: rows of the table, the newest first."""
+    """The rows of `maintenance_changes` for each maintenance id, the newest first."""
     c = maintenance_changes.c
     found: dict[str, list[Row[Any]]] = {one: [] for one in maintenance}
     rows = select(maintenance_changes).where(c.maintenance.in_(found)).order_by(c.number.desc())
