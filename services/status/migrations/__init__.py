@@ -1,1 +1,1 @@
-"""The status database, version after version."""
+"""The Alembic migrations of the status database."""

@@ -1,4 +1,4 @@
-"""Alembic's entry: migrations run on the connection `database.migrate` gives, in its transaction."""
+"""Alembic's entry point. Migrations run on the connection and in the transaction of `database.migrate`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The badges that other sites show, and the page's sign in a browser's tab."""
+"""The SVG status badges that other sites embed, and the status page's favicon."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _COLOURS: dict[State, str] = {
 
 
 def overall_badge(site: Site, locale: Locale) -> bytes:
-    """The badge of the whole page."""
+    """Renders an SVG badge with the overall state of the status page."""
     state, counts = overall_state(site), count(site.components.values())
     text = locale.text("state_silent" if state == "nothing" else f"state_{state}")
     if state == "down" and counts.down < counts.total:
@@ -30,14 +30,14 @@ def overall_badge(site: Site, locale: Locale) -> bytes:
 
 
 def component_badge(component: Component, locale: Locale) -> bytes:
-    """A component's badge, with its name."""
+    """Renders an SVG badge with the component's name and state."""
     state = component_state(component)
     name = clip(locale.label(component.name, component.id), 40)
     return _badge(name, locale.text(f"state_{state}"), state)
 
 
 def favicon(site: Site) -> bytes:
-    """The state of the whole page as a small sign."""
+    """Renders an SVG favicon that shows the overall state of the status page."""
     return fill_template("favicon.svg", state=overall_state(site), colours=_COLOURS)
 
 
@@ -49,7 +49,7 @@ def _badge(label: str, value: str, state: State) -> bytes:
 
 
 def _text_width(text: str) -> int:
-    """About how wide a text is (px), with its margins; the browser then makes it exactly so."""
+    """Estimates the text's width (px), including margins. The browser fits the text to this width."""
     narrow = sum(character in "iltjfr.,:;'|!() " for character in text)
     wide = sum(character in "mwMW…%" or ord(character) > 0x2E80 for character in text)
     return 16 + round((len(text) - narrow - wide) * 6.8 + narrow * 4.2 + wide * 11)

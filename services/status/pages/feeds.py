@@ -1,5 +1,5 @@
-"""The feeds (Atom, RSS 2.0, JSON Feed 1.1): an entry for each change, incident update and maintenance, the
-newest hundred. Ids do not depend on the page's address."""
+"""The status page's Atom, RSS 2.0 and JSON Feed 1.1 feeds. They list the newest 100 state changes, incident
+updates and maintenances. Entry ids do not depend on the page's URL."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ from shared.calendar import local_date
 
 FEEDS = ("feed.atom", "feed.rss", "feed.json")
 ROOT_FEEDS = {"history.atom": "feed.atom", "history.rss": "feed.rss"}
-"""The addresses of Atlassian Statuspage's feeds, which a vendor's readers keep after a move, and the feed
-that each one repeats."""
+"""Maps the paths of Atlassian Statuspage's feeds to the feeds that we serve there. Feed readers keep using
+those paths after a vendor has moved to Garant."""
 NEWEST = 100
 CHANGES_MOST = 500
 """A month with more changes than this has a page for each day."""
@@ -32,8 +32,8 @@ _NAMESPACE = uuid.UUID("5b1f3c52-9a1e-5f0e-8d0c-6f1d6a1c2b7e")
 
 
 class FeedEntry(Struct, frozen=True):
-    """An entry in one language. `kind`: change, update or maintenance. `link` leads from the language's
-    folder to the page that shows it."""
+    """A feed entry in one language. `kind` is "change", "update" or "maintenance". `link` is the path of the
+    entry's page, relative to the language's folder."""
 
     id: str
     kind: str
@@ -45,8 +45,8 @@ class FeedEntry(Struct, frozen=True):
 
 
 class Feed(Struct, frozen=True):
-    """`folder` is the address of the language's folder, "" where the page's address is not known: then links
-    are relative. Without entries it was updated at the beginning of the day."""
+    """A feed in one language. `folder` is the URL of the language's folder. It is "" if the page's URL is
+    unknown, and links are then relative. An empty feed's `updated_at` is the start of the day (UTC)."""
 
     id: str
     title: str
@@ -58,12 +58,12 @@ class Feed(Struct, frozen=True):
 
 
 def newest_subjects(site: Site) -> list[Subject]:
-    """What the newest entries are about, the newest first."""
+    """Returns the changes, incident updates and maintenances that the feeds list, the newest first."""
     return [subject for _, subject in nlargest(NEWEST, _subjects(site), key=lambda one: one[0])]
 
 
 def newest_changes(site: Site, most: int) -> list[ConditionChange]:
-    """The newest changes of the components that are on the page."""
+    """Returns up to `most` of the newest state changes, skipping components that are not on the page."""
     every = (change for month in sorted(site.changes, reverse=True) for change in site.changes[month])
     return list(islice((change for change in every if change.component in site.components), most))
 
@@ -84,7 +84,7 @@ def make_feed(site: Site, locale: Locale, subjects: Sequence[Subject]) -> Feed:
 
 
 def render_feed(name: str, make: Callable[[], Feed], locale: Locale) -> bytes:
-    """One of `FEEDS` in a language; `make` gives its content."""
+    """Renders the feed `name`, which is one of `FEEDS`. `make` returns the feed's content."""
     feed = make()
     if name == "feed.json":
         return _json_feed(feed, locale)
@@ -92,7 +92,7 @@ def render_feed(name: str, make: Callable[[], Feed], locale: Locale) -> bytes:
 
 
 def render_root_feed(name: str, make: Callable[[], Feed], locale: Locale) -> bytes:
-    """One of `ROOT_FEEDS`. It is a file and not a redirect, so that any web server can serve it."""
+    """Renders one of `ROOT_FEEDS`. It is a file rather than a redirect, so any web server can serve it."""
     feed, language_folder = make(), f"{locale.language}/"
     root = feed.folder.removesuffix(language_folder)
     feed = replace(feed, folder=root + language_folder)
@@ -125,17 +125,18 @@ def _json_feed(feed: Feed, locale: Locale) -> bytes:
 
 
 def _subjects(site: Site) -> Iterator[tuple[int, Subject]]:
-    """What entries can be about, each with its time (ms). Imported history is no news."""
+    """Yields each candidate for a feed entry with its time (ms). Imported history is left out."""
     yield from ((change.at, change) for change in newest_changes(site, NEWEST) if not change.imported)
     for incident in site.incidents:
         yield from ((update.at, PostedUpdate(incident, update)) for update in incident.updates)
-    if site.feed_revisions_since is not None:  # else their ids are unknown, and wrong ones would be news
+    # Without `feed_revisions_since` the ids are unknown, and readers would show wrong ids as new.
+    if site.feed_revisions_since is not None:
         yield from ((_revision(window, site)[1], window) for window in site.maintenance)
 
 
 def _revision(work: MaintenanceWindow, site: Site) -> tuple[str, int]:
-    """The id and date of a maintenance's entry. Both are new after each change, because some readers
-    recognise news by the id and others by the date."""
+    """Returns the id and time (ms) of a maintenance's feed entry. Both change whenever the maintenance does,
+    because some feed readers detect new entries by the id and others by the date."""
     if work.changed_at <= (site.feed_revisions_since or 0):
         return _urn(f"maintenance/{work.id}"), work.announced_at
     return _urn(f"maintenance/{work.id}/{work.phase}/{work.changed_at:d}"), work.changed_at
@@ -146,7 +147,7 @@ def _urn(name: str) -> str:
 
 
 def feed_entry(subject: Subject, site: Site, locale: Locale) -> FeedEntry:
-    """What feeds and chat messages say about a subject."""
+    """Builds the entry that feeds and chat messages show for a change, incident update or maintenance."""
     match subject:
         case ConditionChange():
             return _change_entry(subject, site, locale)

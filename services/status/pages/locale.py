@@ -1,5 +1,5 @@
-"""What a language of the status page says beyond `shared.locales.locale`: names, states and causes, and times
-that readers may see in UTC. The translations are in `translations/*.toml`."""
+"""Extends `shared.locales.locale` with the status page's wording of names, states and causes, and with times
+that visitors can switch to UTC. The translations are in `translations/*.toml`."""
 
 from __future__ import annotations
 
@@ -33,32 +33,32 @@ def _time_element(ms: int, local: str, utc: str, id: str = "") -> Markup:
 
 
 class Locale(locale.Locale):
-    """A language of the status page."""
+    """The status page's texts and formats in one language."""
 
     def __init__(self, language: Language) -> None:
         super().__init__(language, read_translations(language))
 
     @property
     def formats(self) -> str:
-        """A key for caches. It changes when the vendor's country changes how numbers or dates are written."""
+        """A cache key that changes when the vendor's country changes the format of numbers or dates."""
         return f"{self.tag} {self.instant(0, 'UTC')}"
 
     def state(self, name: str) -> str:
-        """A state with a line to itself: "Down". Only the list of changes tells a gap in monitoring from
-        missing reports; to a customer both are "No data"."""
+        """Returns the capitalised label of a state, such as "Down". A gap in monitoring and missing reports
+        both read "No data", because only the list of changes distinguishes them for customers."""
         text = self.text("state_silent" if name == "unmeasured" else f"state_{name}")
         return text[0].upper() + text[1:]
 
     def pick(self, texts: Texts) -> str:
-        """The text in this language, or any other; "" where there is none."""
+        """Returns the text in this language, or else in any other. Returns "" if there is no text."""
         return texts.get(self.language) or next((text for text in texts.values() if text), "")
 
     def label(self, texts: Texts, fallback: str = "") -> str:
-        """A name in one harmless line, `fallback` where it is empty."""
+        """Returns the name in this language as one sanitised line, or `fallback` if the name is empty."""
         return one_line(self.pick(texts)) or fallback
 
     def maintenance_note(self, work: MaintenanceWindow) -> str:
-        """Whether downtime in `work` counts; "" where no uptime is promised."""
+        """Returns a note on whether downtime in the maintenance counts, or "" if no uptime is promised."""
         if work.exclusion == "no promise":
             return ""
         if not work.excluded:
@@ -74,7 +74,7 @@ class Locale(locale.Locale):
         return self.time(ms - ms % MINUTE, zone_name)
 
     def period(self, start: int, end: int, zone_name: str) -> Markup:
-        """Like `minute`, for "28 Nov 2026, 14:05 – 14:12". The end has a date only if that is another one."""
+        """Formats a time range like `minute`: "28 Nov 2026, 14:05 – 14:12". A repeated date is omitted."""
 
         def write(zone: str) -> str:
             first, last = (self.instant(ms - ms % MINUTE, zone) for ms in (start, end))
@@ -84,7 +84,7 @@ class Locale(locale.Locale):
         return _time_element(start, write(zone_name), write("UTC"))
 
     def length(self, ms: int) -> str:
-        """A duration in words, to the nearest minute: "2 hours 5 minutes". A shorter one has seconds."""
+        """Words a duration to the nearest minute ("2 hours 5 minutes"), or in seconds if under a minute."""
         hours, minutes = divmod((ms + MINUTE // 2) // MINUTE, 60)
         units = {"day": hours // 24, "hour": hours % 24, "minute": minutes}
         if ms < MINUTE:

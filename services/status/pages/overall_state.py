@@ -1,4 +1,4 @@
-"""The state of several components together, in a word and in a sentence: never better than what is known."""
+"""Summarises the state of several components in a word or a sentence. Unknown states never count as up."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ State = Literal["up", "down", "unmeasured", "silent", "maintenance", "incident",
 
 
 class Counts(Struct, frozen=True):
-    """How many components have which condition."""
+    """The number of components in each state."""
 
     total: int
     down: int
@@ -25,11 +25,11 @@ class Counts(Struct, frozen=True):
     maintenance: int
     critical: int = 0
     incident: int = 0
-    """Those that are shown as having a critical incident, and a lesser one."""
+    """The number of components shown with a non-critical incident. `critical` counts the critical ones."""
 
     @property
     def worst(self) -> State:
-        """The state of these components together."""
+        """The worst state among the counted components, or "nothing" if there are none."""
         if not self.total:
             return "nothing"
         if self.down:
@@ -43,7 +43,7 @@ class Counts(Struct, frozen=True):
         return "maintenance" if self.maintenance else "up"
 
     def describe(self, locale: Locale) -> str:
-        """ "1 down, 2 with no data"; "all up"."""
+        """Returns the counts in words, such as "1 down, 2 with no data" or "all up"."""
         numbers = [(kind, getattr(self, kind)) for kind in ("down", "critical", "incident")]
         numbers.append(("silent", self.unmeasured + self.silent))
         return ", ".join(locale.text(f"n_{kind}", n=n) for kind, n in numbers if n) or locale.text("all_up")
@@ -66,7 +66,7 @@ def count(components: Iterable[Component]) -> Counts:
 
 
 def component_state(component: Component) -> State:
-    """What a component is shown as: maintenance or a lesser incident only where it is known to be up."""
+    """Returns the state to display. Maintenance and non-critical incidents show only on up components."""
     if component.impact == "critical" and component.condition is not Condition.DOWN:
         return "critical"
     if component.condition is Condition.UP and component.impact != "none":
@@ -77,13 +77,14 @@ def component_state(component: Component) -> State:
 
 
 def open_impact(site: Site) -> Impact:
-    """That of the worst open incident, whether it names components or not."""
+    """Returns the impact of the worst open incident, including incidents that name no component."""
     impacts = (one.impact for one in site.incidents if one.resolved_at is None)
     return max(impacts, key=IMPACTS.index, default="none")
 
 
 def overall_state(site: Site) -> State:
-    """The state of the whole page: without reports silence, else the worst component, else open incidents."""
+    """Returns the state of the whole page. It is "silent" if reports have stopped. Otherwise it is the state
+    of the worst component, which an open incident can make worse."""
     counts = count(site.components.values())
     if site.silent and counts.total:
         return "silent"
@@ -94,7 +95,7 @@ def overall_state(site: Site) -> State:
 
 
 def overall_sentence(site: Site, locale: Locale) -> str:
-    """The state of the whole page in a sentence, which names the component if it is about one only."""
+    """Describes the page's state in a sentence. If just one component is down or lacks data, it is named."""
     state, counts = overall_state(site), count(site.components.values())
     if state not in ("down", "unmeasured"):
         return locale.text(f"overall_{state}")

@@ -1,8 +1,7 @@
-"""Which files a `Site` makes, the most urgent first: each with how it is rendered, and with all that it
-shows.
+"""Lists the files of a `Site`, the most urgent first.
 
-What a file shows is a tuple of the site's own objects. Where it equals that of the last time, the file is
-still right.
+Each file has a render function and a tuple of all the values that it shows. If that tuple is the same as at
+the last write, the file is still up to date.
 """
 
 from __future__ import annotations
@@ -39,21 +38,21 @@ from shared.profile.brand_files import brand_files
 from shared.terms.wording.locale import terms_locale
 
 GROUPED_OVER = 40
-"""With more components than this the front page shows groups, so that it stays small on a slow line."""
+"""With more components than this, the front page shows groups, to load quickly on slow connections."""
 BARS_MOST = 100
 """A group with more components than this is shown without bars; each component's own page has them."""
 LATEST = 5
 """How many outages and past incidents the front page shows."""
 _PART_CHANGES, _PART_LINKS = 100, 50
-"""A numbered part of a day has 100 changes, and a page links to the 50 parts before it."""
+"""A busy day's history is split into pages of 100 changes. Each page links to the 50 pages before it."""
 _MAINTENANCE_MOST = 20
 _Dated = TypeVar("_Dated", ConditionChange, TimelineEntry)
 
 
 class PageFile(Struct, frozen=True):
-    """`shows`: equal to last time's, the file has the same content. `language`: of an HTML page that says
-    as of when it is true; None for other files. `urgent`: what people and programs look at first.
-    `component`: the id of the component whose own page this is."""
+    """One file of the status page. `shows` has the values that it displays: while they are equal, so is its
+    content. `language` is set only for HTML pages with an "as of" time. `urgent` marks the files that people
+    and programs look at first. `component` is set on a component's own page, to the component's id."""
 
     path: str
     shows: tuple[object, ...]
@@ -64,8 +63,8 @@ class PageFile(Struct, frozen=True):
 
 
 class SiteFiles:
-    """The files of `site`. `default` is the language of those that have none in their address. `changed` are
-    the components whose condition is new; their pages are urgent."""
+    """Lists the files of `site`. `default` is the language of files whose path names no language. `changed`
+    has the ids of the components whose condition has just changed, which makes their pages urgent."""
 
     def __init__(
         self, site: Site, default: Language, renderer: PageRenderer, changed: Collection[str] = ()
@@ -82,7 +81,7 @@ class SiteFiles:
             site.targets_note,
             *(asset_name("style.css"), site.month_at(site.written_at)),
         )
-        """What every page shows."""
+        """The values that every page shows. If one changes, all pages are rendered again."""
 
     def all(self) -> Iterator[PageFile]:
         """Every file of the site."""
@@ -111,7 +110,8 @@ class SiteFiles:
             if incident := entry.incident:
                 folder, shows = f"incidents/{incident.id}/", (entry, self._names)
                 changed_at = max(incident.updates[0].at, last_edit(incident))
-                is_new = site.written_at - changed_at < MINUTE  # its emails link to the page
+                # the emails about the incident link to its page
+                is_new = site.written_at - changed_at < MINUTE
                 yield from self._pages(folder, "incident.html", shows, is_new, incident=incident, entry=entry)
         yield from self._pages("subscribe/", "subscribe.html", (self._names, site.groups), urgent=False)
         missing = (locale.text("missing_title"), [locale.text("missing_text")])
@@ -133,13 +133,12 @@ class SiteFiles:
     def _pages(
         self, folder: str, template: str, shows: tuple[object, ...], urgent: bool = True, **values: object
     ) -> Iterator[PageFile]:
-        """The page of a folder in each language. `values` are what the template shows beside what all pages
-        do."""
+        """Yields the folder's index.html in each language. `values` are extra template variables."""
         for language in LANGUAGES:
             yield self._page(f"{language}/{folder}index.html", language, template, shows, urgent, **values)
 
     def _front_pages(self) -> Iterator[PageFile]:
-        """The front page in each language, and at the address without one."""
+        """Yields the front page in each language, and in the default language at the root of the site."""
         site, every = self._site, list(self._site.components.values())
         not_up = [one for one in every if (one.condition != "up" or one.impact != "none") and not site.silent]
         others = (one for one in self._entries if not one.has_open_incident)
@@ -231,14 +230,14 @@ class SiteFiles:
                     parts += [(path, oldest.at) for oldest in own_changes[-1:]]
 
     def _key_files(self) -> Iterator[PageFile]:
-        """The signing keys in one file, and each in a file of its own: openssl reads only the first."""
+        """Yields a file with all signing keys and one file per key, as openssl reads only the first key."""
         if keys := self._site.keys:
             yield PageFile("keys.pem", keys, "".join(one.pem for one in keys).encode)
             yield from (PageFile(f"keys/{one.key}.pem", (), one.pem.encode) for one in keys)
             yield from self._pages("keys/", "keys.html", keys, has_times=False, local_date=local_date)
 
     def _sla_pages(self) -> Iterator[PageFile]:
-        """For the base and each public plan, the version in force, and every version under its first day."""
+        """Yields the SLA pages of the base terms and each public plan: the current and all dated versions."""
         site = self._site
         today = local_date(site.written_at, site.zone)
         offered = [one for one in site.sla if one.version_on(today).state_on(today) != "past"]
@@ -260,8 +259,8 @@ def _current_maintenance(site: Site) -> list[MaintenanceWindow]:
 
 
 def _by_day(changes: Sequence[_Dated], zone: str) -> list[tuple[date, Sequence[_Dated]]]:
-    """Changes or entries, the newest first, by local date. Of each day it looks at one: a month may have a
-    hundred thousand."""
+    """Groups changes or timeline entries, given the newest first, by local date. It uses binary search,
+    because a month may have a hundred thousand of them."""
     found = []
     start = 0
     while start < len(changes):
@@ -287,7 +286,7 @@ def _split_day(
 
 
 def _months(site: Site) -> tuple[date, ...]:
-    """The months that have a page, the newest first: from the first one with anything in it to this one."""
+    """Returns the months that have a history page, from the latest back to the first with any content."""
     months = [
         site.month_at(site.written_at),
         *site.changes,

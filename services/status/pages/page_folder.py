@@ -1,5 +1,5 @@
-"""Writes a `Site` into a folder of files that any web server can serve: only files whose content is new, and
-each whole or not at all."""
+"""Writes a `Site` into a folder of files that any web server can serve. Only changed files are written, and
+each is replaced atomically."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ OLD_AFTER_MS = 20_000
 """A page whose "as of" is older than this is written again. Unless many components change, the writer
 comes back before any page is older than a minute."""
 FILES_AT_LEAST, _LATER_AT_LEAST = 25, 8
-"""A write that is outdated still writes 25 of the waiting pages of components and 25 of the other files, so
-that all get their turn. It writes only 8 of the other files if pages of components are left waiting."""
+"""A write that newer data has made outdated still writes 25 waiting component pages and 25 other files, so
+that no file starves. It writes only 8 other files if component pages are left waiting."""
 _FORGOTTEN_PER_S, _BUSY_OVER, _RECENT_MOST = 3, 20, 50
 """The status page is busy while its count of recent changes is over 20. The count stops at 50, and falls by
 three each second once no page of a component is waiting. So the page is calm again within ten seconds."""
 _TURN_S = 1.4
-"""While the page is busy, an outdated write goes on for this many seconds. Then the next write begins, with
-the front page."""
+"""While the status page is busy, a write continues for this many seconds even if newer data has arrived. The
+next write then starts again with the front page."""
 _OVERVIEW_WAITS_MS, _OTHER_WAITS_MS = 15_000, 60_000
 """While the page is busy, a feed or the page of a group or day is written at most every 15 s. Any other page
 that is not urgent and has no new condition to show is written once a minute."""
@@ -40,20 +40,20 @@ _REMOVABLE = (
     *("??/history/*/index.html", "??/history/*/*/index.html", "badge/*.svg"),
     *("??/history/*/*/*/index.html", "??/sla/**/index.html", "brand.??????????.png"),
 )
-"""The pages that may come to an end. What else is in the folder is left alone: it may be somebody else's, or
-a stylesheet that pages in caches still need."""
+"""Patterns of the files that may be deleted when obsolete. Other files in the folder are left alone: they may
+belong to somebody else, or be a stylesheet that cached pages still need."""
 
 
 class _Written(Struct):
-    """What a file showed when it was written, and as of when it was true (ms)."""
+    """The values that a file showed when it was last written, and its "as of" time (ms)."""
 
     shows: tuple[object, ...]
     as_of: int
 
 
 class PageFolder:
-    """Remembers what it has written. One thread at a time may use it. `default` is the language of the first
-    page, of the badges and of the JSON documents."""
+    """Writes the status page's files to a folder, and remembers what it has written. It is not thread-safe.
+    `default` is the language of the root page, the badges and the JSON documents."""
 
     def __init__(self, folder: Path, default: Language = "fr") -> None:
         self._folder, self._default = folder, default
@@ -61,7 +61,7 @@ class PageFolder:
         self._written: dict[str, _Written] = {}
         self._components: dict[str, Component] = {}
         self._waiting: dict[str, int] = {}
-        """The paths of components' own pages that do not show a new condition yet, and since when (ms)."""
+        """The paths of component pages that do not show a new condition yet, and since when (ms)."""
         self._is_cleaned = False
         self._recent_changes, self._counted_at = 0.0, 0
 
@@ -76,10 +76,12 @@ class PageFolder:
         is_outdated: Callable[[], bool] = lambda: False,
         progress: Callable[[list[str]], None] = lambda _: None,
     ) -> list[str]:
-        """Brings the folder up to date with `site`: first the urgent files that show something new, then the
-        own pages of components with a new condition, then the others and the pages whose time is old, each
-        the longest waiting first. Once `is_outdated` says so, the rest is left to the next call. Returns the
-        paths that were written or removed; `progress` gets those so far after each file. Raises OSError."""
+        """Updates the folder to match `site`, and returns the paths that were written or removed.
+
+        Urgent files that have changed come first, then the pages of components with a new condition, then all
+        other changed or old pages, the longest waiting first. Once `is_outdated` returns True, the rest may
+        be left to the next call. `progress` gets the paths written so far after each file. Raises OSError.
+        """
         turn_ends = time.monotonic() + _TURN_S
         changed = {one.id for one in site.components.values() if self._has_new_condition(one)}
         forgotten = 0 if self._waiting else _FORGOTTEN_PER_S * abs(site.written_at - self._counted_at) / 1_000
@@ -116,18 +118,18 @@ class PageFolder:
         return paths + self._remove_others({file.path for file in files})
 
     def withdraw_sla(self, plans: Collection[str] | None) -> None:
-        """Removes the SLA pages of an earlier process if they show a plan whose id is not among `plans`;
-        None: in any case. All go, because each names every public plan. Raises OSError."""
+        """Removes all existing SLA pages if `plans` is None or lacks the id of a plan that they show. All of
+        them must go, because each page names every public plan. Raises OSError."""
         if plans is None or any(path.name not in plans for path in self._folder.glob("??/sla/plans/*")):
-            # The folders that tell of the plan go last, so that an interrupted removal is taken up again.
+            # The plan's folders are removed last, so that the next call resumes an interrupted removal.
             for page in list(self._folder.glob("??/sla/**/index.html")):
                 page.unlink()
             for folder in self._folder.glob("??/sla"):
                 shutil.rmtree(folder)
 
     def shows_retracted_text(self, incidents: Collection[Incident], since: int) -> bool:
-        """Whether the folder has an incident that was edited or withdrawn after it was written. `incidents`
-        are all that are open or were resolved after `since` (ms)."""
+        """Whether the folder shows an incident that staff have since edited or withdrawn. `incidents` must
+        include every incident that is open or was resolved after `since` (ms)."""
         try:
             written = json.decode((self._folder / "api/v2/incidents.json").read_bytes())["incidents"]
         except (OSError, ValueError):
@@ -176,12 +178,12 @@ class PageFolder:
     def _remove_others(self, expected: set[str]) -> list[str]:
         """Removes the pages that are not `expected`, and their directories. Returns their paths."""
         others = self._written.keys() - expected
-        if not self._is_cleaned:  # files of an earlier process
+        if not self._is_cleaned:  # the first time, also look for files that an earlier process left
             found = (path for pattern in _REMOVABLE for path in self._folder.glob(pattern))
             others |= {str(path.relative_to(self._folder)) for path in found} - expected
         for path in sorted(others):
             (self._folder / path).unlink(missing_ok=True)
-            with suppress(OSError):  # it is not empty
+            with suppress(OSError):  # the directory may not be empty
                 (self._folder / path).parent.rmdir()
             self._written.pop(path, None)
         self._is_cleaned = True

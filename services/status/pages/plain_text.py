@@ -1,5 +1,5 @@
-"""Names and texts that people wrote, made harmless before they are shown. Templates escape markup; here goes
-what escaping leaves dangerous."""
+"""Sanitises names and texts that people wrote before they are shown. Templates escape markup, and this module
+handles the characters that remain dangerous after escaping."""
 
 from __future__ import annotations
 
@@ -12,30 +12,30 @@ _FORBIDDEN = re.compile(
 _DIRECTION_MARKS = re.compile("[\u202a-\u202e\u2066-\u2069]")
 
 LINE_LENGTH = 120
-"""Characters of a name in a list; its own page shows all of it."""
+"""The most characters of a name that a list shows. The item's own page shows the full name."""
 
 
 def clean(text: str) -> str:
-    """`text` with U+FFFD for each character that XML 1.0 or HTML forbid."""
+    """Replaces each character that XML 1.0 or HTML forbids with U+FFFD."""
     return _FORBIDDEN.sub("\ufffd", text)
 
 
 def displayable(text: str) -> str:
-    """Clean text without the marks that turn the direction of what stands after them."""
+    """Cleans the text like `clean`, and removes the Unicode marks that change the direction of text."""
     return _DIRECTION_MARKS.sub("", clean(text))
 
 
 def one_line(text: str, most: int = LINE_LENGTH) -> str:
-    """A name in one line of at most `most` characters."""
+    """Sanitises the text, and returns it as one line of at most `most` characters."""
     return clip(" ".join(displayable(text).split()), most)
 
 
 def clip(text: str, most: int) -> str:
-    """`text`, or its beginning and an ellipsis where it is longer than `most` characters."""
+    """Shortens `text` to `most` characters, ending it with an ellipsis if anything was cut."""
     return text if len(text) <= most else text[: most - 1].rstrip() + "…"
 
 
 def paragraphs(text: str) -> list[str]:
-    """The paragraphs of plain text, between blank lines; lines within a paragraph stay."""
+    """Sanitises plain text and splits it at blank lines. Line breaks within a paragraph are kept."""
     parts = re.split(r"\n[ \t]*\n", displayable(text).replace("\r\n", "\n").replace("\r", "\n"))
     return [part.strip("\n") for part in parts if part.strip()]

@@ -1,4 +1,4 @@
-"""Fills the templates. The bytes depend on the `Site` and the language only."""
+"""Renders the status page's templates. The output depends only on the `Site` and the language."""
 
 from __future__ import annotations
 
@@ -33,8 +33,8 @@ _AS_OF = re.compile(rb'<time id="as-of" .*?</time>')
 
 
 class PageRenderer:
-    """Remembers the lines of components and the entries of changes that it rendered, for as long as they show
-    the same: a change of one of 500 components then costs little."""
+    """Renders HTML pages. It caches the HTML of each component row and history entry until its content
+    changes, so that rendering stays cheap when one of 500 components changes."""
 
     def __init__(self) -> None:
         self._fragments: dict[tuple[object, ...], tuple[object, Markup]] = {}
@@ -42,7 +42,7 @@ class PageRenderer:
         self._common: tuple[Site | None, dict[tuple[str, ...], dict[str, Any]]] = (None, {})
 
     def shown_values(self, component: Component) -> tuple[object, ...]:
-        """All that pages show of a component; the same object as before where it is equal."""
+        """Returns the component's displayed values. While they are unchanged, the same tuple is reused."""
         known = self._shown.get(component.id)
         if known is None or known[0] is not component:
             values = uptime_bars.shown_values(component)
@@ -53,8 +53,8 @@ class PageRenderer:
     def page(
         self, site: Site, language: Language, template: str, path: str | None, **content: object
     ) -> bytes:
-        """The page at `path` ("en/components/web/index.html"); None: it may be served at any address, and
-        search engines are to leave it out. `content` is what the template shows beside what all pages do."""
+        """Renders the page at `path`, such as "en/components/web/index.html". If `path` is None, the page can
+        be served at any URL and is hidden from search engines. `content` has extra template variables."""
         root, way, rest = _links(site, language, path)
         formats = LOCALES[language].formats
         known = self._common = self._common if self._common[0] is site else (site, {})
@@ -74,7 +74,7 @@ class PageRenderer:
             return self._fragment(key, depends, lambda: parts.change_entry(change))
 
         def day_rows(days: Sequence[Day], has_gaps: bool, caller: Callable[[Day], Markup]) -> Markup:
-            """The rows of a table of days, the newest first. Most rows are the same for all components."""
+            """Renders a row per day, the newest first. Rows are cached, as components share most of them."""
             shown = (day for day in reversed(days) if day.figure.window_ms > 0)
             rows = (self._fragment((day, language, has_gaps), formats, partial(caller, day)) for day in shown)
             return Markup("".join(rows))  # noqa: S704 - each row is markup
@@ -91,8 +91,7 @@ class PageRenderer:
         button: str = "",
         action: str = "",
     ) -> bytes:
-        """A page for one reader: an answer to a form, and a button that posts to `action` where there is
-        something to confirm."""
+        """Renders the response page of a form. With `button`, it has a button that posts to `action`."""
         content = {"heading": title, "texts": texts, "button": button, "action": action}
         return self.page(site, language, "message.html", None, has_times=False, **content)
 
@@ -111,7 +110,7 @@ def _common_context(site: Site, language: Language, root: str, way: str) -> dict
     product = locale.label(site.product, one_line(site.vendor))
 
     def shared(*key: str, caller: Callable[[], Markup]) -> Markup:
-        """Renders the body of a `call` block only for the first page that has this `key`."""
+        """Renders the body of a template's `call` block once per `key`, and reuses it on later pages."""
         return rendered.get(key) or rendered.setdefault(key, caller())
 
     context = {
@@ -136,8 +135,8 @@ def _common_context(site: Site, language: Language, root: str, way: str) -> dict
 
 
 def _links(site: Site, language: Language, path: str | None) -> tuple[str, str, str | None]:
-    """How links on the page at `path` begin that lead to the folder with all pages, and to the language's
-    folder; and the page's own path in that folder, None where it may be served at any address."""
+    """Returns the link prefix from the page at `path` to the site's root, the prefix to the language's
+    folder, and the page's own path within that folder. The last is None if `path` is None."""
     if path is None:
         root = urlsplit(site.url).path.rstrip("/") + "/"
         return root, f"{root}{language}/", None
@@ -149,7 +148,7 @@ def _links(site: Site, language: Language, path: str | None) -> tuple[str, str, 
 
 
 def _silence(site: Site, locale: Locale) -> Markup | str:
-    """What a page says when no report has arrived for too long."""
+    """Returns the notice that no monitoring report has arrived for too long, or "" if none is needed."""
     if not site.silent or not site.components:
         return ""
     if site.last_report_at is None:
@@ -158,7 +157,7 @@ def _silence(site: Site, locale: Locale) -> Markup | str:
 
 
 def renew_as_of(page: bytes, site: Site, language: Language) -> bytes:
-    """A rendered page that says that it is true as of now."""
+    """Replaces the "as of" time in a rendered page with `site.as_of`."""
     time = LOCALES[language].time(site.as_of, site.zone, "as-of")
     return _AS_OF.sub(lambda _: time.encode(), page, count=1)
 
@@ -171,24 +170,24 @@ def asset(name: str) -> bytes:
 
 @cache
 def asset_name(name: str) -> str:
-    """An asset's name among the pages: another one for other content, so that caches may keep it for ever."""
+    """Returns the asset's file name with a hash of its content, so that caches can keep it for ever."""
     stem, _, suffix = name.partition(".")
     return f"{stem}.{hashlib.sha256(asset(name)).hexdigest()[:10]}.{suffix}"
 
 
 def fill_template(template: str, **context: object) -> bytes:
-    """Any of `templates/`, with these values."""
+    """Renders a template from `templates/` with the given variables."""
     return _environment().get_template(template).render(context).encode()
 
 
 @pass_context
 def _render_post_mortem(page: Context, text: str) -> Markup:
-    """A preview has no address. It bypasses the cache, which would fill with drafts while somebody types."""
+    """Renders a post-mortem's Markdown. Previews bypass the cache, which would fill up with drafts."""
     return render_markdown.__wrapped__(text) if page["rest"] is None else render_markdown(text)
 
 
 def _rfc822(ms: int) -> str:
-    """An instant as RSS has it."""
+    """Formats an instant as an RFC 822 date, as RSS requires."""
     return format_datetime(datetime.fromtimestamp(ms // 1_000, tz=UTC))
 
 

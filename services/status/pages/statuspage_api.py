@@ -1,10 +1,9 @@
-"""JSON for programs: the documents of Statuspage's public API v2, which existing clients read, and
-`api/uptime.json` with the figures that those have no field for.
+"""JSON for programs: the documents of Atlassian Statuspage's public API v2, which existing clients read, and
+`api/uptime.json` with the figures for which that API has no field.
 
-Some clients refuse fields that they do not know, and null where real pages never have it: so each object has
-exactly the fields of real pages. Statuspage has no word for "nobody can tell": such a component is
-`degraded_performance`. So is one with a minor incident; a major one is a `partial_outage`, and a critical one
-a `major_outage`.
+Some clients reject unknown fields and unexpected nulls, so each object has exactly the fields that Statuspage
+sends. Statuspage has no status for "unknown", so a component without data is `degraded_performance`. A minor
+incident also gives `degraded_performance`, a major one `partial_outage`, and a critical one `major_outage`.
 """
 
 from __future__ import annotations
@@ -50,11 +49,11 @@ _PHASES = {
 }
 _OVER = (Phase.DONE, Phase.CANCELLED)
 _NO_URL = "http://localhost"
-"""Stands for the page's address where that is not configured: clients refuse an empty one."""
+"""A placeholder for the page's URL if none is configured, because clients reject an empty URL."""
 
 
 def statuspage_documents(site: Site, locale: Locale) -> Iterator[tuple[str, bytes]]:
-    """Each document's path below api/v2, and its bytes."""
+    """Yields each Statuspage API document as its path below api/v2 and its JSON."""
     url = site.url or _NO_URL
     page = {
         "id": "garant",
@@ -90,7 +89,7 @@ def statuspage_documents(site: Site, locale: Locale) -> Iterator[tuple[str, byte
 
 
 def uptime_document(site: Site, locale: Locale) -> bytes:
-    """Each component's condition and its figures of this month so far."""
+    """Returns `api/uptime.json`: each component's condition and its figures for this month so far."""
     components = []
     for one in site.components.values():
         month = one.months[0] if one.months else None
@@ -138,7 +137,7 @@ def _overall_status(site: Site) -> dict[str, str]:
 
 
 def _components(site: Site, locale: Locale) -> Iterator[dict[str, Any]]:
-    """The components in the order of the page, each group with a name before its own."""
+    """Yields the API's component objects in page order. Each named group comes before its components."""
     position = 0
     for group in site.groups:
         members = site.members(group)
@@ -157,8 +156,8 @@ def _status(component: Component) -> str:
 
 
 def _times(component: Component, site: Site) -> tuple[int, int]:
-    """Since when a component is watched, and when it changed last. Real pages always have both: one of which
-    nothing is known yet is as new as the page."""
+    """Returns when monitoring of the component began and when it last changed (ms). Statuspage always sends
+    both, so a component without any data gets the page's "as of" time."""
     created_at = site.as_of if component.known_since is None else component.known_since
     return created_at, max(created_at, component.since or 0)
 
@@ -215,7 +214,7 @@ def _incident(
     updates = list(incident.reports)
     if written := incident.post_mortem:
         # Statuspage gives this update and its incident the status "postmortem". Programs that know only our
-        # four statuses would refuse that, or take the incident for open.
+        # four statuses would reject that, or treat the incident as open.
         status = next((update for update in updates if update.at <= written.at), updates[-1]).status
         post_mortem = Update(f"{incident.id}-postmortem", written.at, status, written.text, written.edited_at)
         updates = sorted([post_mortem, *updates], key=lambda update: -update.at)
@@ -243,7 +242,7 @@ def _incident(
 def _update(
     id: str, incident: str, status: str, body: str, at: int, edited_at: int | None = None
 ) -> dict[str, Any]:
-    """An update of an incident or of maintenance, at `at` (ms)."""
+    """Builds the API's object for an incident or maintenance update that was posted at `at` (ms)."""
     time = format_instant(at)
     return {
         "id": id,

@@ -9,8 +9,8 @@ from shared.web.markdown import WEB_ADDRESS
 
 
 def linked_paragraphs(text: str, most: int | None = None) -> list[Markup]:
-    """The paragraphs of `text`, shortened to `most` characters. An address that does not fit is left out,
-    because its beginning would link to another page."""
+    """Returns `text` as HTML paragraphs in which URLs are links, shortened to `most` characters. A URL that
+    does not fit is dropped, because a truncated URL would link to another page."""
     if most is not None and len(text) > most:
         cut = next((one for one in WEB_ADDRESS.finditer(text) if one.start() < most <= one.end()), None)
         text = text[: cut.start()] + "…" if cut else clip(text, most)

@@ -1,4 +1,4 @@
-"""What happened, as customers read it: one entry for each outage, together with the incident about it.
+"""The timeline that customers read: one entry for each outage, together with the incident about it.
 
 Components that fail together share an entry, and so do all outages that one incident is about. An incident
 without an outage is an entry by itself.
@@ -29,8 +29,9 @@ _WORST_FIRST: tuple[_State, ...] = ("down", "silent", "up")
 
 
 class TimelineEntry(Struct, frozen=True):
-    """It lasts from `at` until `until` (NEVER: it has no end yet). `outages`: the oldest first. `state` is
-    "down" while one of them lasts, and "silent" where monitoring stopped before it showed a recovery."""
+    """Related outages, an incident, or both, lasting from `at` to `until` (NEVER if ongoing). `outages` are
+    the oldest first. `state` is "down" while an outage lasts, "silent" if monitoring stopped before it showed
+    a recovery, and otherwise "up"."""
 
     at: int
     until: int
@@ -69,7 +70,7 @@ def last_edit(incident: Incident) -> int:
 
 
 def describe_outages(entry: TimelineEntry, site: Site, locale: Locale) -> str:
-    """ "Shop was down for 7 minutes", "Shop and API are down"."""
+    """Summarises the entry's outages, such as "Shop was down for 7 minutes" or "Shop and API are down"."""
     lengths = Counter[str]()
     for outage in entry.outages:
         if entry.state != "down" or outage.ends_at is None:
@@ -92,8 +93,8 @@ def describe_outages(entry: TimelineEntry, site: Site, locale: Locale) -> str:
 
 
 def _group_outages(outages: list[ComponentOutage]) -> list[list[ComponentOutage]]:
-    """Groups `outages`, the oldest first, that began together. An outage is compared only with a group's
-    first one, or else a series of them would become one entry for a whole day."""
+    """Groups the outages that began together. `outages` must be sorted, the oldest first. Each is compared
+    only with its group's first outage, or else a chain of outages could make one entry for a whole day."""
     groups: list[list[ComponentOutage]] = []
     joins_until = -NEVER
     for outage in outages:
@@ -105,8 +106,8 @@ def _group_outages(outages: list[ComponentOutage]) -> list[list[ComponentOutage]
 
 
 def _match_incidents(outages: list[ComponentOutage], incidents: Sequence[Incident]) -> dict[int, Incident]:
-    """The incident of each outage that has one, by the outage's index. Of several it is one that names the
-    component, and then the one that was opened nearest to the outage's start."""
+    """Maps the index of each outage to its incident, if any. If several incidents match, those that name the
+    component are preferred, and then the incident that was opened closest to the outage's start."""
     latest_ends = list(accumulate((one.ends_at or NEVER for one in outages), max))
     matches = [
         ((not incident.all_components, abs(incident.opened_at - outages[index].starts_at)), index, incident)

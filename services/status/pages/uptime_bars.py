@@ -1,8 +1,8 @@
-"""A component's last 90 days as bars, each with its exact figure in words.
+"""Draws a component's last 90 days as bars, each with its exact uptime in words.
 
-A bar's shape says what its colour says: up is solid; down is a wide head at the top; a gap in monitoring is
-hollow; agreed maintenance is a thin line; a day before the first report is faint; a dot below marks a
-correction.
+A bar's shape repeats the meaning of its colour: uptime is solid, downtime is a wide head at the top, a gap in
+monitoring is hollow, and agreed maintenance is a thin line. A day before the first report is faint, and a dot
+below a bar marks a correction.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from services.status.pages.locale import Locale
 from services.status.site.model import DAYS, Component, Day, Figure
 
 _STEP, _HEIGHT = 5, 32
-"""Of a bar, in units of the drawing: its width with the gap, and its height."""
+"""A bar's width, including the gap to the next bar, and its height, in SVG units."""
 _LEAST_HEIGHTS = {"down": 10, "unmeasured": 9, "excluded": 9}
 
 
 def day_bars(component: Component, locale: Locale) -> Markup:
-    """The bars as SVG, the oldest first, each with its figure as title."""
+    """Returns an SVG bar for each of the component's days, the oldest first, with its uptime as tooltip."""
     first, formats = DAYS - len(component.days[-DAYS:]), locale.formats
     bars = [
         _usual_bar(locale, formats, day.day, index, day.over) if _is_usual(day) else _bar(day, index, locale)
@@ -32,12 +32,12 @@ def day_bars(component: Component, locale: Locale) -> Markup:
 
 
 def missing_days(component: Component) -> str:
-    """An SVG path with a bar for each day before the component's first."""
+    """Returns an SVG path with a placeholder bar for each day before the component's history begins."""
     return "".join(_whole_bar(index * _STEP + 1) for index in range(DAYS - len(component.days)))
 
 
 def summary(component: Component, locale: Locale) -> str:
-    """The bars in a sentence: "Last 90 days: 2 with downtime, 0 with missing data."."""
+    """Summarises the bars in a sentence, such as "Last 90 days: 2 with downtime, 0 with missing data"."""
     figures = [day.figure for day in component.days[-DAYS:] if day.figure.window_ms > 0]
     return locale.text(
         "bars_label",
@@ -48,9 +48,9 @@ def summary(component: Component, locale: Locale) -> str:
 
 
 def shown_values(component: Component) -> tuple[object, ...]:
-    """All that pages show of a component, equal where they show the same. The clock changes the figures of
-    today and of this month each minute, but hardly ever what is shown of them; and only then pages are made
-    again. The time of the last report, new each hour, is not shown."""
+    """Returns the values that pages show of a component, to detect when its pages must be rendered again.
+    Today's and this month's figures change every minute, so they are reduced to what is displayed, which
+    rarely changes. The time of the last report, which changes hourly, is not shown and so is left out."""
     days, months = component.days, component.months
     current: list[tuple[object, ...]] = [
         (one.day, one.over, one.corrected, _shown_figure(one.figure)) for one in days[-1:]
@@ -72,7 +72,7 @@ def _shown_figure(figure: Figure) -> tuple[object, ...]:
 
 
 def _is_usual(day: Day) -> bool:
-    """Whether it is a day like nearly all: watched, measured and up throughout."""
+    """Whether the day was measured and up throughout, with no excluded time or correction."""
     figure = day.figure
     unusual = figure.down_ms or figure.unmeasured_ms or figure.excluded_ms or day.corrected
     return figure.window_ms > 0 and not unusual
@@ -80,7 +80,7 @@ def _is_usual(day: Day) -> bool:
 
 @lru_cache(maxsize=4_096)
 def _usual_bar(locale: Locale, _formats: str, day: date, index: int, over: bool) -> str:
-    """The formats are in the cache's key because they change with the vendor's country."""
+    """Renders the bar of a fully up day. `_formats` is only a cache key for the country's formats."""
     return _bar(Day(day, Figure(window_ms=1), over), index, locale)
 
 
@@ -91,7 +91,7 @@ def _bar(day: Day, index: int, locale: Locale) -> str:
 
 
 def _describe_day(day: Day, locale: Locale) -> str:
-    """ "28 Nov 2026: 99.652 % up, down for 5 minutes, no data for 2 hours, so far"."""
+    """A bar's tooltip: "28 Nov 2026: 99.652 % up, down for 5 minutes, no data for 2 hours, so far"."""
     figure = day.figure
     uptime, coverage = figure.uptime_percent, figure.coverage_percent
     parts = []
@@ -115,8 +115,8 @@ def _describe_day(day: Day, locale: Locale) -> str:
 
 
 def _shapes(day: Day, x: int) -> list[tuple[str, str]]:
-    """The parts of a bar from top to bottom: how high each is says how much of the day it was, but none is
-    too low to be seen."""
+    """Returns the CSS class and SVG path of each part of a day's bar, from top to bottom. A part's height
+    shows its share of the day, with a minimum that keeps it visible."""
     figure = day.figure
     parts = {"down": figure.down_ms, "unmeasured": figure.gap_ms, "excluded": figure.excluded_ms}
     is_partly_up = figure.window_ms > figure.down_ms + figure.unmeasured_ms + figure.excluded_ms

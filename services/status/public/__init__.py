@@ -1,2 +1,2 @@
-"""The process that faces the public. It has no secret, and imports nothing of the staff's side, Kafka or
-the database (ADR 29)."""
+"""The process that serves the status page to the public. It holds no secrets, and imports no code for staff,
+Kafka or the database (ADR 29)."""

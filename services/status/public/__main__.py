@@ -16,7 +16,7 @@ from shared.runtime import logs
 
 
 def main(descriptor: str, folder: str, origin: str, public_url: str) -> None:
-    """Serves on the inherited socket until standard input ends, as it does even when the parent is killed."""
+    """Serves on the inherited socket until stdin closes, which happens even if the parent is killed."""
     logs.configure()
     logs.identify("garant-status-public", socket.gethostname(), version("garant"))
     app = build_app(Path(folder), Origin(origin), secure=public_url.startswith("https://"))

@@ -1,4 +1,4 @@
-"""The public process: it serves a folder of pages, and passes the subscription forms on to the origin."""
+"""The public process. It serves the pages, and forwards subscription forms to the status service."""
 
 from __future__ import annotations
 
@@ -24,17 +24,17 @@ from shared.web.limits import limit_bodies
 log = structlog.get_logger()
 
 _FORM_BYTES = 300_000
-"""Enough for a form with 3,000 components chosen, the most that the origin reads."""
+"""The size limit of a form. It fits 3,000 chosen components, the most that the status service reads."""
 
 
 def build_app(folder: Path, origin: Origin, *, secure: bool) -> ASGIApp:
-    """What visitors reach. `secure`: the public address is https:// only."""
+    """Builds the application that visitors reach. `secure` means that the public URL is HTTPS only."""
     pages = serve_pages(PageCache(folder, secure=secure), relay_forms(origin), FORM_PREFIXES)
     return limit_bodies(pages, max_bytes={"(?s).*": _FORM_BYTES})
 
 
 async def serve(listener: socket.socket, app: ASGIApp, *beside: Coroutine[object, object, object]) -> None:
-    """Serves `app` until SIGTERM or SIGINT, or until a task `beside` it ends. Raises what that raised."""
+    """Serves `app` until SIGTERM or SIGINT, or until one of the `beside` tasks ends. Re-raises its error."""
     stop = asyncio.Event()
     on_stop_signal(lambda _: stop.set())
     log.info("status.public.started", port=listener.getsockname()[1])
@@ -48,7 +48,7 @@ async def serve(listener: socket.socket, app: ASGIApp, *beside: Coroutine[object
 
 
 async def in_background(work: Callable[[], object]) -> None:
-    """Like `asyncio.to_thread`, but the process does not wait for `work` when it ends."""
+    """Runs `work` like `asyncio.to_thread`, but in a daemon thread, so that the process can exit."""
     done: Future[object] = Future()
     done.set_running_or_notify_cancel()
 

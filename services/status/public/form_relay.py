@@ -1,5 +1,5 @@
-"""Passes the subscription forms on to the origin. Of a request only the path, the form's fields and the
-visitor's address go along: no query, no cookie, no other header."""
+"""Forwards the subscription forms to the status service (the origin). Only the path, the form's fields and
+the visitor's IP address are passed on. Queries, cookies and other headers are dropped."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _ANSWER_HEADERS = ("Content-Type", "Content-Language", "X-Robots-Tag")
 
 
 def relay_forms(origin: Origin) -> ASGIApp:
-    """The application for `FORMS`. Anything else gets an empty 404, which the server replaces."""
+    """Builds the app that forwards `FORMS`. Other requests get an empty 404, which the server replaces."""
     failed = {
         language: "\n\n".join(
             read_translations("services.status.pages", "translations", language)["answer_failed"]
@@ -33,7 +33,7 @@ def relay_forms(origin: Origin) -> ASGIApp:
     }
 
     async def relay(language: Language, request: Request) -> Response:
-        # An unsubscribe link works whatever its body says (RFC 8058), so only the form's own is read.
+        # An unsubscribe link works with any body (RFC 8058), so only the subscribe form's body is read.
         body = None if "token" in request.path_params else await request.body()
         try:
             return await run_in_threadpool(_ask, origin, request, body)

@@ -1,5 +1,5 @@
-"""Health checks and metrics of the public process, on a port of their own. Those of `shared` would
-bring in the clients of Kafka and the database."""
+"""Health checks and metrics of the public process, on a port of their own. It does not use the health checks
+in `shared`, because they import the Kafka and database clients."""
 
 from __future__ import annotations
 
@@ -35,8 +35,8 @@ COPIED_AT = Gauge(
 
 
 def health_routes(copy: PageCopy) -> ASGIApp:
-    """GET /live, /ready and /metrics. Ready is having a copy, however old: customers look when something
-    is away."""
+    """Serves GET /live, /ready and /metrics. The process is ready once it has a copy of the pages, however
+    old, because customers visit the status page precisely when other services are down."""
     COPIED_AT.set_function(copy.copied_at)
 
     async def live(_request: Request) -> Response:

@@ -1,4 +1,4 @@
-"""Sends requests to the origin."""
+"""The HTTP client with which the public process calls its origin, the status service."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ _READ_S = 3 * HEARTBEAT_S
 
 
 class OriginInvalid(OperatorError):
-    """The origin's address cannot be used."""
+    """The origin (the status service's URL for the public process) is not of the form http://HOST:PORT."""
 
 
 class Origin:
-    """The status service's port for the public process, at `url`. Raises OriginInvalid."""
+    """A client for the status service's origin port at `url`. Raises OriginInvalid if `url` is malformed."""
 
     def __init__(self, url: str) -> None:
         invalid = OriginInvalid(
@@ -40,7 +40,8 @@ class Origin:
     def request(
         self, method: str, path: str, body: bytes | None = None, headers: Mapping[str, str] | None = None
     ) -> Iterator[HTTPResponse]:
-        """The response, whatever its status. Blocks. Raises OSError, also while the body is read."""
+        """Sends a blocking request, and yields the response whatever its status. Raises OSError, also while
+        the body is being read."""
         try:
             with closing(self._kind(*self._address, timeout=_CONNECT_S)) as connection:
                 connection.connect()

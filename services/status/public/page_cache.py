@@ -1,7 +1,7 @@
-"""The files of a folder as they are sent over HTTP: read once, compressed once, kept in memory.
+"""An in-memory cache of a folder's files for serving over HTTP. Each file is read and compressed once.
 
-Each request looks at the file (`stat`), so that a file written anew is served from the next request on, by
-every process that serves the folder.
+Each request checks the file with `stat`, so every process that serves the folder picks up a rewritten file at
+its next request.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from starlette.types import Message
 Headers: TypeAlias = list[tuple[bytes, bytes]]
 
 BYTES_MOST = 96 * 1024 * 1024
-"""How much one process keeps in memory; beyond that the files read longest ago are read again."""
+"""The cache's size limit per process. Beyond it, the files that were loaded first are evicted."""
 CACHE_CONTROL = b"public, max-age=10, stale-while-revalidate=60, stale-if-error=86400"
 _FOR_EVER = b"public, max-age=31536000, immutable"
 _CONTENT_TYPES = {
@@ -34,9 +34,9 @@ _CONTENT_TYPES = {
     ".rss": b"application/rss+xml; charset=utf-8",
 }
 _FOR_PROGRAMS = (".json", ".atom", ".rss", ".svg")
-"""Also read by programs of other origins."""
+"""The suffixes of the files that scripts on other sites may read (CORS)."""
 SAFE_PATH = re.compile(r"/(?:[A-Za-z0-9_~-][A-Za-z0-9._~-]*/)*(?:[A-Za-z0-9_~-][A-Za-z0-9._~-]*)?")
-"""No part begins with a dot: neither a way out of the folder nor a file half written."""
+"""Matches URL paths in which no part begins with a dot. This excludes `..` and half-written files."""
 _HAS_DIGEST = re.compile(r"\.[0-9a-f]{8,64}\.\w+$")
 _SECURITY: Headers = [
     (
@@ -51,8 +51,7 @@ _ANY_ORIGIN = (b"access-control-allow-origin", b"*")
 
 
 class Encoding(Struct, frozen=True):
-    """A file as it is sent, plain or compressed: its body, and the first message of an answer with it (200),
-    or to who has it already (304)."""
+    """A file's plain or compressed body, with its ETag and the ASGI start messages for a 200 and a 304."""
 
     etag: bytes
     body: bytes
@@ -61,7 +60,7 @@ class Encoding(Struct, frozen=True):
 
 
 class CachedFile(Struct, frozen=True):
-    """`version` is the file's inode, mtime (ns) and size."""
+    """A file in both encodings. `version` is its inode, mtime (ns) and size, to detect changes."""
 
     version: tuple[int, int, int]
     plain: Encoding
@@ -73,7 +72,7 @@ class CachedFile(Struct, frozen=True):
 
 
 class PageCache:
-    """The files under `root`. `secure`: the public address is https:// only."""
+    """Caches the files under `root` for serving. `secure` adds the HSTS header, for an HTTPS-only site."""
 
     def __init__(self, root: Path, *, secure: bool = False, bytes_most: int = BYTES_MOST) -> None:
         self._root = str(root.absolute())
@@ -83,7 +82,7 @@ class PageCache:
         self.security_headers: Headers = [*_SECURITY, *hsts]
 
     def find(self, path: str) -> CachedFile | None:
-        """The file for a URL's `path`; that of a folder is its index.html. None where there is none."""
+        """Returns the file for a URL's `path`, or None if there is none. A folder gives its index.html."""
         file = self._files.get(path)
         if file is None and not SAFE_PATH.fullmatch(path):
             return None
@@ -99,7 +98,7 @@ class PageCache:
         return file
 
     def has_folder(self, path: str) -> bool:
-        """Whether `path`, without its slash, is a folder with a page."""
+        """Whether `path` lacks a trailing slash but names a folder with an index.html."""
         return not path.endswith("/") and self.find(path + "/") is not None
 
     def _read(self, path: Path) -> CachedFile:

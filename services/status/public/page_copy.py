@@ -1,5 +1,5 @@
-"""Keeps a copy of the origin's pages in a folder. It is served on while the origin is away, also after a
-restart."""
+"""Keeps a local copy of the status service's pages. The copy is still served while that service is
+unreachable, even after a restart."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _LINES: msgspec.json.Decoder[File | UpToDate] = msgspec.json.Decoder(File | UpTo
 
 
 class PageCopy:
-    """The copy in `folder`, from which it deletes whatever the origin does not have."""
+    """Mirrors the status service's pages in `folder`, and deletes files that the service lacks."""
 
     def __init__(self, folder: Path) -> None:
         self._folder, self._marker = folder, folder / ".copied"
@@ -36,7 +36,7 @@ class PageCopy:
             return 0.0
 
     def follow(self, origin: Origin) -> None:
-        """Copies for as long as the process runs."""
+        """Keeps the copy up to date from `origin`, reconnecting after errors. It never returns."""
         while True:
             try:
                 with origin.request("GET", FEED_PATH) as feed:
@@ -51,8 +51,8 @@ class PageCopy:
             time.sleep(_RETRY_S)
 
     def apply(self, feed: Iterable[bytes]) -> None:
-        """Applies the lines of a feed from its beginning. Raises OSError, and ValueError for a line that is
-        cut off or names no file of the folder."""
+        """Applies the status service's stream of files to the folder. `feed` must start at the stream's first
+        line. Raises OSError, and ValueError for a truncated line or an invalid path."""
         unconfirmed = set(list_files(self._folder))
         for message in map(_LINES.decode, feed):
             if isinstance(message, File):

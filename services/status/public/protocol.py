@@ -1,5 +1,5 @@
-"""What passes between the public process and its origin, the status service. During an upgrade the two are of
-different releases, so add fields only."""
+"""The protocol between the public process and its origin, the status service. During an upgrade the two run
+different releases, so fields may only be added."""
 
 from __future__ import annotations
 
@@ -14,23 +14,24 @@ FORMS = (
     ("GET", "unsubscribe/{token}"),
     ("POST", "unsubscribe/{token}"),
 )
-"""The only requests of visitors that are passed on, each below `/{language}/`."""
+"""The only visitor requests that are forwarded to the status service. Each path is below `/{language}/`."""
 FORM_PREFIXES = tuple(f"/{language}/{what}/" for language in LANGUAGES for what in ("confirm", "unsubscribe"))
 VISITOR_HEADER = "Garant-Visitor"
-"""The address of whoever sent a form, for the limit on requests from one source."""
+"""The header with the IP address of the visitor who sent a form. It is used for rate limiting."""
 
 FEED_PATH = "/pages"
-"""A stream of JSON lines: every `File`, then `UpToDate`; and so again for what changes."""
+"""The path of the page feed, a stream of JSON lines. It sends every `File` and then `UpToDate`, and
+afterwards each batch of changed files in the same way."""
 HEARTBEAT_S = 10.0
-"""How often `UpToDate` comes while nothing changes."""
+"""The interval between `UpToDate` messages while no file changes."""
 
 
 class File(Struct, frozen=True, tag="file"):
-    """`path` begins with a slash. `content` None: the file was removed."""
+    """A file in the page feed. `path` begins with a slash. `content` is None if the file was removed."""
 
     path: str
     content: bytes | None
 
 
 class UpToDate(Struct, frozen=True, tag="up-to-date"):
-    """The files so far are all that there are."""
+    """A message in the page feed which says that all current files have been sent."""

@@ -15,7 +15,7 @@ _CLOSERS, _OPEN_FILES = ThreadPoolExecutor(4), Semaphore(32)
 
 
 def list_files(folder: Path, among: Iterable[str] | None = None) -> dict[str, tuple[int, int, int]]:
-    """The version of each file that visitors can get, by its path in a URL: of all, or of those `among`."""
+    """Maps the URL path of each served file to its inode, mtime (ns) and size. `among` limits the paths."""
     root, found = str(folder), {}
     every = (f"{parent.removeprefix(root)}/{name}" for parent, _, names in os.walk(root) for name in names)
     for path in filter(SAFE_PATH.fullmatch, every if among is None else among):
@@ -25,7 +25,7 @@ def list_files(folder: Path, among: Iterable[str] | None = None) -> dict[str, tu
 
 
 def write_whole(path: Path, data: bytes) -> None:
-    """Puts a file in place whole: nobody ever reads half a page. Raises OSError."""
+    """Replaces a file atomically, so that nobody reads half a page. Raises OSError."""
     new = path.with_name(f".{path.name}.new")
     try:
         new.write_bytes(data)
@@ -33,8 +33,8 @@ def write_whole(path: Path, data: bytes) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)
         new.write_bytes(data)
     with ExitStack() as afterwards:
-        # Whoever lets go of the old file last frees its blocks, and that can wait for the disk for longer
-        # than it takes to render a page. So the file is kept open, and another thread closes it.
+        # Closing the last reference to the old file frees its blocks, which can block on the disk for longer
+        # than rendering a page takes. So the file is kept open, and another thread closes it.
         with suppress(OSError):
             afterwards.callback(_close_in_background, os.open(path, os.O_RDONLY))
         new.replace(path)

@@ -1,6 +1,6 @@
-"""Serves the pages over HTTP, from the files of the folder.
+"""Serves the status page's files over HTTP.
 
-Whatever does not exist is answered with the same bytes: nobody learns what exists by asking.
+Every unknown path gets the same 404 response, so that the response reveals nothing about what exists.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ _NOT_FOUND = b"<!doctype html><html lang=en><meta charset=utf-8><title>404</titl
 def serve_pages(
     pages: PageCache, forms: ASGIApp | None = None, form_prefixes: tuple[str, ...] = ()
 ) -> ASGIApp:
-    """The public application: GET and HEAD of the folder's files. `forms` answers every POST and all paths
-    that begin with one of `form_prefixes`. The address `/` leads to the reader's language."""
+    """Builds the public application, which serves GET and HEAD from `pages`. `forms` handles every POST and
+    all paths that begin with one of `form_prefixes`. `/` redirects to the visitor's language."""
 
     async def application(scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != "http":
@@ -74,7 +74,7 @@ def _start(status: int, headers: Headers) -> Message:
 
 
 def _has_etag(known: bytes, file: CachedFile) -> bool:
-    """Whether a list of ETags has the file's; compared weakly, as for GET (RFC 9110, 13.1.2)."""
+    """Whether the If-None-Match value `known` matches the file, by weak comparison (RFC 9110, 13.1.2)."""
     if known.strip() == b"*":
         return True
     etags = {one.strip().removeprefix(b"W/") for one in known.split(b",")}
@@ -82,15 +82,15 @@ def _has_etag(known: bytes, file: CachedFile) -> bool:
 
 
 def _wanted_page(pages: PageCache, scope: Scope) -> Language | None:
-    """The reader's language where there are pages in it; None leaves the default page."""
+    """Returns the visitor's preferred language if the site has pages in it, or None for the default page."""
     accepted = b",".join(value for name, value in scope["headers"] if name == b"accept-language")
     language = preferred_language(accepted.decode("latin-1"))
     return language if language and pages.find(f"/{language}/") is not None else None
 
 
 def _relative(scope: Scope, address: str) -> bytes:
-    """One of our addresses, relative to the request's. Behind a proxy the page may have another host and a
-    prefix such as /status/, which only the browser knows."""
+    """Makes one of our URLs relative to the request's URL. Behind a proxy the page may have another host and
+    a prefix such as /status/, which only the browser knows."""
     depth: int = (scope.get("raw_path") or scope["path"].encode()).count(b"/") - 1
     return (("../" * depth or "./") + urlsplit(address).path[1:]).encode()
 
@@ -116,8 +116,8 @@ async def _serve_not_found(pages: PageCache, send: Send, *, is_head: bool) -> No
 
 
 async def _serve_form(pages: PageCache, forms: ASGIApp, scope: Scope, receive: Receive, send: Send) -> None:
-    """What `forms` answers, with our security headers and never to be stored. Its empty 404 becomes the
-    page's."""
+    """Passes the request to `forms`, and adds our security headers and `no-store` to the response. An empty
+    404 is replaced with the site's 404 page."""
     is_unknown = False
 
     async def guarded(message: Message) -> None:

@@ -1,4 +1,4 @@
-"""The settings of `garant run status-public`. None is a secret."""
+"""The settings of `garant run status-public`. They contain no secrets."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from shared.settings import Settings, check_web_address
 
 
 class PublicSettings(Settings):
-    """`host`, `port` and `public_url` mean what they do for `garant run status`."""
+    """The public process's settings. `host`, `port` and `public_url` are as for `garant run status`."""
 
     model_config = SettingsConfigDict(env_prefix="GARANT_STATUS_", extra="ignore", env_ignore_empty=True)
 
@@ -23,5 +23,5 @@ class PublicSettings(Settings):
 
     @property
     def secure(self) -> bool:
-        """Whether visitors come by https:// only."""
+        """Whether the public URL begins with https://."""
         return self.public_url.startswith("https://")

@@ -16,7 +16,7 @@ from shared.service.health import check_port
 
 
 async def serve_copy(settings: PublicSettings, origin: Origin, home: Path) -> None:
-    """Copies the origin's pages to `home` and serves them, until SIGTERM or SIGINT. Raises PortTaken."""
+    """Mirrors the status pages in `home` and serves them until SIGTERM or SIGINT. Raises PortTaken."""
     check_port(settings.host, settings.port, "GARANT_STATUS_PORT")
     visitors = listen(settings.host, settings.port)
     check_port(settings.health_host, settings.health_port, "GARANT_STATUS_HEALTH_PORT")

@@ -1,7 +1,7 @@
 """`garant run status-web`: serves the folder of pages with several processes, and does nothing else.
 
-It needs neither broker nor database, so that it answers while both are away: for more readers than one
-process can serve, or on another machine that has the folder.
+It needs neither Kafka nor the database, so it keeps working while both are down. Use it for more visitors
+than one process can serve, or on another machine that has the folder.
 """
 
 from __future__ import annotations
@@ -19,24 +19,22 @@ from shared.service.health import check_port
 from shared.web.limits import HttpConnection, limit_bodies
 
 _FOLDER, _SECURE = "GARANT_STATUS_WEB_FOLDER", "GARANT_STATUS_WEB_SECURE"
-"""How the worker processes learn what to serve."""
+"""The environment variables that pass the folder and the `secure` flag to the worker processes."""
 
 
 class NoPages(OperatorError):
-    """There is no such folder."""
+    """The folder of pages to serve does not exist."""
 
 
 def application() -> ASGIApp:
-    """What a worker process serves."""
+    """Builds a worker process's application from the environment variables that `serve_only` sets."""
     pages = PageCache(Path(os.environ[_FOLDER]), secure=bool(os.environ[_SECURE]))
     return limit_bodies(serve_pages(pages))
 
 
 def serve_only(folder: Path, host: str, port: int, workers: int, *, secure: bool) -> None:
-    """Serves `folder` with `workers` processes until SIGTERM or SIGINT; one that dies is replaced.
-
-    Raises NoPages, PortTaken.
-    """
+    """Serves `folder` with `workers` processes until SIGTERM or SIGINT. A worker that dies is replaced.
+    Raises NoPages or PortTaken."""
     if not folder.is_dir():
         raise NoPages(
             f"There are no pages in {folder}. `garant run status` writes them; set GARANT_STATUS_FOLDER to "

@@ -1,4 +1,4 @@
-"""Keeps a loop that tries again after errors from trying again when it is cancelled."""
+"""Makes sure that a retry loop stops when it is cancelled, even if an error would mask the cancellation."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ T = TypeVar("T")
 
 
 async def heed_cancellation(work: Awaitable[T]) -> T:
-    """Awaits `work` in a task of its own. A cancellation is passed on to it, and raised once it has ended,
-    even where it ends with a result or an error.
+    """Awaits `work` in a task of its own. If the caller is cancelled, it cancels `work`, waits for it to end,
+    and raises CancelledError even if `work` ended with a result or another error.
 
-    A `finally` that fails puts its error in the place of a cancellation. Before Python 3.13, so does a
-    `TaskGroup` in which something has failed.
+    Otherwise the cancellation could be lost: an error in a `finally` block replaces it, and so does a failure
+    in a `TaskGroup` before Python 3.13.
     """
     running = asyncio.ensure_future(work)
     try:

@@ -12,8 +12,8 @@ _SLICE_S = 0.01
 
 
 async def with_pauses(items: Iterable[T]) -> AsyncIterator[T]:
-    """Yields `items`, and lets other tasks run every 10 ms. A count would not do: one target can have a
-    thousand times as many outages as another."""
+    """Yields `items`, and lets other tasks run every 10 ms. It pauses by time rather than by count, because
+    one target can have a thousand times as many outages as another."""
     pause_at = time.monotonic() + _SLICE_S
     for item in items:
         yield item

@@ -1,4 +1,4 @@
-"""Runs the public process as a child, where nobody runs it separately."""
+"""Runs the public process as a child of the status service, unless it is run separately."""
 
 from __future__ import annotations
 
@@ -21,17 +21,17 @@ log = structlog.get_logger()
 _INHERITED = re.compile(
     r"FORWARDED_ALLOW_IPS|GARANT_LOG_LEVEL|HOME|LANG|LC_ALL|LC_CTYPE|LD_LIBRARY_PATH|PYTHON[A-Z0-9]+"
 )
-"""The child's variables. A list of secrets to leave out would miss the next one."""
+"""The environment variables that the child inherits. It is an allowlist, so that new secrets cannot leak."""
 _RESTART_S = 1.0
 _PORT_ATTEMPTS, _PORT_RETRY_S = 50, 0.1
 
 
 class PublicProcessFailed(OperatorError):
-    """The child has ended with an error."""
+    """The child process that serves the public page exited with an error."""
 
 
 def wait_for_port(host: str, port: int, setting: str) -> None:
-    """Like `check_port`, but the child of a service that was just killed gets time to release the port."""
+    """Like `check_port`, but retries for 5 s, so that the child of a killed service can release the port."""
     for _ in range(_PORT_ATTEMPTS):
         with suppress(PortTaken):
             return check_port(host, port, setting)
@@ -40,12 +40,12 @@ def wait_for_port(host: str, port: int, setting: str) -> None:
 
 
 async def run_public_process(listener: socket.socket, folder: Path, origin: str, public_url: str) -> None:
-    """Has `folder` served on `listener` until it is cancelled. A killed child is replaced, and visitors
-    wait for it. Raises PublicProcessFailed."""
+    """Serves `folder` on `listener` in a child process until the task is cancelled. A killed child is
+    restarted while visitors' connections wait. Raises PublicProcessFailed if the child fails."""
     arguments = (str(listener.fileno()), str(folder), origin, public_url)
     with listener:
         while True:
-            # A new interpreter: a fork would have this one's secrets in its memory.
+            # Start a new interpreter, because a fork would have this process's secrets in its memory.
             child = await asyncio.create_subprocess_exec(
                 *(sys.executable, "-P", "-m", "services.status.public", *arguments),
                 env={name: value for name, value in os.environ.items() if _INHERITED.fullmatch(name)},

@@ -1,5 +1,5 @@
-"""Keeps the garbage collector's pauses short. It stops every thread, and so the page writer; with the figures
-of 10,000 customers a full collection would take a third of a second."""
+"""Keeps the garbage collector's pauses short. A collection stops every thread, including the page writer, and
+with the figures of 10,000 customers a full collection would take a third of a second."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ _LONG_S = 0.02
 
 @contextmanager
 def short_collections(long_s: float = _LONG_S) -> Iterator[None]:
-    """Later collections leave out what has survived a full one of `long_s`. It is still freed with its last
-    reference, so only cycles stay, and budgets have none."""
+    """Calls `gc.freeze` after each full garbage collection of at least `long_s`, so that later ones skip the
+    survivors. Reference counting still frees those. Only cycles leak, and error budgets have none."""
     began = 0.0
 
     def note(phase: str, info: Mapping[str, int]) -> None:

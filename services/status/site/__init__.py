@@ -1,1 +1,1 @@
-"""What the public page consists of."""
+"""The public status page's configuration and data model, and the endpoints that expose them."""

@@ -10,7 +10,7 @@ from garant.client.status.page import ComponentResponse, PageResponse
 from services.status.site.config import PageConfig
 
 PublicIds = Callable[[Collection[str] | None], list[str]]
-"""Returns the ids of all components. Raises Unavailable while any of the given ones may be still unread."""
+"""Returns the ids of all components. Raises Unavailable for an unknown id while events are unread."""
 
 
 def page_routes(page: Callable[[], PageConfig]) -> APIRouter:
@@ -18,7 +18,7 @@ def page_routes(page: Callable[[], PageConfig]) -> APIRouter:
 
     @routes.get("/page")
     def show_page() -> PageResponse:
-        """What texts can be about: the components, in the order of the page."""
+        """Returns the status page's URL, language and components, in page order."""
         config = page()
         components = [
             ComponentResponse(component=one.id, name=dict(one.name), targets=list(one.targets))

@@ -1,7 +1,7 @@
-"""What is public: one YAML file that names the components, under ids and names that give nothing away.
+"""The status page's YAML configuration, which gives components public ids and names that reveal nothing.
 
-Only what stands in it is ever shown. All mistakes are reported at once, each with its line, its path and what
-is wrong there.
+Only what the file lists is ever shown. All mistakes in the file are reported at once, each with its line, its
+path and the reason.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ from shared.user_input.words import fold_text
 from shared.user_input.yaml_text import read_file
 
 EXAMPLE = Path(__file__).parents[1] / "example.yaml"
-"""What `garant up` shows: its demo application."""
+"""The configuration of the demo application, which `garant up` shows."""
 
 
 def _complete_texts(value: Any) -> Any:
-    """A single text is for all languages; what is wrong is left for pydantic to report."""
+    """Expands a text to all languages. Invalid values are passed through for pydantic to report."""
     if isinstance(value, str):
         return dict.fromkeys(LANGUAGES, value)
     if not isinstance(value, dict) or not value:
@@ -38,7 +38,7 @@ def _complete_texts(value: Any) -> Any:
 
 
 def _check_not_empty(value: tuple[Any, ...]) -> tuple[Any, ...]:
-    # Not pydantic's min_length: it also counts a list as short whose entries are wrong.
+    # Pydantic's min_length would also report a list as too short when its entries are invalid.
     if not value:
         raise ValueError("is empty; at least one must be there")
     return value
@@ -52,7 +52,7 @@ def _check_filled(value: dict[Language, str]) -> dict[Language, str]:
 
 _ID = r"^[a-z0-9-]{1,40}$"
 _Id = Annotated[str, Field(pattern=_ID)]
-"""It stands in public addresses."""
+"""The id of a component or group. It appears in public URLs."""
 _Text = Annotated[str, Field(max_length=10_000)]
 _Texts = Annotated[dict[Language, _Text], BeforeValidator(_complete_texts)]
 _Name = Annotated[_Texts, AfterValidator(_check_filled)]
@@ -76,7 +76,7 @@ class _StrictModel(BaseModel):
 
 
 class ComponentConfig(_StrictModel):
-    """A line of the page, and the targets that it stands for."""
+    """A component, which is one row of the status page, and the targets whose state it shows."""
 
     id: _Id
     name: _Name
@@ -85,18 +85,18 @@ class ComponentConfig(_StrictModel):
 
 
 class GroupConfig(_StrictModel):
-    """Components under a heading; without a name they have no heading."""
+    """Components under a heading. A group without a name has no heading."""
 
     id: _Id = ""
     name: _Texts = _EMPTY
     components: Annotated[
         tuple[ComponentConfig, ...], Field(strict=False), AfterValidator(_check_not_empty)
     ] = ()
-    """May be left out: targets that are added in the console appear in the group."""
+    """The group's components. They may be omitted, because targets can be added to a group in the console."""
 
 
 def _number_groups(groups: tuple[GroupConfig, ...]) -> tuple[GroupConfig, ...]:
-    """Gives each group without an id one by its place: group-1, group-2..."""
+    """Gives each group that has no id an id from its position: group-1, group-2 and so on."""
     return tuple(
         group if group.id else group.model_copy(update={"id": f"group-{number}"})
         for number, group in enumerate(groups, 1)
@@ -104,7 +104,7 @@ def _number_groups(groups: tuple[GroupConfig, ...]) -> tuple[GroupConfig, ...]:
 
 
 class PageConfig(_StrictModel):
-    """The whole file. `url`: where the page is served; "" where that is unknown. `contact`: a link, or ""."""
+    """The status page's configuration file. `url` is the page's URL and `contact` a link. Both may be ""."""
 
     vendor: _Text
     product: _Name
@@ -112,9 +112,9 @@ class PageConfig(_StrictModel):
     contact: _Contact = ""
     language: Language = "fr"
     sla_page: bool | None = None
-    """None: only of terms that the vendor has published. True: of the built-in ones too."""
+    """Which terms get an SLA page. None: the published terms. True: the built-in terms too. False: none."""
     public_plans: Annotated[tuple[_Plan, ...], Field(strict=False)] = ()
-    """The plans that the SLA page shows beside the base."""
+    """The plans that the SLA page shows in addition to the base terms."""
     groups: Annotated[
         tuple[GroupConfig, ...],
         Field(strict=False),
@@ -126,12 +126,12 @@ class PageConfig(_StrictModel):
 
     @property
     def mistakes(self) -> tuple[str, ...]:
-        """Why a later version of the file is not in use."""
+        """The mistakes in the current file, if its last good version is being used instead."""
         return self._mistakes
 
     @model_validator(mode="after")
     def _check_unique(self) -> PageConfig:
-        """Ids are addresses, and a target counts once in a component."""
+        """Rejects duplicate ids, because ids are used in URLs, and a target listed twice in one component."""
         names = [f"group {group.id}" for group in self.groups]
         names += [f"component {component.id}" for component in self.components]
         names += [f"target {target} of {one.id}" for one in self.components for target in one.targets]
@@ -151,11 +151,12 @@ class PageConfig(_StrictModel):
 
 
 def add_components(config: PageConfig, configured: Iterable[TargetConfigured]) -> PageConfig:
-    """`config` with a component for each configured target that names a group of the page, unless the file
-    shows that target itself. Where the group is gone, it is in the last one.
+    """Returns `config` with a component for each configured target that names a page group, unless the file
+    already shows that target. If the group does not exist, the component joins the last group.
 
-    A component has the id of its target, or one made of it where that cannot be public or is in the file. It
-    never depends on other targets, because subscriptions and badges name it."""
+    The component gets its target's id, or an id derived from it if that is taken or unfit for a URL. The id
+    never depends on other targets, because subscriptions and badges refer to it.
+    """
     added: dict[str, list[ComponentConfig]] = {}
     groups = {group.id for group in config.groups}
     ids = {component.id for component in config.components}
@@ -176,15 +177,15 @@ def add_components(config: PageConfig, configured: Iterable[TargetConfigured]) -
 
 
 def public_id(name: str, taken: Collection[str] = ()) -> str:
-    """`name` where it can stand in an address and is not `taken`; else an id that depends on it alone."""
+    """Returns `name` if it is a valid public id and not `taken`, or else a stable id derived from `name`."""
     if name not in taken and re.fullmatch(_ID, name):
         return name
-    # Links depend on this id, so it drops the letters that `new_id` spells out.
+    # Existing links depend on this id, so letters that `new_id` transliterates are still dropped here.
     return f"{_make_id(_spell_umlauts(name))[:31]}-{sha256(name.encode()).hexdigest()[:8]}"
 
 
 def new_id(name: str, taken: Collection[str]) -> str:
-    """An id made of a name, like webshop-meier, which is not `taken`."""
+    """Makes an id such as "webshop-meier" from `name`, and appends a number if that id is `taken`."""
     wanted = _make_id(fold_text(_spell_umlauts(name)))
     ids = (wanted if number == 1 else f"{wanted}-{number}" for number in count(1))
     return next(one for one in ids if one not in taken)
@@ -200,13 +201,13 @@ def _make_id(spelled: str) -> str:
 
 
 def load(path: Path | None) -> PageConfig:
-    """The configuration in the file `path`; None: the demo's. Raises ConfigurationInvalid."""
+    """Loads the configuration from `path`, or the demo's if `path` is None. Raises ConfigurationInvalid."""
     path = path or EXAMPLE
     return parse(read_file(path, "; set GARANT_STATUS_CONFIG to what says what is public"), path.name)
 
 
 def load_last_good(path: Path | None, home: Path) -> PageConfig:
-    """Like `load`, but a file with mistakes gives way to its last good version, if there was one."""
+    """Like `load`, but falls back to the file's last good version, if any, when the file has mistakes."""
     usable, mistakes = last_good(path, load, home) if path else (None, ())
     config = load(usable)
     config._mistakes = mistakes
@@ -214,5 +215,5 @@ def load_last_good(path: Path | None, home: Path) -> PageConfig:
 
 
 def parse(text: str, name: str) -> PageConfig:
-    """The configuration written in `text`, a file called `name`. Raises ConfigurationInvalid."""
+    """Parses a YAML configuration. `name` is the file's name in errors. Raises ConfigurationInvalid."""
     return parse_model(PageConfig, text, name, "`vendor:` and `groups:`")

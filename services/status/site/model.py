@@ -1,9 +1,8 @@
-"""What the public status page shows, as values: every page, feed, badge and JSON document is made from a
-`Site`.
+"""The data model of the public status page. Every page, feed, badge and JSON document is made from a `Site`.
 
-Nothing here is private: ids, names and texts are the public ones. Instants are ms since the epoch, dates are
-local to `Site.zone`. A component, and the changes of a month, stay the same object from one `Site` to the
-next where they are equal, so that comparing is cheap.
+All ids, names and texts here are public. Instants are ms since the epoch, and dates are local to `Site.zone`.
+An unchanged component, or an unchanged month of changes, is the same object from one `Site` to the next, so
+that comparing is cheap.
 """
 
 from __future__ import annotations
@@ -34,24 +33,25 @@ DAYS = 90
 MONTHS = 13
 """How many months are shown, this one included."""
 SHORT_GAP_MS = 2 * MINUTE
-"""What a restart of under a minute can leave, since probing resumes only with the next interval."""
+"""The longest monitoring gap that is not shown. A restart of under a minute can cause a gap this long,
+because probing resumes only with the next interval."""
 
 IMPACTS: tuple[Impact, ...] = get_args(Impact)
-"""The worst last."""
+"""The impacts that an incident can have, from the mildest to the worst."""
 
 Texts = Mapping[Language, str]
 """A text by language. Every language of the page is there."""
 
 
 def in_every_language(texts: Texts) -> dict[Language, str]:
-    """The text in each language of the page. English stands in where one is missing, or else the first text
-    that there is."""
+    """Returns the text in each of the page's languages. A missing language falls back to English, or else to
+    the first text that is not empty."""
     fallback = texts.get("en") or next((text for text in texts.values() if text), "")
     return {language: texts.get(language) or fallback for language in LANGUAGES}
 
 
 class FailureCause(StrEnum):
-    """Why a check failed, in words that give no inner name away."""
+    """Why a check failed, as a category that reveals no internal names."""
 
     REFUSED = "refused"
     TIMEOUT = "timeout"
@@ -59,15 +59,15 @@ class FailureCause(StrEnum):
     NAME = "name"
     """The host's name could not be resolved."""
     SECURITY = "security"
-    """TLS or its certificate."""
+    """The TLS connection or its certificate failed."""
     ANSWER = "answer"
-    """It answered, but wrongly."""
+    """The target responded, but the response was wrong."""
     OTHER = "other"
 
 
 class Figure(Struct, frozen=True):
-    """How a stretch of time was spent (ms), counted as for the credits. `before_start_ms` is the part of
-    `unmeasured_ms` before anything was known of the component."""
+    """A period's length and its excluded, unmeasured and down time (ms), counted as for credits.
+    `before_start_ms` is the part of `unmeasured_ms` before the component's first data."""
 
     window_ms: int
     excluded_ms: int = 0
@@ -78,7 +78,7 @@ class Figure(Struct, frozen=True):
 
     @property
     def gap_ms(self) -> int:
-        """For how long monitoring had no data; 0 where that is no more than a restart leaves."""
+        """How long monitoring had no data, or 0 if the gap is short enough to come from a restart."""
         gap_ms = self.unmeasured_ms - self.before_start_ms
         return gap_ms if gap_ms > SHORT_GAP_MS else 0
 
@@ -93,13 +93,13 @@ class Figure(Struct, frozen=True):
 
     @property
     def uptime_percent(self) -> str | None:
-        """Rounded down to three decimals ("99.499"); None where nothing was measured."""
+        """The uptime, rounded down to three decimals ("99.499"), or None if nothing was measured."""
         measured_ms = self.measured_ms
         return format_percent(measured_ms - self.down_ms, measured_ms) if measured_ms > 0 else None
 
     @property
     def coverage_percent(self) -> str | None:
-        """How much of the time that counts was measured, rounded down to three decimals."""
+        """The measured share of the counted time, rounded down to three decimals. None if no time counts."""
         counted_ms = self.measured_ms + self.unmeasured_ms
         return format_percent(self.measured_ms, counted_ms) if counted_ms > 0 else None
 
@@ -112,7 +112,8 @@ class ExcludedDowntime(Struct, frozen=True):
 
 
 class Day(Struct, frozen=True):
-    """A local date. `over` is False for today; `corrected`: staff have corrected a part of it."""
+    """A component's figures for a local date. `over` is False for today. `corrected` means that staff have
+    corrected part of the day."""
 
     day: date
     figure: Figure
@@ -121,8 +122,7 @@ class Day(Struct, frozen=True):
 
 
 class Quarter(Struct, frozen=True):
-    """A calendar quarter or year that is judged as a whole, as far as it has come. Its verdict is like a
-    month's."""
+    """The uptime so far of a quarter or year that is judged as a whole. `met` is as in `Month`."""
 
     uptime_percent: str | None
     met: bool | None
@@ -131,13 +131,17 @@ class Quarter(Struct, frozen=True):
 
 
 class Month(Struct, frozen=True):
-    """A calendar month and the uptime promised for it, if any. `met` is None where nothing was measured or
-    promised, or the promise is about a longer period. Then `per_quarter` is set, `length` says whether that
-    is a quarter or a year, and the period's latest month has its figures in `quarter`.
-    `uncounted_ms` is downtime that the terms' minimum or step of an outage leaves out of `figure`.
+    """A component's figures for a calendar month, and the uptime promised for it, if any.
 
-    An open period is not `met` only once it would be missed even if all the rest of it were up. Until then,
-    one that is below the promise so far `can_recover`, and its `met` is None."""
+    `met` is None if nothing was measured or promised, or if the promise covers a longer period. In the last
+    case `per_quarter` is set, `length` says whether the period is a quarter or a year, and the period's
+    latest month has the period's figures in `quarter`.
+
+    In an open period, `met` is False only if the promise would be missed even without further downtime. Until
+    then, a period that is below the promise has `can_recover` set, and `met` is None.
+
+    `uncounted_ms` is downtime that `figure` omits because of the terms' minimum or step for outage lengths.
+    """
 
     month: date
     figure: Figure
@@ -153,17 +157,18 @@ class Month(Struct, frozen=True):
     has_windows: bool = False
     length: PeriodLength = "quarter"
     period_figure: Figure | None = None
-    """How the whole quarter or year was spent, in the month that has its verdict."""
+    """The figures of the whole quarter or year. They are set only in the month that carries its verdict."""
     is_unconfirmed: bool = False
     """Whether the period is breached, and has downtime that only untrusted monitors have reported."""
     excluded: ExcludedDowntime | None = None
 
 
 class ConditionChange(Struct, frozen=True):
-    """A component has a new condition since `at`: an entry of the history and of the feeds.
+    """A change of a component's condition at `at`, as listed in the history and the feeds.
 
-    The id is stable. `confirmed_at`: when it was certain. `corrected`: staff have stated it. `imported`: it
-    comes from a former monitor."""
+    `id` is stable. `confirmed_at` is when the change became certain. `corrected` means that the change comes
+    from a correction by staff, and `imported` that it comes from a former monitor.
+    """
 
     id: str
     component: str
@@ -177,8 +182,8 @@ class ConditionChange(Struct, frozen=True):
 
 
 class ComponentOutage(Struct, frozen=True):
-    """A component was down from `starts_at` until `ends_at` (None: it still is). `down_ms` is its length so
-    far, without excluded maintenance, but with the part that staff have `excluded`."""
+    """An outage of a component, from `starts_at` until `ends_at` (None if ongoing). `down_ms` is its length
+    so far. It omits excluded maintenance, but includes the downtime that staff have `excluded`."""
 
     id: str
     component: str
@@ -192,7 +197,7 @@ class ComponentOutage(Struct, frozen=True):
 
 
 class Correction(Struct, frozen=True, order=True):
-    """Staff stated `at` how a component was from `starts_at` until `ends_at`, whatever was measured."""
+    """A correction, made by staff at `at`, that overrides a component's measured state in an interval."""
 
     at: int
     component: str
@@ -201,12 +206,15 @@ class Correction(Struct, frozen=True, order=True):
 
 
 class Component(Struct, frozen=True):
-    """A line of the page. It has its `condition` since `since`; the last report of it came at `as_of`, the
-    first thing known of it is of `known_since` (each None where there was no report yet).
+    """A component, which is one row of the status page.
 
-    `days`: up to 90, the oldest first, today last. `months`: this one and up to 12 before it, the newest
-    first. `outages`: those of these months, the newest first. `corrections`: those about these months.
-    `impact`: that of its worst open incident, which changes neither its condition nor a figure."""
+    `since` is when its `condition` began, `as_of` is the time of its last report, and `known_since` is the
+    time of its earliest data. All three are None before the first report.
+
+    `days` has up to 90 days, today last. `months` has up to 13 months and `outages` their outages, both the
+    newest first. `corrections` covers the same months. `impact` comes from the component's worst open
+    incident, and affects neither its condition nor its figures.
+    """
 
     id: str
     name: Texts
@@ -232,8 +240,8 @@ class Group(Struct, frozen=True):
 
 
 class MaintenanceText(Struct, frozen=True):
-    """What staff wrote about planned maintenance, in the languages in which they did. They first
-    announced it at `announced_at`, and last reworded it at `edited_at` (ms; 0 if never)."""
+    """The title and text of a planned maintenance, in the languages that staff wrote. `announced_at` is the
+    first announcement, and `edited_at` the last rewording (ms, or 0 if never)."""
 
     title: Texts
     text: Texts
@@ -245,7 +253,7 @@ Exclusion = Literal["all", "limited", "no promise"]
 
 
 class MaintenanceWindow(Struct, frozen=True):
-    """Planned maintenance of components. `ends_at` is the earlier end where it was cut short."""
+    """Planned maintenance of components. If it was cut short, `ends_at` is its actual end."""
 
     id: str
     components: tuple[str, ...]
@@ -254,26 +262,26 @@ class MaintenanceWindow(Struct, frozen=True):
     announced_at: int
     phase: Phase
     excluded: bool
-    """Whether its time does not count: the terms say so, and it was announced early enough."""
+    """Whether the maintenance is excluded from uptime: the terms allow that, and it was announced in time."""
     title: Texts = {}
     text: Texts = {}
-    """What staff wrote about it, as about an incident; empty where they announced only the time."""
+    """Staff's description of the maintenance. It is empty if they announced only the time."""
     moved: bool = False
-    """Whether it was announced again, for other times."""
+    """Whether the maintenance was rescheduled after its first announcement."""
     exclusion: Exclusion = "all"
-    """How much of it the terms can exclude."""
+    """Whether the terms can exclude all maintenance time or a limited amount, or promise no uptime at all."""
     edited_at: int = 0
-    """When it was last reworded or cancelled; 0 if never."""
+    """When the maintenance was last reworded or cancelled (ms), or 0 if never."""
 
     @property
     def changed_at(self) -> int:
-        """When it was last announced, reworded or cancelled, began or ended."""
+        """The time (ms) of the maintenance's latest announcement, rewording, cancellation, start or end."""
         phase_since = {Phase.RUNNING: self.starts_at, Phase.DONE: self.ends_at}.get(self.phase, 0)
         return max(self.announced_at, self.edited_at, phase_since)
 
 
 class Update(Struct, frozen=True):
-    """What staff wrote about an incident: plain text, with blank lines between paragraphs."""
+    """An update that staff posted on an incident. `text` is plain, with blank lines between paragraphs."""
 
     id: str
     at: int
@@ -293,7 +301,7 @@ class PostMortem(Struct, frozen=True):
 
 
 class OutageChoice(Struct, frozen=True):
-    """Staff have added the target's outages in this interval to an incident, or removed them from it. It is
+    """Staff's decision to link a target's outages in an interval to an incident, or to unlink them. It stores
     an interval, because a correction can move or split an outage. In a `Site`, `target` is a component."""
 
     target: str
@@ -303,11 +311,12 @@ class OutageChoice(Struct, frozen=True):
 
 
 class Incident(Struct, frozen=True):
-    """An incident that staff write about. `updates`: the newest first, at least one. `edited_at`: when its
-    title last was.
+    """An incident that staff write about. It has at least one update, and `updates` are the newest first.
+    `edited_at` is when its title was last edited.
 
-    No public page may show its `targets`, whose ids are private. A private or withdrawn
-    incident is never part of a `Site`."""
+    No public page may show its `targets`, whose ids are private. A private or withdrawn incident is never
+    part of a `Site`.
+    """
 
     id: str
     title: Texts
@@ -324,13 +333,13 @@ class Incident(Struct, frozen=True):
     withdrawn_at: int | None = None
     former_components: tuple[str, ...] = ()
     general_audiences: tuple[str, ...] = ()
-    """The audiences, "subscribers" or "customers", that were notified while the incident named nothing and so
-    concerned everybody. All of their members get the later updates too."""
+    """The audiences ("subscribers", "customers") that were notified while the incident named no component and
+    so concerned everybody. All of their members get the later updates too."""
 
     @property
     def all_components(self) -> tuple[str, ...]:
-        """The components, with those that staff have taken off, usually because they have recovered. Their
-        outages, subscribers and customers stay with it. Empty if it is about everything, or private."""
+        """The former and current components. The outages, subscribers and customers of a removed (usually
+        recovered) component stay linked to the incident. Empty if it concerns everything or is private."""
         # In this order, because "API and Shop (recovered)" would read as if both had recovered.
         return (*self.former_components, *self.components)
 
@@ -355,7 +364,7 @@ class Incident(Struct, frozen=True):
         return tuple(one for one in self.updates if self.classify_update(one) != "post_mortem")
 
     def with_components(self, components: Sequence[str] | None) -> Incident:
-        """The incident after an update that names these components; None keeps them."""
+        """Returns a copy that affects `components`, with dropped ones as former. None changes nothing."""
         if components is None:
             return self
         told = self.general_audiences
@@ -386,12 +395,12 @@ class PostedUpdate(Struct, frozen=True):
 
 
 Subject = ConditionChange | PostedUpdate | MaintenanceWindow
-"""What an entry of the feeds is about."""
+"""The change, incident update or maintenance that a feed entry is about."""
 
 
 class SlaVersion(Struct, frozen=True):
-    """Terms in words, which apply from `starts_on` until the day before `ends_on` (None: until further
-    notice). `name` is "" where it is not public."""
+    """One version of the terms as the SLA page words it. It applies from `starts_on` until the day before
+    `ends_on`, or until further notice if that is None. `name` is "" if the version's name is not public."""
 
     name: str
     starts_on: date
@@ -400,12 +409,12 @@ class SlaVersion(Struct, frozen=True):
 
     @property
     def first_day(self) -> date | None:
-        """None for terms that apply from the beginning, as the built-in ones do."""
+        """The version's first day, or None if it applies from the beginning, as the built-in terms do."""
         return None if self.starts_on == date.min else self.starts_on
 
     @property
     def folder(self) -> str:
-        """Where its page is, in the folder of its document."""
+        """The folder of this version's page, relative to `SlaDocument.folder`."""
         return f"{self.first_day or 'first'}/"
 
     @property
@@ -419,7 +428,8 @@ class SlaVersion(Struct, frozen=True):
 
 
 class SlaDocument(Struct, frozen=True):
-    """The versions of a public plan, or of the base (`plan` is None): the earliest first, at least one."""
+    """All versions of a public plan, or of the base terms if `plan` is None. There is at least one version,
+    and the earliest comes first."""
 
     id: str
     plan: str | None
@@ -427,11 +437,11 @@ class SlaDocument(Struct, frozen=True):
 
     @property
     def folder(self) -> str:
-        """Where its pages are, in the folder of a language."""
+        """The folder of this document's pages, relative to a language's folder."""
         return "sla/" if self.plan is None else f"sla/plans/{self.id}/"
 
     def version_on(self, day: date) -> SlaVersion:
-        """The version in force on `day`; without one the next, and else the last."""
+        """Returns the version in force on `day`, or else the next version, or else the last one."""
         return next((one for one in self.versions if one.state_on(day) != "past"), self.versions[-1])
 
 
@@ -446,18 +456,19 @@ class PublicKey(Struct, frozen=True):
 
 
 class Site(Struct, frozen=True):
-    """The whole page as of `written_at`. `incidents`, `maintenance` and `changes` (by month) are those of the
+    """The whole status page as of `written_at`. `incidents`, `maintenance` and `changes` (by month) cover the
     last 13 months, the newest first.
 
-    `silent`: the last report of any component is older than `silent_after_ms`, so that the page says
-    that the current state is unknown."""
+    `silent` means that no component has had a report for `silent_after_ms`. The page then says that the
+    current state is unknown.
+    """
 
     vendor: str
     product: Texts
     url: str
     """Where the page is served, without a slash at the end; "" where that is not configured."""
     contact: str
-    """A link, or ""."""
+    """The link with which visitors contact the vendor, or ""."""
     zone: str
     written_at: int
     last_report_at: int | None
@@ -469,28 +480,28 @@ class Site(Struct, frozen=True):
     maintenance: tuple[MaintenanceWindow, ...]
     changes: Mapping[date, tuple[ConditionChange, ...]]
     consumed_until: int | None = None
-    """While Kafka is away: up to when all events were read."""
+    """While Kafka is unreachable, the time (ms) up to which all events were read."""
     decides_credits: bool = True
-    """Whether the credits of the base and of every public plan follow from figures like these."""
+    """Whether the credits of the base terms and of every public plan use uptime as this page counts it."""
     sla: tuple[SlaDocument, ...] = ()
-    """The public terms, the base first; nothing where there is no SLA page."""
+    """The public terms for the SLA page, the base terms first. Empty if there is no SLA page."""
     feed_revisions_since: int | None = 0
     """Each change of a maintenance after this instant gets a new id in the feeds. Older entries keep the id
     that 0.2.0 gave them, so that readers do not show them again. None until the database has been read."""
     keys: tuple[PublicKey, ...] = ()
-    """The current one first."""
+    """The public keys that verify signed evidence, the current key first."""
     brand: Brand = Brand()
     targets_note: str = ""
-    """The key of a sentence about subscriptions with several targets, or ""."""
+    """The translation key of a note on how uptime counts for subscriptions with several targets, or ""."""
 
     def with_brand(self, brand: Brand) -> Site:
-        """The page with the names, logo and colour of the Settings screen."""
+        """Returns a copy with the names, logo and colour that staff chose on the Settings screen."""
         product = {language: brand.name_product(name, self.vendor) for language, name in self.product.items()}
         return replace(self, vendor=brand.company or self.vendor, product=product, brand=brand)
 
     @property
     def as_of(self) -> int:
-        """As of when the page is true."""
+        """The time (ms) up to which the page is current: `written_at`, or earlier if Kafka is down."""
         return self.written_at if self.consumed_until is None else min(self.written_at, self.consumed_until)
 
     def members(self, group: Group) -> list[Component]:
@@ -498,5 +509,5 @@ class Site(Struct, frozen=True):
         return [self.components[name] for name in group.components if name in self.components]
 
     def month_at(self, ms: int) -> date:
-        """The local month of an instant."""
+        """Returns the first day of the local month that contains the instant `ms`."""
         return month_of(local_date(ms, self.zone))

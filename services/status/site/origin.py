@@ -1,5 +1,5 @@
-"""The origin: all that the public process can ask of this service, which is the pages and the subscription
-forms. It has a port of its own and no token, so nothing may be added here that a visitor must not do."""
+"""The origin server, which gives the public process the pages and handles its subscription forms. It has its
+own port and needs no token, so never add anything here that a visitor must not do."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ _ENCODER = msgspec.json.Encoder()
 
 
 class PageFeed:
-    """Streams the files of `folder` to whoever copies them. Without `has_page` it sends nothing: a page that
-    says that nothing is known must not replace a copy that knows more."""
+    """Streams the files of `folder` to the public processes that copy them. It sends nothing while `has_page`
+    returns False, so that a page without data cannot replace a better copy."""
 
     def __init__(self, folder: Path, has_page: Callable[[], bool]) -> None:
         self._folder, self._has_page = folder, has_page
@@ -37,8 +37,8 @@ class PageFeed:
         self._count = 0
 
     def note_change(self, paths: Collection[str] | None = None) -> None:
-        """Wakes all streams. Without the `paths` that were written or removed they search the whole folder,
-        which takes seconds in a busy process."""
+        """Wakes all streams to send the `paths` that were written or removed. If `paths` is None, the streams
+        scan the whole folder, which takes seconds in a busy process."""
         self._recent.appendleft(paths)
         self._count += 1
         self._changed.set()
@@ -50,7 +50,7 @@ class PageFeed:
         self.note_change()
 
     def response(self) -> Response:
-        """The answer to a GET of `FEED_PATH`."""
+        """Returns the stream of files for a GET of `FEED_PATH`, or 503 if there is no page yet."""
         if not self._has_page():
             return Response(status_code=503)
         return StreamingResponse(self._stream(), media_type="application/jsonl")
@@ -59,7 +59,8 @@ class PageFeed:
         sent: dict[str, object] = {}
         paths = None
         while self._has_page() and not self._is_closed:
-            changed, count = self._changed, self._count  # first: a change during this round starts the next
+            # Read these first, so that a change during this round starts the next round.
+            changed, count = self._changed, self._count
             chunks = _changes(self._folder, sent, paths)
             while chunk := await asyncio.to_thread(next, chunks, b""):
                 yield chunk
@@ -73,8 +74,8 @@ class PageFeed:
 
 
 def _changes(folder: Path, sent: dict[str, object], among: set[str] | None) -> Iterator[bytes]:
-    """The lines for what differs from the versions in `sent`, which it updates. With `among`, only
-    those paths are compared."""
+    """Yields chunks of JSON lines for the files that differ from their versions in `sent`, and updates
+    `sent`. If `among` is given, only those paths are compared."""
     found, chunk = list_files(folder, among), bytearray()
     paths = [path for path, version in found.items() if sent.get(path) != version]
     # Stylesheets come before the pages that need them, and front pages before those below.
@@ -94,13 +95,13 @@ def _changes(folder: Path, sent: dict[str, object], among: set[str] | None) -> I
 
 
 async def serve_origin(listener: socket.socket, feed: PageFeed, forms: ASGIApp) -> None:
-    """Serves until it is cancelled."""
+    """Serves the page feed and the subscription forms on `listener` until the task is cancelled."""
 
     async def application(scope: Scope, receive: Receive, send: Send) -> None:
         if (scope.get("method"), scope["path"]) == ("GET", FEED_PATH):
             await feed.response()(scope, receive, send)
         else:
-            # A stranger who could name any address would escape the limit for each.
+            # Ignore the header on public requests, or a forged address would evade the rate limit.
             visitor = None if may_be_public(scope) else Headers(scope=scope).get(VISITOR_HEADER)
             await forms({**scope, "client": (visitor, 0)} if visitor else scope, receive, send)
 

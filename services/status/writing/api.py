@@ -1,4 +1,4 @@
-"""Shows staff what they write as visitors will see it, before it is on the page. Nothing is stored."""
+"""The routes that preview staff's drafts as visitors would see them. Nothing is stored."""
 
 from __future__ import annotations
 
@@ -50,13 +50,13 @@ _Assets = Annotated[
 def preview_routes(
     engine: Engine, projection: PageProjection, site: Callable[[], Site | None], clock: Clock
 ) -> APIRouter:
-    """The routes. `site` returns the latest page."""
+    """Builds the preview routes. `site` returns the latest status page, or None if there is none yet."""
     routes = APIRouter(tags=["previews"])
 
     def render(template: str, language: Language, assets: str, **content: object) -> Response:
         if (page := site()) is None:
             raise Unavailable("Events are still being read; try again soon.")
-        shown = replace(page, url=assets)  # links begin with it
+        shown = replace(page, url=assets)  # links begin with `url`
         return HTMLResponse(PageRenderer().page(shown, language, template, None, has_times=False, **content))
 
     @routes.post("/previews/incidents", response_class=HTMLResponse)
@@ -74,7 +74,7 @@ def preview_routes(
         response_class=HTMLResponse,
     )
     def preview_update(incident: AnyId, new: NewUpdate, language: Language, assets: _Assets = "") -> Response:
-        """The incident's page with one more update."""
+        """Previews the incident's page with this update added."""
         with read_transaction(engine) as connection:
             found = find_incident(connection, incident)
         at, status = new.at or clock(), new.status or found.updates[0].status
@@ -90,7 +90,7 @@ def preview_routes(
     def preview_post_mortem(
         incident: AnyId, new: NewPostMortem, language: Language, assets: _Assets = ""
     ) -> Response:
-        """The incident's page with this post-mortem."""
+        """Previews the incident's page with this post-mortem."""
         with read_transaction(engine) as connection:
             found = find_incident(connection, incident)
         times = (found.post_mortem.at, clock()) if found.post_mortem else (clock(), None)
@@ -117,7 +117,7 @@ def preview_routes(
 
     @routes.post("/previews/terms", response_class=HTMLResponse)
     def preview_terms(new: NewTerms, language: Language, assets: _Assets = "", plan: str = "") -> Response:
-        """The SLA page of these terms on their first day: of the base, or of a `plan`, public or not."""
+        """Previews the SLA page on these terms' first day, for the base or any `plan`, public or not."""
         event = read_new_terms(new)
         if plan and plan not in event.terms.plans:
             raise NotFound(f"the terms have no plan {plan}")
@@ -131,7 +131,7 @@ def preview_routes(
 
     @routes.get("/previews/{name}")
     def stylesheet(name: Annotated[str, Path(max_length=100)]) -> Response:
-        """A stylesheet or the logo that the pages above name."""
+        """Returns a stylesheet or logo that the previews link to."""
         for file in brand_files(page.brand).values() if (page := site()) else ():
             if file.name == name:
                 return Response(file.content, media_type=file.media_type)

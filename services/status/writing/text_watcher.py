@@ -1,6 +1,5 @@
-"""Keeps at hand for the page what staff wrote, incidents and the texts of maintenance, also while the
-database is away: what was read last is saved in a file, so that a start without the database loses nothing
-from the page."""
+"""Keeps staff's incidents and maintenance texts available to the page, even while the database is down. The
+last texts read are saved in a file, so that starting without the database removes nothing from the page."""
 
 from __future__ import annotations
 
@@ -28,29 +27,29 @@ from shared.security.private_files import write_atomically
 log = structlog.get_logger()
 
 CHECK_EVERY_S = 1.0
-"""How soon what staff write is on the page of every instance."""
+"""How often the texts are polled, and so how soon staff's changes reach the page of every instance."""
 AWAY_AFTER_S = 10.0
-"""When nothing could be read for so long, the database is said to be away."""
+"""The database is reported as unreachable when the texts could not be read for this long."""
 SHOWN_MS = 400 * DAY
-"""Thirteen months."""
+"""How far back incidents and maintenance texts are read: about thirteen months."""
 
 
 class WrittenTexts(Struct, frozen=True):
-    """What staff wrote: the incidents, the newest first, and the texts of maintenance by its id."""
+    """The page's content from the database. `incidents` are the newest first, and `maintenance` is by id."""
 
     incidents: tuple[Incident, ...] = ()
     maintenance: dict[str, MaintenanceText] = {}
     feed_revisions_since: int | None = None
-    """See `Site`."""
+    """See `Site.feed_revisions_since`."""
     keys: tuple[PublicKey, ...] = ()
     brand: Brand = Brand()
     private_incidents: tuple[Incident, ...] = ()
-    """Only the customers of their targets may see these."""
+    """The incidents that only the customers of their targets may see."""
 
 
 class TextWatcher:
-    """`texts` are the latest. `known`: whether they were ever read, by this process or an earlier one.
-    `is_from_database`: whether this process has read them."""
+    """Polls the database for staff's texts, and caches them in the file `path`. `known` says whether this or
+    an earlier process has ever read `texts`, and `is_from_database` whether this process has."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -73,12 +72,12 @@ class TextWatcher:
         return not self._is_resting and time.monotonic() - self._read_at > AWAY_AFTER_S
 
     def check_soon(self) -> None:
-        """Has the texts read at once: there are new ones."""
+        """Makes the watcher read the texts at once. Call it after they have changed."""
         if self._writes is not None:
             self._writes.notify()
 
     def replace(self, found: WrittenTexts) -> bool:
-        """Takes over what the database has; returns True the first time, and if anything is different."""
+        """Stores the texts read from the database. Returns True the first time and if they changed."""
         if self.is_from_database and found == self.texts:
             return False
         self.texts, self.known, self.is_from_database = found, True, True
@@ -91,8 +90,8 @@ class TextWatcher:
     async def run(
         self, engine: Engine, clock: Clock, on_change: Callable[[], None], beat: Callable[[], None]
     ) -> None:
-        """Reads the texts again and again until it is cancelled or the database fails, and calls `on_change`
-        when there is anything new."""
+        """Polls the texts until the task is cancelled or the database fails, and calls `on_change` whenever
+        they have changed."""
         self._writes = WriteWatch(engine)
         while True:
             if self.replace(await asyncio.to_thread(_read, engine, clock() - SHOWN_MS)):

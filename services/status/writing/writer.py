@@ -1,12 +1,12 @@
-"""Keeps the pages up to date: written at once when something changes, and at least every minute when nothing
-does.
+"""Keeps the pages up to date. They are written at once when something changes, and at least every minute.
 
-Changes that come close together are written together. The pages of an earlier run stay as they are until the
-new pages would be at least as current.
+Changes that come close together are written together. The pages of an earlier run are kept until the new
+pages would be at least as current.
 
-An instance that cannot read events writes a page that says that nothing is known. It is better than none, but
-worse than that of any other instance: `has_page` tells the two apart, also after a restart. Only to take
-back a text that staff have edited or withdrawn does such a page replace a better one, and count as one.
+An instance that cannot read events writes a placeholder page, which says that nothing is known. That is
+better than no page, but worse than another instance's real page. `has_page` tells the two apart, even after a
+restart. A placeholder replaces a real page, and counts as one, only to retract a text that staff have edited
+or withdrawn.
 """
 
 from __future__ import annotations
@@ -34,26 +34,27 @@ from shared.runtime.demonstration import read_step
 log = structlog.get_logger()
 
 GATHER_S = 0.02
-"""How long a change waits for those that come with it."""
+"""How long the writer waits after a change, so that related changes are written together."""
 BUSY_EVERY_S, _BUSY_SHARE = 1.5, 4
 """While many components change, the writer rests three times as long as it wrote, to leave time for the other
 services. But the next write begins at most 1.5 s after the last one began."""
 WRITE_EVERY_S = 30.0
-"""Half of what the page promises, so that writing may take its time."""
+"""How often unchanged pages are refreshed. It is half of the promised minute, to leave time for writing."""
 _QUICK_S, _RESTING = 1.0, 1.8
-"""Once all pages have been renewed this quickly, the next renewal can wait this much longer."""
+"""If a refresh without changes takes less than 1 s, the next one waits 1.8 times `WRITE_EVERY_S`."""
 RETRY_S = 5.0
 _PAUSE_S = 0.5
 PATIENCE_S = 10.0
 """How long a new process waits for all events before it writes what it knows."""
 _SOURCES_FILE = ".sources"
-"""In the folder: what its pages were made from, "events" and "texts". A folder without it may have both."""
+"""A file in the page folder that lists what the pages were made from: "events", "texts" or both. If the file
+is missing, both are assumed."""
 
 
 class PageWriter:
-    """`site` is the latest page, None before the first. `complete_site` is the latest that has all events and
-    texts; subscribers are notified of that only. `failure`: why the pages could not be written the last
-    time. `send` gets the paths of the files that have changed, or None if they are unknown."""
+    """Writes the status page whenever it changes. `site` is the latest page, or None before the first.
+    `complete_site` is the latest page with all events and texts, and the only source of notifications.
+    `failure` says why the last write failed. `send` gets the changed paths, or None if they are unknown."""
 
     def __init__(
         self,
@@ -78,7 +79,7 @@ class PageWriter:
         self.failure: str | None = None
 
     def request_write(self) -> None:
-        """Has the pages written soon."""
+        """Asks for the pages to be written soon."""
         if self._changed_at is None:
             self._changed_at = time.monotonic()
         self._wake.set()
@@ -90,7 +91,7 @@ class PageWriter:
 
     @property
     def knows_everything(self) -> bool:
-        """Whether all events and texts that there are have been read."""
+        """Whether all existing events and staff's texts have been read."""
         return self._consumer.caught_up and self._written.known
 
     @property
@@ -99,8 +100,8 @@ class PageWriter:
         return "events" in self._sources and (self._folder / "index.html").exists()
 
     async def run(self, beat: Callable[[], None], changed: Callable[[], None] = lambda: None) -> None:
-        """Writes until it is cancelled. A folder that cannot be written is tried again; the old pages
-        stay. It calls `changed` after each change of the folder."""
+        """Writes the pages until the task is cancelled, and calls `changed` after each change of the folder.
+        A failed write is retried, and the old pages stay in place meanwhile."""
         pause_s = 0.0
         await self._withdraw_sla()
         self._send(None)
@@ -128,12 +129,12 @@ class PageWriter:
             if self._pages.is_busy:
                 self._wake.set()  # files may be left over
                 rest_ends = began + min(_BUSY_SHARE * (time.monotonic() - began), BUSY_EVERY_S)
-                # What staff write, such as an incident, ends the rest.
+                # A new text from staff, such as an incident, ends the pause early.
                 while time.monotonic() < rest_ends and self._written.texts == texts:  # noqa: ASYNC110
                     await asyncio.sleep(0.1)
 
     async def _withdraw_sla(self) -> None:
-        """What is no longer public goes at once, even while Kafka is away and the other pages stay."""
+        """Removes SLA pages that are no longer public, even while Kafka is down and other pages are kept."""
         config = self._projection.config
         plans = [public_id(plan) for plan in config.public_plans] if config.sla_page is not False else None
         try:
@@ -154,7 +155,7 @@ class PageWriter:
     def _may_write(self) -> bool:
         """Whether new pages would be at least as current as those in the folder."""
         if read_step() and self.has_page:
-            return False  # half of the demonstration's history would show a past incident as open
+            return False  # half-loaded demo history would show a past incident as open
         if self.knows_everything:
             return True
         if time.monotonic() - self._started_at < PATIENCE_S:
@@ -165,7 +166,7 @@ class PageWriter:
         return self._known_sources() >= self._sources or not (self._folder / "index.html").exists()
 
     def _known_sources(self) -> frozenset[str]:
-        """What new pages would be made from. While Kafka is away, a snapshot stands for the events."""
+        """Returns the sources available for new pages. While Kafka is down, a snapshot counts as "events"."""
         state = self._projection.state
         has_snapshot = bool(state.positions) and not state.partial and bool(self._consumer.problems())
         has_events = self._consumer.caught_up or has_snapshot
@@ -174,7 +175,7 @@ class PageWriter:
         return frozenset(name for name, is_known in known.items() if is_known)
 
     async def _write(self, beat: Callable[[], None]) -> None:
-        """Writes the page as it is now, unless it changes meanwhile. Raises OSError."""
+        """Builds the current page and writes its files. New changes can interrupt it. Raises OSError."""
         loop = asyncio.get_running_loop()
 
         def note_progress(paths: list[str]) -> None:
@@ -184,8 +185,8 @@ class PageWriter:
 
         async for _ in with_pauses(self._projection.refresh(self._clock())):
             beat()
-        # The texts that an earlier process saved may have posts that a restored database has lost, together
-        # with its record that they were announced.
+        # Texts saved by an earlier process may include posts that a restored database has lost. The record
+        # that they were announced is then lost too.
         has_everything = self.knows_everything and self._written.is_from_database
         sources = self._known_sources()
         texts = self._written.texts
@@ -193,16 +194,17 @@ class PageWriter:
         site = self._projection.site(self._clock(), texts.incidents, texts.maintenance, language)
         site = self._mark_breaches(site).with_brand(texts.brand)
         if texts.brand.zone and not self._projection.state.terms.accepted:
-            site = replace(site, zone=texts.brand.zone)  # figures follow with the first terms
+            site = replace(site, zone=texts.brand.zone)  # the figures use this zone once terms are published
         self.site = replace(site, feed_revisions_since=texts.feed_revisions_since, keys=texts.keys)
         if has_everything:  # subscribers wait neither for a slow disk nor for a full one
             self.complete_site = self.site
-        if not sources >= self._sources:  # noted first, so that a crash leaves no empty page that counts
+        # Record this first, so that after a crash a placeholder page does not count as a real one.
+        if not sources >= self._sources:
             self._note_sources(sources)
         paths = await asyncio.to_thread(
             self._pages.write, self.site, lambda: self._wake.is_set() or self._pages.is_busy, note_progress
         )
-        self._send(None if self.failure else paths)  # a write that failed has not named its files
+        self._send(None if self.failure else paths)  # after a failed write, the changed files are unknown
         if sources != self._sources:
             self._note_sources(sources)
         metrics.FILES_WRITTEN.inc(len(paths))
@@ -222,7 +224,7 @@ class PageWriter:
 
 
 def _read_sources(folder: Path) -> frozenset[str]:
-    """What the pages that are in `folder` were made from."""
+    """Returns what the pages in `folder` were made from: "events", "texts" or both."""
     try:
         return frozenset((folder / _SOURCES_FILE).read_text().split())
     except (OSError, UnicodeDecodeError):
