@@ -1,1 +1,1 @@
-"""Who is notified of changes, by email and by webhook."""
+"""Notifies subscribers and customers of changes on the status page, by email and by webhook."""

@@ -1,5 +1,5 @@
-"""What subscribers can be notified of, as announcements. Their keys never change, so a caller that stores the
-keys announces everything once. Pure functions."""
+"""Pure functions that find the news to announce to subscribers. An announcement's key never changes, so a
+caller that stores the keys announces everything exactly once."""
 
 from __future__ import annotations
 
@@ -29,8 +29,8 @@ UpsAndDowns = Mapping[str, Sequence[ConditionChange]]
 
 
 class Announcement(Struct, frozen=True):
-    """Something to notify subscribers of. `at` (ms): since when it can be known; None: since now.
-    `components`: whom it concerns; none: everybody."""
+    """A piece of news for subscribers. `at` is when it became known (ms), and None means now. `components`
+    are the components that it concerns. If there are none, it concerns everybody."""
 
     key: str
     at: int | None
@@ -39,21 +39,21 @@ class Announcement(Struct, frozen=True):
 
     @property
     def kind(self) -> str:
-        """change, incident, maintenance or corrected."""
+        """The first part of the key: "change", "incident", "maintenance" or "corrected"."""
         return self.key.partition("/")[0]
 
     @property
     def is_post(self) -> bool:
-        """Whether it is about an incident or maintenance, which customers can be told of, too."""
+        """Whether the announcement is about an incident or maintenance, which can also go to customers."""
         return self.kind in ("incident", "maintenance")
 
     def concerns(self, chosen: Sequence[str] | None, since: int) -> bool:
-        """Whether it is news for somebody who chose these components (None: all) at `since` (ms)."""
+        """Whether to send this news to somebody who subscribed at `since` (ms) to `chosen` (None: all)."""
         return is_chosen(self.components, chosen) and (self.at is None or self.at > since)
 
 
 def is_chosen(components: Sequence[str], chosen: Sequence[str] | None) -> bool:
-    """Whether news about these components (none: everything) is for somebody who chose those (None: all)."""
+    """Whether a subscriber to `chosen` (None: all) gets news about `components` (empty: everything)."""
     return chosen is None or not components or not set(chosen).isdisjoint(components)
 
 
@@ -67,8 +67,8 @@ def announce_updates(incidents: Sequence[Incident]) -> Iterator[tuple[Announceme
 
 
 def find_announcements(site: Site, since: int) -> Iterator[Announcement]:
-    """What has become known after `since` (ms), the oldest first within a kind. Changes that follow from a
-    correction are announced as a correction, and imported history is not announced."""
+    """Yields the announcements that became known after `since` (ms), the oldest first within each kind.
+    Changes caused by a correction are announced as a correction, and imported history is not announced."""
     for month in sorted(site.changes):
         for change in reversed(site.changes[month]):
             is_measured = not change.corrected and not change.imported
@@ -78,11 +78,11 @@ def find_announcements(site: Site, since: int) -> Iterator[Announcement]:
         if update.at > since and update.notify_subscribers:
             yield news
     for one in reversed(site.maintenance):
-        running_since = max(one.starts_at, one.announced_at)  # for this long
+        running_since = max(one.starts_at, one.announced_at)  # a late announcement counts as the start
         times = {Phase.ANNOUNCED: one.announced_at, Phase.RUNNING: running_since, Phase.DONE: one.ends_at}
         at = times.get(one.phase)
         if at is None or at > since:
-            # Whoever moves it announces it again.
+            # Moving a maintenance changes `announced_at`, so it gets a new key and is announced again.
             version = f"/{one.announced_at}" if one.phase in (Phase.ANNOUNCED, Phase.RUNNING) else ""
             yield Announcement(f"maintenance/{one.id}/{one.phase}{version}", at, one.components, one)
     for component in site.components.values():
@@ -106,14 +106,15 @@ def find_ups_and_downs(site: Site) -> UpsAndDowns:
 
 
 def differs_from_last_known(site: Site, change: ConditionChange, changes: UpsAndDowns | None = None) -> bool:
-    """Whether the component's last known condition was another one. Pass `changes` to ask more than once."""
+    """Whether `change` differs from the component's last known condition (up or down) before it. When calling
+    repeatedly, pass the result of `find_ups_and_downs` as `changes`."""
     own = (changes or find_ups_and_downs(site)).get(change.component, ())
     index = bisect_left(own, change.at, key=lambda one: one.at)
     return (own[index - 1].condition if index else Condition.UP) is not change.condition
 
 
 def outage_ms(site: Site, change: ConditionChange) -> int | None:
-    """How long the component was down before it came back up with this change."""
+    """Returns the length of the outage that `change` ends, or None if it ends no outage."""
     if change.condition is not Condition.UP:
         return None
     outages = site.components[change.component].outages
@@ -121,8 +122,7 @@ def outage_ms(site: Site, change: ConditionChange) -> int | None:
 
 
 def corrected_periods(site: Site, correction: Correction) -> list[str]:
-    """The days that were corrected ("2026-11-20"); of those that are more than 90 days ago the months
-    ("2026-06")."""
+    """Returns the corrected days ("2026-11-20"). Days over 90 days ago are given as months ("2026-06")."""
     today = local_date(site.written_at, site.zone)
     first_day, first_month = today - timedelta(days=DAYS - 1), add_months(month_of(today), 1 - MONTHS)
     start = max(local_date(correction.starts_at, site.zone), first_month)
@@ -138,11 +138,11 @@ def merge_corrections(site: Site, group: Iterable[Announcement]) -> tuple[list[s
 
 
 def group_for_email(announcements: Iterable[Announcement]) -> list[tuple[Announcement, ...]]:
-    """Groups of announcements that make one email, in order: the components that went down, those that came
-    up, and those that were corrected. Incidents and maintenance are emails of their own.
+    """Groups announcements into emails: one for the components that went down, one for those that came up,
+    one for corrections, and one for each incident update or maintenance.
 
-    Of several changes of a component only the latest is in the email: emails may overtake each other, and
-    "up" says how long it was down.
+    Only a component's latest change is included, because emails may overtake each other and the "up" email
+    says how long the outage lasted.
     """
     found = list(announcements)
     changes = [one.subject for one in found if isinstance(one.subject, ConditionChange)]

@@ -45,7 +45,7 @@ def webhook_routes(
 
     @routes.post("/hooks", status_code=201)
     async def add(new: NewWebhook, response: Response, key: IdempotencyKey = None) -> AddedWebhookResponse:
-        """Adds a webhook. The same Idempotency-Key adds no second one, and shows the secret again."""
+        """Adds a webhook. Repeating the Idempotency-Key returns the same webhook and its secret again."""
         await check_reachable(new.url, rules)
         check_components(new.components or (), public_ids(new.components))
         options = _webhook_options(new, language() if callable(language) else language)
@@ -74,7 +74,7 @@ def webhook_routes(
 
     @routes.post("/hooks/{hook}/test", status_code=202)
     def test(hook: AnyId) -> TestCallResponse:
-        """Posts a test to the webhook. One that was stopped is started again."""
+        """Queues a test call to the webhook, and restarts the webhook if it was stopped."""
         with write_transaction(engine) as connection:
             return TestCallResponse(call=queue_test(connection, hook, clock()))
 
@@ -88,7 +88,7 @@ def webhook_routes(
 
 
 def _webhook_options(new: NewWebhook, page_language: Language) -> WebhookOptions:
-    """Raises InvalidRequest for choices that contradict each other."""
+    """Returns the options of a new webhook. Raises InvalidRequest if the request's choices conflict."""
     if new.announcements is False and (new.components or not new.alerts):
         raise InvalidRequest("a webhook without announcements needs alerts, and can have no components")
     if new.language and new.format == "json":

@@ -1,4 +1,4 @@
-"""The route that tells staff whom a post would reach, before they make it."""
+"""The route that shows staff who would be notified of an incident or maintenance, before they post it."""
 
 from __future__ import annotations
 
@@ -37,7 +37,6 @@ def audience_routes(
     support: SupportClient,
     clock: Clock,
 ) -> APIRouter:
-    """The routes."""
     routes = APIRouter(tags=["incidents"])
 
     @routes.get("/audience")
@@ -51,10 +50,10 @@ def audience_routes(
         starts_at: InstantText | None = None,
         ends_at: InstantText | None = None,
     ) -> Audience:
-        """Whom a post about these components and targets would reach. Customers count if they use one of
-        them between `starts_at` and `ends_at`, by default now. Those of `former` components count
-        too, and for an update of an `incident`, all whom it has concerned so far.
-        Without contacts the answer is quicker."""
+        """Counts who would be notified of a post about these components and targets. A customer counts if
+        they use any of them between `starts_at` and `ends_at`, which both default to now. Customers of
+        `former` components count too. For an update of an `incident`, so does everybody whom the incident has
+        concerned so far. The response is quicker if `with_contacts` is false."""
         config, start = page(), starts_at or clock()
         check_components(component, [one.id for one in config.components])
         named, general_audiences = component + former, tuple[str, ...]()
@@ -97,7 +96,7 @@ def _read_incident(engine: Engine, incident: str) -> Incident:
 
 
 def _read_public(engine: Engine, components: Sequence[str]) -> tuple[set[str], int]:
-    """The addresses of the subscribers who follow one of the components, and the number of such webhooks."""
+    """Returns the addresses of the subscribers who follow any of `components`, and how many webhooks do."""
     active = select(webhooks.c.components).where(webhooks.c.announcements, webhooks.c.stopped.is_(None))
     with read_transaction(engine) as connection:
         people = connection.execute(select(subscribers.c.address, subscribers.c.components))
@@ -108,7 +107,8 @@ def _read_public(engine: Engine, components: Sequence[str]) -> tuple[set[str], i
 async def _add_contacts(
     audience: Audience, support: SupportClient, accounts: Sequence[str], subscribed: set[str]
 ) -> None:
-    """Fills in what only support knows. It is asked even without accounts, for its mail server."""
+    """Adds the support service's data on contacts to `audience`. Support is asked even if there are no
+    `accounts`, to learn whether it has a mail server."""
     contacts, reasons, has_mail_server = list[list[str]](), dict[str, str](), True
     for start in range(0, len(accounts) or 1, MAX_ACCOUNTS):
         body = {"accounts": accounts[start : start + MAX_ACCOUNTS]}

@@ -1,7 +1,7 @@
-"""Posts that go to the affected customers.
+"""Queues posts (incident updates and maintenance announcements) for the affected customers.
 
-Each waits as one row of `notifications`, whatever the number of customers. They are looked up only when the
-row is handed over, so subscribers never wait for the replica of the journal.
+Each post waits as one row of `notifications`, however many customers it affects. The customers are looked up
+only when the row is sent to support, so subscribers never wait for the replica of the journal.
 """
 
 from __future__ import annotations
@@ -27,14 +27,14 @@ from shared.database import insert_missing
 from shared.locales.locale import LANGUAGES, Language
 
 CUSTOMERS = "customers"
-"""The recipient of these rows, and the beginning of their keys in `announced`."""
+"""The `recipient` of customer posts in `notifications`, and the prefix of their keys in `announced`."""
 _NEVER_DUE = 2**62
-"""`due_at` gives only the order of these rows. Were they due, an instance of an earlier release would delete
-them as emails to an unknown subscriber."""
+"""A `due_at` that never comes, so that the column only orders customer posts. If the posts were due, an
+instance of an earlier release would delete them as emails to an unknown subscriber."""
 
 
 class AffectedPart(Struct, frozen=True):
-    """A component with its affected targets, or an affected target that belongs to none of a post's."""
+    """A component that a post affects, with its affected targets, or an affected target on its own."""
 
     name: Texts
     targets: frozenset[str]
@@ -42,8 +42,8 @@ class AffectedPart(Struct, frozen=True):
 
 
 class CustomerPost(Struct, frozen=True):
-    """The body of a row. It concerns those who use one of the `parts` (None: anything) between `start` and
-    `end` (ms). Support has it for all accounts up to `handed_until`, in the order of their ids."""
+    """A queued post for customers. It goes to those who use one of `parts` (None: anything) between `start`
+    and `end` (ms). Accounts go to support in order of id, and `handed_until` is the last id that was sent."""
 
     post: str
     is_private: bool
@@ -53,7 +53,7 @@ class CustomerPost(Struct, frozen=True):
     end: int
     handed_until: str = ""
     is_for_everybody: bool = False
-    """Whether the other customers get it too, because they were told of the incident's start."""
+    """Whether unaffected customers get the post too, because they were notified of the incident's start."""
 
 
 FindParts = Callable[[Collection[str], Collection[str]], list[AffectedPart] | None]
@@ -65,7 +65,7 @@ def find_parts(
     components: Collection[str],
     targets: Collection[str],
 ) -> list[AffectedPart] | None:
-    """What a post with these components and targets affects; None if that is everything."""
+    """Returns the parts that a post about these components and targets affects, or None for everything."""
     if (affected := affected_targets(config, components, targets)) is None:
         return None
     by_id = {component.id: component for component in config.components}
@@ -78,7 +78,7 @@ def find_parts(
 def find_customers(
     replica: JournalReplica, parts: Sequence[AffectedPart] | None, start: int, end: int
 ) -> dict[str, set[str]]:
-    """Each affected account's own among the affected targets, sorted by account. Raises Unavailable."""
+    """Maps each affected account, sorted, to the affected targets that it uses. Raises Unavailable."""
     targets = None if parts is None else {target for part in parts for target in part.targets}
     customers = defaultdict[str, set[str]](set)
     for subscription in find_affected(replica, targets, start, end):
@@ -87,8 +87,8 @@ def find_customers(
 
 
 def name_own_parts(post: CustomerPost, targets: set[str]) -> dict[Language, tuple[str, ...]]:
-    """What the email to a customer with these targets names as affected, in each language. A customer who
-    uses none of the parts reads the names of the public components."""
+    """Returns, by language, the names of the affected parts for the email to a customer who uses `targets`. A
+    customer who uses none of the parts gets the names of the public components."""
     own = [part.name for part in post.parts or () if not part.targets.isdisjoint(targets)]
     if not own:
         return {language: text["about"]["components"] for language, text in post.texts.items()}
@@ -98,8 +98,8 @@ def name_own_parts(post: CustomerPost, targets: set[str]) -> dict[Language, tupl
 def find_customer_posts(
     site: Site, private: Sequence[Incident], found: Sequence[Announcement]
 ) -> dict[str, Announcement]:
-    """What customers may have to be told, by its key in `announced`. Unlike in `found`, which subscribers
-    get, an update counts however far back it is dated: staff have asked for it to be sent."""
+    """Returns the posts that may have to go to customers, by their keys in `announced`. Unlike in the
+    subscribers' `found`, even old updates are included, because staff asked for them to be sent."""
     posts = {
         f"{CUSTOMERS}/{news.key}": news
         for news, update in announce_updates((*site.incidents, *private))
@@ -107,7 +107,7 @@ def find_customer_posts(
     }
     for news in found:
         if isinstance(news.subject, MaintenanceWindow):
-            # Its targets arrive one by one, so the page may at first have only some of its components.
+            # A maintenance's targets arrive one by one, so the page may at first lack some components.
             size = len(news.components) if news.subject.phase in (Phase.ANNOUNCED, Phase.RUNNING) else 0
             posts[f"{CUSTOMERS}/{news.key}/{size}"] = news
     return posts
@@ -116,7 +116,7 @@ def find_customer_posts(
 def queue_customer_posts(
     connection: Connection, site: Site, posts: dict[str, Announcement], find: FindParts, now: int
 ) -> None:
-    """Notes the posts, and queues those that are new behind the ones that wait."""
+    """Records the posts as announced, and appends the new ones to the queue for customers."""
     new = set(insert_missing(connection, announced, [{"key": key, "at": now} for key in posts]))
     last = connection.scalar(select(func.max(notifications.c.due_at)).filter_by(recipient=CUSTOMERS))
     fresh = (news for key, news in posts.items() if key in new)

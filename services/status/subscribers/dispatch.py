@@ -1,7 +1,7 @@
-"""Announces what is new on the page to subscribers, webhooks and affected customers, once.
+"""Announces news on the status page to subscribers, webhooks and affected customers, exactly once.
 
-In one transaction it notes what is new and queues the emails and webhook calls about it. So a process that is
-killed in between has notified nobody, and the next one finds what was notified.
+One transaction records the news as announced and queues its emails and webhook calls. So a process that is
+killed midway has notified nobody, and the next process knows what has been announced.
 """
 
 from __future__ import annotations
@@ -47,15 +47,15 @@ from shared.runtime.failpoints import failpoint
 log = structlog.get_logger()
 
 _DELETE_AFTER_MS = 427 * DAY
-"""Longer than anything stays on the page."""
+"""How long the keys of announcements are kept. It is longer than anything stays on the page."""
 _FIRST_START = "began"
 _CHECK_EVERY_S = 1.0
 
 
 class Dispatcher:
-    """The keys of everything that was announced are in the database. Those of the last page are in memory,
-    too, so that a page without news needs no database. `private` gives the private incidents, which no
-    page has. Without `find_parts`, customers are told nothing."""
+    """Queues notifications for the news on the status page. The keys of all announcements are in the
+    database. The last page's keys are cached, so that a page without news needs no query. `private` returns
+    the private incidents, which no page has. Without `find_parts`, customers are not notified."""
 
     def __init__(
         self,
@@ -69,11 +69,11 @@ class Dispatcher:
         self._checkpoints: Checkpoints = {}
 
     def dispatch(self, site: Site) -> int:
-        """Announces what is new on `site`; returns how many announcements that makes.
+        """Announces the news on `site`, and returns the number of new announcements.
 
-        On the first page ever, what happened before anybody subscribed is history: it is noted, and nobody is
-        notified. So is the past of a component that is new on the page. Raises DBAPIError while the database
-        is away; then nothing has happened.
+        On the very first page, events from before anybody subscribed are recorded without notifying anybody.
+        So is the past of a component that is new on the page. Raises DBAPIError if the database is
+        unreachable, in which case nothing has changed.
         """
         now = self._clock()
         found = list(find_announcements(site, now - STALE_MS))
@@ -88,13 +88,14 @@ class Dispatcher:
             if incident.edited_at or update.edited_at
         }
         seen = {*keys, *posts, *edits}
-        lacks_update = any("incident/" in key for key in self._known - seen)  # it may have been withdrawn
+        # An incident update that has left the page may have been withdrawn.
+        lacks_update = any("incident/" in key for key in self._known - seen)
         if seen - self._known or lacks_update or any(find_messages(site, changes, self._checkpoints, now)):
             with write_transaction(self._engine) as connection:
                 lock_name(connection, "announcements")
                 fresh = _note(connection, site, found, keys - self._known, changes, now)
                 checkpoints = read_checkpoints(connection)
-                # A component gets its checkpoint with its first fresh change, so its past is never told.
+                # A component gets its checkpoint with its first new change, so its past is not announced.
                 changed = {("component", one.components[0]) for one in fresh if one.kind == "change"}
                 reached: Checkpoints = dict.fromkeys(changed - checkpoints.keys(), TargetAlerted())
                 messages = list(find_messages(site, changes, {**checkpoints, **reached}, now))
@@ -117,9 +118,9 @@ class Dispatcher:
         return len(fresh)
 
     async def run(self, site: Callable[[], Site | None], gather_s: float, beat: Callable[[], None]) -> None:
-        """Dispatches until it is cancelled or the database fails. `site` gives the latest page that has all
-        events; it is renewed every minute, which also releases what was held back. Changes within `gather_s`
-        are announced together. Incidents and maintenance do not wait, nor does the first page."""
+        """Dispatches until the task is cancelled or the database fails. `site` returns the latest page that
+        has all events. It is renewed every minute, which also releases delayed messages. Changes within
+        `gather_s` are announced together, but incidents, maintenance and the first page do not wait."""
         last: Site | None = None
         due_at, last_posts = None, None
         while True:
@@ -136,12 +137,12 @@ class Dispatcher:
 def _note(
     connection: Connection, site: Site, found: list[Announcement], keys: set[str], past: UpsAndDowns, now: int
 ) -> list[Announcement]:
-    """Stores `keys`, and returns what subscribers are to be notified of."""
+    """Records `keys` as announced, and returns the announcements in `found` that subscribers should get."""
     rows = [{"key": key, "at": now} for key in sorted({_FIRST_START, *keys})]
     new = set(insert_missing(connection, announced, rows))
     added = set() if _FIRST_START in new else new
     if _FIRST_START in new:
-        # People can subscribe before the first page is noted: while Kafka is away, or just before a crash.
+        # People can subscribe before the first page is recorded: while Kafka is down, or just before a crash.
         since = _first_subscribed_at(connection)
         found = [one for one in found if since is not None and one.at is not None and one.at > since]
     return [
@@ -155,7 +156,7 @@ def _note(
 
 
 def _first_subscribed_at(connection: Connection) -> int | None:
-    """When the oldest subscriber or webhook came (ms); None where there is none."""
+    """Returns when the oldest subscriber or webhook was added (ms), or None if there are none."""
     columns = (subscribers.c.confirmed_at, webhooks.c.created_at)
     oldest = [connection.execute(select(func.min(column))).scalar() for column in columns]
     return min((at for at in oldest if at is not None), default=None)

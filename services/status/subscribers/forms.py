@@ -1,8 +1,8 @@
-"""The public forms: subscribing to notifications, confirming and unsubscribing, without JavaScript.
+"""The public forms for subscribing to notifications, confirming and unsubscribing. They need no JavaScript.
 
-Whoever asks gets the same answer, whatever is known of the address. A link in an email only shows a page with
-a button, because some programs open every link of an email. What is posted to the unsubscribe link ends the
-subscription at once (RFC 8058), whatever its body says.
+The response never reveals whether an address is known. A link in an email only shows a page with a button,
+because some programs open every link in an email. A POST to the unsubscribe link ends the subscription at
+once, whatever its body (RFC 8058).
 """
 
 from __future__ import annotations
@@ -51,14 +51,14 @@ from shared.web.support_client import Refusal, SupportAway, SupportClient
 log = structlog.get_logger()
 
 PREFIXES = FORM_PREFIXES
-"""Everything below these paths, and a POST to `/{language}/subscribe/`, is answered here."""
+"""The path prefixes that the forms handle. They also handle a POST to `/{language}/subscribe/`."""
 
 _SOURCES_MOST = 10_000
 
 
 class RequestCounter:
-    """Counts what each source requests in an hour: an IPv4 address, or an IPv6 network of 64 bits, which is
-    one household. Sources are kept in memory only."""
+    """An in-memory rate limiter that allows each source `most` requests an hour. A source is an IPv4 address
+    or an IPv6 /64 network, which is typically one household."""
 
     def __init__(self, most: int) -> None:
         self._most = most
@@ -90,13 +90,13 @@ def build_forms(
     limits: Limits = LIMITS,
     support: SupportClient | None = None,
 ) -> ASGIApp:
-    """The application for `PREFIXES` and for `POST /{language}/subscribe/`. `site` gives the latest page:
-    without its `url` nobody can subscribe, because the links in emails would lead nowhere. The
-    opt-outs of customers' contacts are passed on to `support`."""
+    """Builds the application for `PREFIXES` and `POST /{language}/subscribe/`. `site` returns the latest
+    page. If that has no `url`, nobody can subscribe, because the links in emails would lead nowhere. Opt-outs
+    of customers' contacts are passed on to `support`."""
     requests, renderer = RequestCounter(limits.per_source), PageRenderer()
 
     def answer(request: Request, name: str, status: int = 200, button: str = "") -> Response:
-        """The page whose texts are the translation of `answer_{name}`."""
+        """Returns a response page with the texts of the translation key `answer_{name}`."""
         title, *texts = LOCALES[_language(request)].translations[f"answer_{name}"]
         language = _language(request)
         headers = {"Content-Language": language, "X-Robots-Tag": "noindex"}
@@ -108,7 +108,7 @@ def build_forms(
         return Response(html, status, headers, "text/html")
 
     async def write(change: Callable[..., Any], *values: object, **more: object) -> Any:
-        """What `change` returns, which works in a transaction, beside the event loop."""
+        """Runs `change` in a write transaction on a worker thread, and returns its result."""
 
         def work() -> Any:
             with write_transaction(engine) as connection:
@@ -126,9 +126,9 @@ def build_forms(
         try:
             fields = parse_qs((await request.body()).decode("utf-8", "replace"), max_num_fields=3_000)
             email = normalize_address(_first(fields, "email"))
-        except ValueError:  # InvalidAddress is one, too
+        except ValueError:  # includes InvalidAddress
             return answer(request, "bad_address", 422)
-        if _first(fields, "website"):  # a field that people do not see: a program filled it in
+        if _first(fields, "website"):  # a hidden honeypot field that only bots fill in
             return answer(request, "requested")
         components = _chosen_components(fields, page)
 
@@ -175,14 +175,14 @@ def build_forms(
         return answer(request, "too_many", 429)
 
     async def away(request: Request, error: Exception) -> Response:
-        # The database's message may quote an address.
+        # The database's message is not logged, because it may quote an email address.
         log.warning(
             "status.forms.away", reason=str(error) if isinstance(error, SupportAway) else type(error).__name__
         )
         return answer(request, "failed", 503)
 
     async def not_found(_request: Request, _error: Exception) -> Response:
-        return Response(status_code=404)  # empty: the server of the pages puts its own 404 in place
+        return Response(status_code=404)  # the page server replaces an empty 404 with its own page
 
     routes = [
         Route(f"/{language}/{path}", handler, methods=[method])
@@ -210,7 +210,7 @@ def _first(fields: Mapping[str, list[str]], name: str) -> str:
 
 
 def _chosen_components(fields: Mapping[str, list[str]], site: Site) -> list[str] | None:
-    """The components that were chosen, also by their groups; None, where none was: all."""
+    """Returns the components chosen in the form, directly or by group. None means all components."""
     chosen = set(fields.get("component", []))
     for group in site.groups:
         if group.id in fields.get("group", []):

@@ -1,7 +1,7 @@
 """Hands queued notifications over to the support service, which writes and sends the emails.
 
-Each is tried again until support has it. Support knows it by its id, so that the same notification twice is
-one email. An address leaves the database only here, in the body of that request.
+Each notification is retried until support has it. Support deduplicates by id, so a repeat causes no second
+email. An email address leaves the database only here, in the body of that request.
 """
 
 from __future__ import annotations
@@ -51,12 +51,12 @@ _Answer = TypeVar("_Answer")
 
 _CHECK_EVERY_S = 1.0
 _RETRY_S = 3.0
-_AT_ONCE = 20  # support sends nothing of a request until it has written all its emails
+_AT_ONCE = 20  # support sends none of a request's emails until it has written them all
 
 
 class QueuedNotification(NamedTuple):
-    """What is due. `email` is what support gets, None where the recipient is gone or is to be erased,
-    or the incident was withdrawn. `has_opted_out` marks the erasure of somebody who has unsubscribed."""
+    """A notification that is due. `email` is the payload for support. It is None if the recipient is gone or
+    is to be erased, or the incident was withdrawn. `has_opted_out` marks an erasure after unsubscribing."""
 
     id: str
     purpose: str
@@ -71,8 +71,8 @@ async def deliver_notifications(
     clock: Clock,
     beat: Callable[[], None],
 ) -> None:
-    """Delivers until it is cancelled or the database fails, and deletes requests that were not confirmed.
-    While support is away, notifications wait. On PostgreSQL one instance at a time delivers."""
+    """Delivers notifications and deletes expired subscription requests, until cancelled or the database
+    fails. Notifications wait while support is down. On PostgreSQL one instance delivers at a time."""
     deleted_at = 0
 
     async def send() -> int:
@@ -89,8 +89,8 @@ async def deliver_notifications(
 
 
 async def follow_opt_outs(engine: Engine, support: SupportClient, clock: Clock) -> None:
-    """Takes the contacts who have opted out off the list of subscribers. If support is away, that can wait:
-    support itself sends them nothing."""
+    """Unsubscribes the contacts who have opted out at the support service. It does nothing if support is
+    unreachable, which is safe because support itself sends those contacts nothing."""
 
     def apply(opt_outs: dict[str, int]) -> None:
         with write_transaction(engine) as connection:
@@ -104,7 +104,7 @@ async def follow_opt_outs(engine: Engine, support: SupportClient, clock: Clock) 
 async def deliver_customer_posts(
     engine: Engine, support: SupportClient, replica: JournalReplica, beat: Callable[[], None]
 ) -> None:
-    """Like `deliver_notifications` for customers, beside it so that neither waits for the other."""
+    """Like `deliver_notifications`, for posts to customers. The two loops do not block each other."""
     send = _CustomerDelivery(engine, support, replica).send
     async with leadership(engine, TELLING_CUSTOMERS, _CHECK_EVERY_S, beat):
         rest = rest_until_work(engine, _CHECK_EVERY_S)
@@ -112,14 +112,15 @@ async def deliver_customer_posts(
 
 
 class _CustomerDelivery:
-    """Hands the posts for customers over in their order, to a few accounts at a time."""
+    """Sends the queued posts for customers to support in order, a few accounts at a time."""
 
     def __init__(self, engine: Engine, support: SupportClient, replica: JournalReplica) -> None:
         self._engine, self._support, self._replica = engine, support, replica
         self._id, self._customers = "", dict[str, set[str]]()
 
     async def send(self) -> bool:
-        """Hands over the next accounts of the oldest post, if there is one. Raises SupportAway."""
+        """Sends the oldest post to its next batch of accounts. Returns False if no post is queued or its
+        customers cannot be looked up yet. Raises SupportAway."""
         if (first := await asyncio.to_thread(self._read_first)) is None:
             return False
         id, body, wording = first
@@ -162,7 +163,7 @@ class _CustomerDelivery:
                 metrics.NOTIFICATIONS.labels("accepted").inc(answer.queued)
 
     def _store(self, id: str, body: dict[str, Any] | None) -> None:
-        """Stores how far the post has come, or removes it if it has no `body` any more."""
+        """Saves the post's `body`, which records its progress, or deletes the post if `body` is None."""
         change = delete(notifications) if body is None else update(notifications).values(body=body)
         with write_transaction(self._engine) as connection:
             connection.execute(change.where(notifications.c.id == id))
@@ -177,7 +178,8 @@ def _delete_unconfirmed(engine: Engine, clock: Clock) -> None:
 
 
 async def _deliver_due(engine: Engine, support: SupportClient, clock: Clock) -> int:
-    """Hands over what is due, ups and downs last; returns how many there were. Raises SupportAway."""
+    """Sends a batch of due notifications to support, up/down changes last, and returns how many there were.
+    Raises SupportAway."""
     due = await asyncio.to_thread(_read_due, engine, clock())
     if emails := [one for one in due if one.purpose != "erase"]:
         bodies = [one.email for one in emails if one.email is not None]
@@ -212,8 +214,8 @@ def _read_due(engine: Engine, now: Instant) -> list[QueuedNotification]:
 def _find_address(
     connection: Connection, purpose: str, recipient: str, now: Instant
 ) -> tuple[str, str] | None:
-    """Address and unsubscribe token ("" before the confirmation) of who gets an email; None where that is
-    nobody any more."""
+    """Returns the recipient's email address and unsubscribe token, or None if the recipient is gone. The
+    token is "" for a confirmation email."""
     r, s = subscription_requests.c, subscribers.c
     if purpose == "confirm":
         request = (r.request == recipient) & (r.requested_at > now - CONFIRM_WITHIN_MS)
@@ -225,7 +227,7 @@ def _find_address(
 
 
 async def _hand_over(support: SupportClient, emails: Sequence[dict[str, Any]]) -> dict[str, str]:
-    """What support says about each: a `NotificationState`'s state, or "refused: ..." with the reason."""
+    """Sends emails to support, and returns by id each `NotificationState`'s state or "refused: REASON"."""
     states: dict[str, str] = {}
     answers = _send_batch(support, QUEUE_STATUS_NOTIFICATIONS, emails, lambda batch: {"notifications": batch})
     async for email, answer in answers:
@@ -254,7 +256,7 @@ async def _send_batch(
 
 
 def _note_states(engine: Engine, delivered: Sequence[QueuedNotification], states: dict[str, str]) -> None:
-    """Removes what support has answered from the queue."""
+    """Removes the `delivered` notifications from the queue, and counts the results in `states`."""
     with write_transaction(engine) as connection:
         for one in delivered:
             state = states.get(one.id, "")

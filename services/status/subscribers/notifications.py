@@ -1,5 +1,5 @@
-"""Notifications as the support service gets them: what they are about, in the subscriber's language. They are
-queued without the subscriber's address."""
+"""Builds the bodies of notifications for the support service, in the subscriber's language. They are queued
+without the subscriber's address."""
 
 from __future__ import annotations
 
@@ -28,18 +28,18 @@ from shared.requests.support.status_notifications import MAX_NAME_LENGTH, MAX_TE
 CONFIRM_WITHIN_MS = 48 * HOUR
 _PARAGRAPHS_MOST = 100
 _NAMES_MOST = 1_000
-_CHANGES_MOST = 50  # longer emails take support so long to write that an incident would wait
+_CHANGES_MOST = 50  # support takes so long to write longer emails that an incident's emails would wait
 
 
 def change_body(site: Site, group: tuple[Announcement, ...], language: Language) -> dict[str, Any]:
-    """A notification about announcements that make one email."""
+    """Builds the notification for a group of announcements that go into one email."""
     post = {"post": group[0].key} if group[0].is_post else {}
     return _body(site, language, _about(site, group, language)) | post
 
 
 def reworded(body: dict[str, Any], title: Texts, text: Texts) -> dict[str, Any]:
-    """The notification about a post with this title and text; without a title it stays as it is. That about
-    a post-mortem keeps its paragraphs, which are all that an earlier release of support prints."""
+    """Returns a post's notification with the given title and text, or unchanged if `title` is empty. A
+    post-mortem's notification keeps its paragraphs, as an earlier release of support prints only those."""
     title_now, text_now = (in_every_language(one)[body["language"]] for one in (title, text))
     wording = {"title": _clip(title_now), "paragraphs": _paragraphs(text_now)} if title else {}
     if title and body["about"].get("is_post_mortem"):
@@ -50,7 +50,7 @@ def reworded(body: dict[str, Any], title: Texts, text: Texts) -> dict[str, Any]:
 def confirm_body(
     site: Site, language: Language, url: str, components: Sequence[str] | None
 ) -> dict[str, Any]:
-    """The email that asks whether somebody wants notifications; `url` is where to confirm that."""
+    """Builds the email that asks somebody to confirm a subscription at `url`."""
     names = () if components is None else _names(site, components, language)
     hours = CONFIRM_WITHIN_MS // HOUR
     return _body(site, language, messages.ConfirmSubscription(confirm_url=url, hours=hours, components=names))
@@ -59,8 +59,7 @@ def confirm_body(
 def addressed(
     body: dict[str, Any], id: str, recipient: str, address: str, unsubscribe_token: str
 ) -> dict[str, Any]:
-    """The whole notification, with its recipient and the link that ends the subscription ("": there is none
-    yet)."""
+    """Adds the recipient and the unsubscribe link to a notification. Without a token, the link is ""."""
     unsubscribe = f"{body['page_url']}unsubscribe/{unsubscribe_token}" if unsubscribe_token else ""
     about = {"id": id, "contact": contact_id(recipient), "to": address, "unsubscribe_url": unsubscribe}
     return body | about
@@ -72,7 +71,7 @@ def contact_id(recipient: str) -> str:
 
 
 def _body(site: Site, language: Language, about: messages.About) -> dict[str, Any]:
-    """What stands in every notification, without its recipient."""
+    """Builds a notification from `about` and the fields that all notifications have, except the recipient."""
     return {
         "language": language,
         "vendor": _clip(site.vendor),
@@ -109,8 +108,8 @@ def _about(site: Site, group: tuple[Announcement, ...], language: Language) -> m
 
 
 def _length_to_tell(site: Site, change: ConditionChange) -> int | None:
-    """The length (ms) of the outage that the change ends. It is None if that outage closely followed another,
-    which pacing may have left untold: the last length alone would understate the downtime."""
+    """Returns the length (ms) of the outage that the change ends. Returns None if another ended in the hour
+    before, which rate limiting may have hidden, as this length would then understate the downtime."""
     if (length := outage_ms(site, change)) is None:
         return None
     began, outages = change.at - length, site.components[change.component].outages
@@ -169,13 +168,13 @@ def _names(site: Site, ids: Sequence[str], language: Language) -> tuple[str, ...
 
 
 def clip_names(names: Sequence[Texts], language: Language) -> tuple[str, ...]:
-    """The names in the language, cut to what support accepts."""
+    """Returns the names in `language`, limited to the number and length that support accepts."""
     return tuple(
         _clip(name.get(language) or in_every_language(name)[language]) for name in names[:_NAMES_MOST]
     )
 
 
 def _clip(text: str, most: int = MAX_NAME_LENGTH) -> str:
-    """The text, cut where an email would become unreadable."""
+    """Shortens the text to `most` characters with an ellipsis, to keep the email readable."""
     text = text.encode("utf-8", "replace").decode()
     return text if len(text) <= most else text[: most - 1] + "…"

@@ -1,9 +1,9 @@
-"""Paces what people are told about components that go down and up, by the rules of staff's alerts.
+"""Rate-limits messages about components that go down and up, with the same rules as alerts to staff.
 
 A message that has to wait is not queued. It is found again later, by comparing the page with two checkpoints
-of each component. The checkpoint "component" says what people were told: `until` is the time of the latest
-change, and `down_at` is set while they believe that the component is down. The checkpoint "message" has the
-number of the last message about the component. Times are in ms.
+of each component. The checkpoint "component" records what was announced: `until` is the time of the latest
+change, and `down_at` is set while recipients believe that the component is down. The checkpoint "message" has
+the number of the last message about the component. Times are in ms.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ from services.status.site.model import ConditionChange, Site
 from services.status.subscribers.announcements import Announcement, UpsAndDowns
 
 STALE_MS = 3 * DAY
-"""Nobody is notified of what is older: a page that was off for a week, or a component that now has other
-targets, does not send out its past."""
+"""News older than this is not announced. So a page that was off for a week, or a component whose targets have
+changed, does not send out its history."""
 PREFIX = "condition/"
-"""How the ids of these messages begin, among notifications and webhook calls."""
+"""The id prefix of up/down messages, in the queues of notifications and webhook calls."""
 
 
 class PacedMessage(Struct, frozen=True):
@@ -43,8 +43,8 @@ class PacedMessage(Struct, frozen=True):
     checkpoints: Checkpoints
 
     def select(self, chosen: Sequence[str] | None, since: int) -> tuple[tuple[Announcement, ...], set[int]]:
-        """The changes for a recipient who chose these components (None: all) at `since`, and the numbers of
-        the messages that they outdate. "A and B are down" is outdated only once there is news of both."""
+        """Returns the changes for a recipient who subscribed at `since` to `chosen` (None: all), and the
+        numbers of the messages that they supersede. "A and B are down" is superseded only by news of both."""
         ids = set(self.previous_numbers if chosen is None else chosen)
         wanted = {id: one for id, one in self.changes.items() if id in ids and one.concerns(None, since)}
         still_needed = {self.previous_numbers.get(id, 0) for id in ids - wanted.keys()}
@@ -64,9 +64,10 @@ def find_messages(
         change = _change_to_tell(ups_and_downs.get(id, ()), told.until, now)
         is_down, at = change is not None and change.condition is Condition.DOWN, change.at if change else 0
         is_new = change and at > told.until and _is_measured(change) and change.confirmed_at > now - STALE_MS
-        # A correction or a late result can take back what was told. A page that merely lags must not.
+        # A correction or a late result can make an earlier message wrong. A lagging page must not.
         was_told_wrong = is_down != (told.down_at is not None) and site.as_of > previous[id] + MINUTE
-        if not is_down and at <= told.until:  # an outage that has left the page has no change that ends it
+        # An outage that has left the page has no change that ends it, so one is made up.
+        if not is_down and at <= told.until:
             back_up = ConditionChange(id, id, now, Condition.UP, Condition.DOWN, now)
             change = back_up if component.condition is Condition.UP else None
         if change and (is_new or was_told_wrong):
@@ -87,8 +88,8 @@ def find_messages(
 
 
 def _change_to_tell(changes: Sequence[ConditionChange], told_until: int, now: int) -> ConditionChange | None:
-    """A component's latest change or, while it flaps, the outage with which the flapping began. Flapping ends
-    when the component has stayed up or down for `SETTLED_MS`, or when people were told that it is up."""
+    """Returns the change to announce: the latest, or while the component flaps, the outage that began the
+    flapping. Flapping ends after `SETTLED_MS` in one state, or once the component was announced as up."""
     outage_starts: list[int] = []
     flapping = None
     for following, change in enumerate(changes, 1):

@@ -1,7 +1,7 @@
-"""What the database says now about a post: an update of an incident, or a phase of maintenance.
+"""Reads the current state of a post from the database. A post is an incident update or a maintenance phase.
 
-A post is named by the key of its announcement, such as "incident/ID/UPDATE". The page is not asked, because
-it can lag behind what staff did on another instance.
+A post is identified by its announcement's key, such as "incident/ID/UPDATE". The rendered page is not used,
+because it can lag behind what staff did on another instance.
 """
 
 from __future__ import annotations
@@ -26,15 +26,15 @@ from shared.database import insert_missing
 from shared.requests.status.page import Post
 
 WITHDRAWAL = "withdrawal/"
-"""How the id of an order to cancel an incident's emails begins. Its `recipient` is the incident."""
+"""The id prefix of a queued order to cancel an incident's emails. The order's `recipient` is the incident."""
 
 
 def read_audience(connection: Connection, post: str) -> Post:
-    """Whom a phase of maintenance goes to: the people whom staff last chose for this maintenance."""
+    """Returns whether a maintenance's post goes to subscribers and to customers, as staff last chose."""
     changes = _read_changes(connection, post.split("/")[1])
     audience = find_audience(changes)
     if "/announced/" in post:
-        # A cancellation may be stored before a silent move is dispatched, and must not add readers to it.
+        # A cancellation may be stored before a silent move is dispatched. It must not widen that audience.
         planned = find_audience([change for change in changes if change.action != "cancelled"])
         audience.notify_subscribers &= planned.notify_subscribers
         audience.notify_customers &= planned.notify_customers
@@ -42,13 +42,13 @@ def read_audience(connection: Connection, post: str) -> Post:
 
 
 def find_audience(changes: Sequence[Row[Any]]) -> Post:
-    """Whom a maintenance with these changes, the newest first, is announced to."""
+    """Returns the audience chosen in a maintenance's latest change. `changes` are the newest first."""
     return Post.model_validate(changes[0], from_attributes=True) if changes else Post()
 
 
 def read_wording(connection: Connection, post: str) -> tuple[Texts, Texts] | None:
-    """The post's title and text, which are empty if staff wrote none. None if its incident is withdrawn.
-    The update that announces a post-mortem has the post-mortem's text."""
+    """Returns the post's current title and text, which are empty if staff wrote none. Returns None if its
+    incident is withdrawn. The update that announces a post-mortem has the post-mortem's text."""
     kind, id, part = post.split("/", 2)
     if kind == "maintenance":
         return next(((row.title, row.text) for row in _read_changes(connection, id) if row.title), ({}, {}))
@@ -60,8 +60,8 @@ def read_wording(connection: Connection, post: str) -> tuple[Texts, Texts] | Non
 
 
 def drop_withdrawn(connection: Connection, now: int) -> None:
-    """Deletes the notifications and webhook calls about withdrawn incidents that still wait, and queues the
-    order to cancel their emails in support. It is repeated for emails that were on their way there."""
+    """Deletes the waiting notifications and webhook calls about withdrawn incidents, and queues an order for
+    support to cancel their emails. The order is repeated a minute later, to catch emails in transit."""
     withdrawn = select(incidents.c.incident).where(incidents.c.withdrawn_at.is_not(None))
     prefix = "incident/" + incidents.c.incident + "/"
     for table, key, waits in (
@@ -85,7 +85,7 @@ def drop_withdrawn(connection: Connection, now: int) -> None:
 
 
 def _read_changes(connection: Connection, id: str) -> list[Row[Any]]:
-    """What staff did to the maintenance with this public id, the newest first."""
+    """Returns staff's changes to the maintenance with this public id, the newest first."""
     c = maintenance_changes.c
     names = connection.scalars(select(c.maintenance).distinct())
     own = c.maintenance.in_([name for name in names if public_id("maintenance", name) == id])

@@ -1,4 +1,4 @@
-"""The routes that list, remove, export, import and erase subscribers. No URL holds an address."""
+"""The routes that list, remove, export, import and erase subscribers. No URL contains an email address."""
 
 from __future__ import annotations
 
@@ -45,14 +45,14 @@ def subscriber_routes(
 
     @routes.post("/subscribers/search", responses=PAGED)
     def search(body: SubscriberSearch, query: _Page, cut: CutPage) -> Sequence[Subscriber]:
-        """The subscribers with a text in their address. Post the same body to the next page."""
+        """Lists the subscribers whose address contains the search text. Post the same body for each page."""
         with read_transaction(engine) as connection:
             found = find_subscribers(connection, body.search, query.after, query.limit + 1)
         return cut(found, query, lambda one: one.position)
 
     @routes.delete("/subscribers/{subscriber}", status_code=204)
     def remove(subscriber: AnyId) -> None:
-        """Unsubscribes somebody. No import brings the person back, but the page's form does."""
+        """Unsubscribes somebody. Imports will skip the person, who can resubscribe with the form."""
         with write_transaction(engine) as connection:
             if not unsubscribe(connection, clock(), subscriber=subscriber):
                 raise NotFound("no such subscriber; `garant subscriber list` lists them")
@@ -65,7 +65,7 @@ def subscriber_routes(
 
     @routes.post("/subscriber-imports")
     def import_(body: ImportSubscribers) -> ImportedSubscribers:
-        """Adds a file's new subscribers, and emails nobody. The same request again changes nothing."""
+        """Imports a file's new subscribers without emailing anybody. A repeat changes nothing."""
         config, undecided = page(), {}
         try:
             table = read_subscribers(body.file, config.components, body.components, body.columns)

@@ -1,7 +1,8 @@
-"""Subscribers as a table: our export, and the files of other status pages.
+"""Writes and reads tables of subscribers: our own export, and the exports of other status pages.
 
-Other columns and values are named as in Statuspage's API. A row is imported only if everything in it says
-that the person gets emails today. A webhook's row has an address too, which is only told of failed calls.
+Columns and values that our export lacks are named as in Statuspage's API. A row is imported only if all of
+its cells agree that the person gets emails today. A webhook's row has an address too, but that address only
+gets notices of failed calls.
 """
 
 from __future__ import annotations
@@ -52,27 +53,29 @@ _COLUMNS = {name: in_any_order(headers) for name, headers in _HEADERS.items()}
 _HARMLESS = re.compile(
     r"(page.access.user.)?id|(display.)?phone.(number|country)|skip.confirmation.notification"
 )
-"""Statuspage's other columns. The phone country NO is Norway."""
+"""Statuspage's columns that are safe to ignore. Otherwise the phone country NO would be read as "no"."""
 _DECIDING = re.compile(
     r"quarant|unsubscr|bounce|suppress|opt(ed)?.?(in|out)|confirmed|(?<!inter)active|component|subscribed|(en|dis)abled"
     r"|delet|remov|cancel|blocked|paused|consent|spam|complain|^(sms|slack|webhook|no|false)$"
     r"|ab(ge)?meld|abbestell|aktiv|gesperrt|komponent|desinscri|desabonn|actif|resili|composant|disiscri|attiv"
     r"|kundig|ausgetret|\bquitte|\b(stop|do not|no longer|keine|nicht mehr|ne plus|ne pas|non piu)\b"
 )
-"""A column that we do not know must not be ignored if it may say who wants which emails."""
+"""Matches words which suggest that an unknown column says who wants which emails, and must not be ignored."""
 _ABOUT_STATE = re.compile(r"stat(us|ut|o)\b|\betat\b")
-"""A header such as "Newsletter status". Its column stops the import, whatever values it has."""
+"""Matches a header such as "Newsletter status". Such a column stops the import, whatever its values."""
 _YES_WORDS = ("yes", "true", "ja", "wahr", "oui", "vrai", "si", "vero", "ok", "x", *"✓✔☑✅")
 _NO_WORDS = ("no", "false", "nein", "falsch", "non", "faux", "falso")
 _YES = (*_YES_WORDS, "1", "y", "j")
 _NO = (*_NO_WORDS, "", "0", "n", "null", "none", "nil", "n/a", "-")
 _ANSWER = re.compile(rf"\W*({'|'.join((*_YES_WORDS, *_NO_WORDS))}|on$|off$|[✗✘×☒❌])(?!\w)")
 _CODE = re.compile(r".|\W+|-1|[01][.,]0+|4\d{4}([.,]\d+)?")
-"""Such as 1, Y, * or a date as a spreadsheet's number. It counts only in a column that has nothing else."""
+"""Matches a cell that may encode yes or no, such as 1, Y, * or a spreadsheet's date number. An unknown column
+is suspect only if all of its cells are such codes."""
 _ZERO_DATE = re.compile(r"(0000-00-00|00\W01\W1900|1\W0\W1900|1899-12-30|30\W12\W1899)?[ T]?(00:00(:00)?)?")
 """How databases and spreadsheets write that there is no date."""
 _MARKS = frozenset("ynjo01*")
-"""Yes or no in one character. It counts even beside other text, but not in a column that numbers the rows."""
+"""Single characters that may mean yes or no. One such cell makes an unknown column suspect, unless the column
+numbers the rows."""
 _ACTIVE = (
     *("", "active", "confirmed", "subscribed", "aktiv", "bestatigt", "angemeldet", "abonniert", "actif"),
     *("confirme", "inscrit", "inscrite", "abonne", "abonnee", "attivo", "attiva", "confermato", "iscritto"),
@@ -95,7 +98,7 @@ class NewSubscriber(Struct, frozen=True):
 
 
 class SubscriberTable(Struct):
-    """What a file holds. `unknown_components` has the names that the page does not know."""
+    """A parsed subscriber file. `unknown_components` has the names that the page does not know."""
 
     ignored_columns: Sequence[str]
     rows: list[NewSubscriber] = []
@@ -120,8 +123,9 @@ def read_subscribers(
     choices: Mapping[str, str],
     columns: Mapping[str, str] | None = None,
 ) -> SubscriberTable:
-    """Reads a file. `choices` gives an id, * or - for names of components. `columns` says which of our
-    columns a header means, or "" to ignore it. Raises TableUnreadable, which may be ColumnsUndecided."""
+    """Parses a subscriber file. `choices` maps a component's name in the file to an id, "*" (all) or "-"
+    (ignore). `columns` maps a header to one of our columns, or to "" to ignore it. Raises TableUnreadable or
+    its subclass ColumnsUndecided."""
     grid, combined = _find_grid(data), _COLUMNS.keys() - _OWN_COLUMNS
     table = decide_columns(
         grid,
@@ -135,7 +139,7 @@ def read_subscribers(
     ids = _index_components(components)
     meanings = ids | {fold_text(name): choice for name, choice in choices.items()}
     obstacles = [(row, _read_address(row.cells["email"]).lower(), _find_obstacle(row)) for row in table.rows]
-    # One row that says no outweighs the other rows of that address.
+    # One inactive or quarantined row excludes all other rows with that address.
     stopped = {address: why for _, address, why in obstacles if why and why[0] in ("inactive", "quarantined")}
     found = SubscriberTable(table.ignored_columns)
     for row, address, own_obstacle in obstacles:
@@ -190,7 +194,7 @@ def _may_decide(header: str, values: Sequence[str]) -> bool:
 
 
 def _index_components(components: Sequence[ComponentConfig]) -> dict[str, str]:
-    """The id that each folded id or name stands for. A name that two components share stands for neither."""
+    """Maps each normalised component id or name to the id. A name that two components share is left out."""
     owners: dict[str, set[str]] = {}
     for component in components:
         for name in component.name.values():
@@ -201,7 +205,7 @@ def _index_components(components: Sequence[ComponentConfig]) -> dict[str, str]:
 
 
 def _split_components(cell: str, known: Mapping[str, str]) -> list[str]:
-    """The names in `API; Web`, `API, Web` or `["a", "b"]`. A name may itself contain a comma."""
+    """Splits a cell such as `API; Web`, `API, Web` or `["a", "b"]` into names. A name may contain a comma."""
     if fold_text(cell) in known:
         return [cell]
     listed = cell[1:-1] if cell[:1] + cell[-1:] == "[]" else cell
@@ -210,7 +214,7 @@ def _split_components(cell: str, known: Mapping[str, str]) -> list[str]:
 
 
 def _find_obstacle(row: Row) -> tuple[SkipReason, str] | None:
-    """Why the row is not that of somebody who gets emails, and the value that says so."""
+    """Returns why the row must be skipped and the value that shows it, or None if the row can be imported."""
 
     def list_cells(column: str) -> Sequence[str]:
         cells = (row.cells[column], *row.alternatives.get(column, ())) if column in row.cells else ()
@@ -221,7 +225,7 @@ def _find_obstacle(row: Row) -> tuple[SkipReason, str] | None:
 
     if row.problem:
         return "unreadable", row.problem
-    # An endpoint is not repeated: a webhook's URL is a secret.
+    # The endpoint is not quoted in the result, because a webhook's URL is a secret.
     mode = find("mode", _BY_EMAIL)
     if mode or (find("endpoint") and not row.cells.get("mode")):
         return "channel", mode
@@ -232,7 +236,7 @@ def _find_obstacle(row: Row) -> tuple[SkipReason, str] | None:
     if since := find("unsubscribed_at"):
         return "inactive", since
     for cell in list_cells("confirmed_at"):
-        text = fold_text(cell).removesuffix("\ufe0f")  # which shows a tick as an emoji
+        text = fold_text(cell).removesuffix("\ufe0f")  # U+FE0F turns a tick into an emoji
         is_dated = mentions_date(text) or re.search(r"\d{4}", text)
         if text not in _YES and (not is_dated or _ANSWER.match(text) or _DECIDING.search(text)):
             return "unconfirmed", cell
@@ -240,7 +244,7 @@ def _find_obstacle(row: Row) -> tuple[SkipReason, str] | None:
 
 
 def _read_address(cell: str) -> str:
-    """The cell's address; empty unless it has exactly one."""
+    """Returns the email address in the cell, or "" unless the cell has exactly one."""
     with suppress(UnreadableValue):
         if len(found := read_addresses(cell)) == 1:
             return found[0].address

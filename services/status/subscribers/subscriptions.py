@@ -1,9 +1,9 @@
 """Subscriptions by email: requested with a form, confirmed within 48 hours, ended with one click.
 
-An email address is personal data. It stands in two tables only and in no log, and is deleted as soon as it is
-of no use: when its owner does not confirm, or unsubscribes. The support service, which has the emails, is
-then told to erase it as well. Only a keyed hash stays of who has left, so that no import or restore brings
-them back.
+An email address is personal data. It is stored in only two tables and never logged. It is deleted as soon as
+its owner unsubscribes or fails to confirm, and the support service, which has the emails, is asked to erase
+it too. Only a keyed hash of a former subscriber's address is kept, so that no import or restore brings the
+person back.
 """
 
 from __future__ import annotations
@@ -32,15 +32,14 @@ from shared.database.long_lists import select_in
 from shared.locales.locale import Language
 
 _ERASE_AGAIN_MS = HOUR
-"""An email may be on its way to support while its recipient unsubscribes, so support is told to erase the
-address twice."""
+"""The delay before support is asked a second time to erase an address. An email may be on its way to support
+while its recipient unsubscribes."""
 _IMPORT_LOCK = "subscriber imports"
 
 
 class Limits(Struct, frozen=True):
-    """How much may be requested: confirmations to one mailbox in a day, however its address is written; to
-    one domain in a day, without those that were confirmed; in all in an hour; and requests from one source in
-    an hour."""
+    """Rate limits for subscription requests. `per_mailbox` is per day, however the address is spelled.
+    `per_domain` is per day, and counts only unconfirmed requests. `in_all` and `per_source` are per hour."""
 
     per_mailbox: int = 3
     per_domain: int = 100
@@ -52,7 +51,7 @@ LIMITS = Limits()
 
 
 class TooManyRequests(Exception):
-    """So much was requested that no more confirmations are sent for now."""
+    """A rate limit on subscription requests was reached, so no confirmation email is sent."""
 
 
 def request_subscription(
@@ -64,10 +63,10 @@ def request_subscription(
     limits: Limits,
     clock: Clock,
 ) -> None:
-    """Has a confirmation sent to `address` (normalised); `make_body` makes its notification of the token.
+    """Queues a confirmation email to the normalised `address`. `make_body` builds the email from the token.
 
-    Whoever asks learns nothing: neither whether the address is subscribed, nor that its mailbox has had its
-    share. Raises TooManyRequests where too much was requested in all, or for the address's domain.
+    The caller learns neither whether the address is subscribed nor whether its mailbox has reached its limit.
+    Raises TooManyRequests if the overall limit or the limit of the address's domain is reached.
     """
     now, c = clock(), subscription_requests.c
     in_last_hour = select(func.count()).select_from(subscription_requests).where(c.requested_at > now - HOUR)
@@ -100,14 +99,14 @@ def request_subscription(
 
 
 def confirm_subscription(connection: Connection, token: str, clock: Clock) -> bool:
-    """Makes a subscriber of who requested it, once; who is one already gets the new choice. Returns False
-    where the token is of no use (any more)."""
+    """Turns the token's request into a subscription, once. An existing subscriber gets the new language and
+    components. Returns False if the token is unknown or has expired."""
     now, c = clock(), subscribers.c
     request = find_request(connection, token, now)
     if request is None:
         return False
     lock_name(connection, f"address {_digest(request.address)}")
-    request = find_request(connection, token, now)  # as it is now that nobody else can change it
+    request = find_request(connection, token, now)  # read it again under the lock
     if request is None:
         return False
     if request.subscriber is None:
@@ -128,16 +127,16 @@ def _new_subscriber(address: str, now: Instant) -> dict[str, Any]:
 
 
 def find_request(connection: Connection, token: str, now: Instant) -> Row[Any] | None:
-    """What the token confirms; None where it is of no use (any more)."""
+    """Returns the subscription request for a confirmation token, or None if it is unknown or expired."""
     c = subscription_requests.c
     valid = (c.token_digest == _digest(token)) & (c.requested_at > now - CONFIRM_WITHIN_MS)
     return connection.execute(select(subscription_requests).where(valid)).one_or_none()
 
 
 def unsubscribe(connection: Connection, now: Instant, **by: str) -> bool:
-    """Ends the subscription with this `unsubscribe_token` or of this `subscriber`, if there is one, and
-    deletes the subscriber at once. Returns whether there was one. A token shows that the person has asked, so
-    support then also stops the emails about incidents that the address gets as a customer's contact."""
+    """Deletes the subscriber given by the keyword `unsubscribe_token` or `subscriber`, and returns whether
+    there was one. A token shows that the person made the request, so support then also stops the incident
+    emails that the address gets as a customer's contact."""
     c = subscribers.c
     which = [c[name] == value for name, value in by.items()]
     row = connection.execute(select(c.subscriber, c.address).where(*which)).one_or_none()
@@ -165,7 +164,8 @@ def apply_opt_outs(connection: Connection, opt_outs: Mapping[str, int], now: Ins
 
 
 def forget_former_subscribers(connection: Connection, left: Mapping[str, int], now: Instant) -> None:
-    """Deletes the subscribers and requests that a restore has brought back. `left` is for `Leavers.find`."""
+    """Deletes the subscribers and requests that a database restore brought back after the person had left.
+    `left` maps the hashes of addresses to the times of leaving (see `Leavers.find`)."""
     lock_name(connection, _IMPORT_LOCK)
     s, r = subscribers.c, subscription_requests.c
     latest = dict(connection.execute(select(r.address, r.requested_at).order_by(r.requested_at)).all())
@@ -176,7 +176,7 @@ def forget_former_subscribers(connection: Connection, left: Mapping[str, int], n
 
 
 def erase_addresses(connection: Connection, addresses: Sequence[str], now: Instant) -> int:
-    """Deletes the subscribers and requests with these addresses in any case, and returns how many."""
+    """Deletes the subscribers and requests with these addresses, ignoring case, and returns how many."""
     lock_name(connection, _IMPORT_LOCK)
     spellings = {address.lower() for address in addresses}
     for column in (subscribers.c.address, subscription_requests.c.address):
@@ -185,7 +185,7 @@ def erase_addresses(connection: Connection, addresses: Sequence[str], now: Insta
 
 
 def _forget_address(connection: Connection, address: str, now: Instant) -> int:
-    """Leaves only the keyed hash of an address; returns how many subscribers and requests had it."""
+    """Deletes an address's subscribers and requests, and returns how many. Only a keyed hash is kept."""
     lock_name(connection, f"address {_digest(address)}")
     FORMER_SUBSCRIBERS.add(connection, [address], now)
     removed: list[str] = []
@@ -200,7 +200,7 @@ def _forget_address(connection: Connection, address: str, now: Instant) -> int:
 def import_subscribers(
     connection: Connection, table: SubscriberTable, language: Language, dry_run: bool, now: Instant
 ) -> ImportedSubscribers:
-    """Adds the rows of people who neither subscribe nor have left. They hear of what happens after `now`."""
+    """Subscribes the rows that are neither current nor former subscribers. They get news from `now` on."""
     lock_name(connection, _IMPORT_LOCK)
     # In this order, somebody who unsubscribes meanwhile is in at least one of the two sets.
     known = set(connection.scalars(select(func.lower(subscribers.c.address))))
@@ -235,7 +235,7 @@ def import_subscribers(
 def find_subscribers(
     connection: Connection, search: str = "", after: str = "", limit: int | None = None
 ) -> list[Subscriber]:
-    """The subscribers with `search` in their address, the newest first, from below the position `after`."""
+    """Lists subscribers whose address contains `search`, the newest first. `after` is a paging cursor."""
     c = subscribers.c
     position = (cast(c.confirmed_at, String) + c.subscriber).label("position")
     query = select(subscribers, position).where(c.address.icontains(search, autoescape=True))
@@ -249,8 +249,8 @@ def find_subscribers(
 
 
 def delete_unconfirmed(connection: Connection, now: Instant) -> int:
-    """Deletes requests that are 48 hours old, and returns how many there were. Who confirmed stays a
-    subscriber."""
+    """Deletes subscription requests that are 48 hours old, and returns how many. Subscribers are not
+    affected."""
     c = subscription_requests.c
     old = delete(subscription_requests).where(c.requested_at <= now - CONFIRM_WITHIN_MS)
     removed = list(connection.execute(old.returning(c.request)).scalars())
@@ -259,8 +259,8 @@ def delete_unconfirmed(connection: Connection, now: Instant) -> int:
 
 
 def _queue_erasure(connection: Connection, recipients: Sequence[str], now: Instant) -> None:
-    """Queues the order to erase what support knows of these recipients, and drops what else is queued for
-    them."""
+    """Queues orders for support to erase these recipients' data, and drops their other queued
+    notifications."""
     connection.execute(delete(notifications).where(notifications.c.recipient.in_(recipients)))
     rows = [
         {"id": f"erase/{one}/{number}", "purpose": "erase", "recipient": one, "due_at": due_at}
@@ -271,7 +271,7 @@ def _queue_erasure(connection: Connection, recipients: Sequence[str], now: Insta
 
 
 def list_subscribers(connection: Connection) -> list[Any]:
-    """Everybody who confirmed, without their addresses."""
+    """Returns all confirmed subscribers, without their addresses."""
     c = subscribers.c
     return list(
         connection.execute(select(c.subscriber, c.language, c.components, c.confirmed_at, c.signed_up_at))

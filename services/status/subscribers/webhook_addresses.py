@@ -1,7 +1,7 @@
-"""Which addresses a webhook may have, and connections that go to no others.
+"""Restricts the addresses that webhooks may call, to prevent server-side request forgery.
 
-The host's name is resolved when connecting, each of its addresses is checked, and the connection goes to a
-checked address itself. So a name that resolves to another address a moment later gains nothing.
+The host name is resolved when connecting, all of its IP addresses are checked, and the connection is made
+directly to a checked address. So DNS rebinding cannot bypass the check.
 """
 
 from __future__ import annotations
@@ -32,19 +32,19 @@ _PRIVATE_ADVICE = (
 
 
 class WebhookAddressRefused(InvalidRequest):
-    """A webhook may not have this address; the message says why, and names no address."""
+    """A webhook's URL or IP address is not allowed. The message says why, without naming the address."""
 
 
 async def system_lookup(host: str) -> list[str]:
-    """Resolves a name as this machine does."""
+    """Resolves a host name to IP addresses with the system's resolver."""
     found = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
     return list(dict.fromkeys(str(entry[4][0]).partition("%")[0] for entry in found))
 
 
 class AddressRules(Struct, frozen=True):
-    """What is allowed beside https:// to public addresses. `allow_private`: private and loopback addresses.
-    `ca_file`: certificates to trust instead of the system's. `private_hosts`: the hosts that may have private
-    and loopback addresses in any case."""
+    """What webhooks may call besides public HTTPS addresses. `allow_private` permits private and loopback
+    addresses for all hosts, and `private_hosts` permits them for the listed hosts. `ca_file` has certificates
+    to trust instead of the system's."""
 
     allow_http: bool = False
     allow_private: bool = False
@@ -54,7 +54,7 @@ class AddressRules(Struct, frozen=True):
 
 
 def check_url(url: str, rules: AddressRules) -> str:
-    """Returns the URL if a webhook may have it, as far as that is known without resolving its host. Raises
+    """Returns the URL if it is allowed for a webhook, judging without a DNS lookup. Otherwise raises
     WebhookAddressRefused."""
     if len(url) > URL_MOST or not re.fullmatch(r"[!-~]+", url):
         raise WebhookAddressRefused(f"a webhook's address is a URL of at most {URL_MOST} ASCII characters")
@@ -78,8 +78,8 @@ def check_url(url: str, rules: AddressRules) -> str:
 
 
 async def check_reachable(url: str, rules: AddressRules) -> None:
-    """Raises WebhookAddressRefused where nothing may be posted to the URL or to any address of its host, or
-    where there is no such host."""
+    """Checks a webhook's URL and all IP addresses of its host. Raises WebhookAddressRefused if any of them is
+    not allowed, or if the host does not exist."""
     host = urlsplit(check_url(url, rules)).hostname or ""
     await _addresses(host, rules)
 
@@ -113,7 +113,7 @@ async def _addresses(host: str, rules: AddressRules) -> list[str]:
 
 
 class CheckedNetwork(httpcore.AsyncNetworkBackend):
-    """Connects to checked addresses only; TLS still verifies the host's name."""
+    """An httpcore backend that connects only to allowed IP addresses. TLS still verifies the host name."""
 
     def __init__(self, rules: AddressRules) -> None:
         self._rules = rules
@@ -127,7 +127,7 @@ class CheckedNetwork(httpcore.AsyncNetworkBackend):
         local_address: str | None = None,
         socket_options: Iterable[Any] | None = None,
     ) -> httpcore.AsyncNetworkStream:
-        """A connection to the first address that answers. Raises WebhookAddressRefused,
+        """Connects to the first of the host's IP addresses that responds. Raises WebhookAddressRefused or
         httpcore.ConnectError."""
         failed: Exception = httpcore.ConnectError("no address")
         for address in await _addresses(host, self._rules):

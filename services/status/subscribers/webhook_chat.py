@@ -1,11 +1,11 @@
-"""Messages that the incoming webhooks of both Slack and Mattermost take, and cards for Microsoft Teams.
+"""Builds webhook messages for Slack and Mattermost, which share one format, and cards for Microsoft Teams.
 
-Slack shows `blocks`; Mattermost ignores them, and shows `text` as Markdown. Escaping is not enough for
-either: Slack's apps make links even in plain text, and Mattermost finds mentions even after a backslash. So
-whatever looks like one gets an invisible blank.
+Slack shows `blocks`. Mattermost ignores them, and shows `text` as Markdown. Escaping is not enough for
+either: Slack's apps create links even in plain text, and Mattermost finds mentions even after a backslash. So
+a zero-width space is inserted into anything that looks like a link or a mention.
 
 Teams reads Markdown in a `TextBlock`, but not in a `TextRun`. It replaces {{DATE(...)}} in both, so double
-braces get the blank, too.
+braces get a zero-width space too.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from services.status.subscribers.announcements import Announcement, merge_correc
 from shared.locales.locale import Language, Locale
 
 _HEADER_LENGTH, _SECTION_LENGTH, _SECTIONS_MOST = 150, 3_000, 4
-"""Slack refuses a message with a longer header or section."""
+"""The size limits of a chat message. Slack rejects a message with a longer header or section."""
 _MAX_TEAMS_BYTES = 14_000
 """Half of Teams' limit of 28 KB, because Teams measures a card after encoding it again. A workflow answers
 202 even for a card that is too large, and then drops it."""
@@ -45,7 +45,7 @@ def chat_body(
     link: tuple[str, str] | None = None,
     format: WebhookFormat = "slack",
 ) -> str:
-    """The JSON of a message. `title` and `lines` are plain text; `link` is a label and an address of ours."""
+    """Returns a chat message as JSON. `title` and `lines` are plain text, `link` a label and our URL."""
     title, sections = one_line(_without_links(title), _HEADER_LENGTH), _sections(lines)
     link = link and (link[0], quote(link[1], safe=":/%#[]?=&"))
     if format == "teams":
@@ -67,7 +67,7 @@ def announcement_chat_body(
     *others: Announcement,
     format: WebhookFormat = "slack",
 ) -> str:
-    """An announcement in the words of the page's feeds. `others` are components that changed likewise."""
+    """Returns a chat message worded like the announcement's feed entry. `others` are merged into it."""
     locale, subject = LOCALES[language], announcement.subject
     if isinstance(subject, Correction):
         components, periods = merge_corrections(site, (announcement, *others))
@@ -129,7 +129,8 @@ def _plain_text(text: str) -> dict[str, Any]:
 
 
 def _without_links(text: str) -> str:
-    """It cleans the text first: removing a character later could join a mention again."""
+    """Breaks up links and mentions with zero-width spaces. The text is sanitised first, because removing a
+    character afterwards could join a mention again."""
     return _MENTION_OR_LINK.sub(lambda found: found[0] + _ZERO_WIDTH_SPACE, displayable(text))
 
 

@@ -1,10 +1,10 @@
-"""Posts queued webhook calls, signed as Standard Webhooks are, until they are accepted or a day is over.
+"""Posts queued webhook calls, signed according to Standard Webhooks, and retries each for up to a day.
 
-Each webhook gets its calls in order: a call waits until the one before it is accepted or given up. Teams
-takes only a few cards at a time, so there alerts overtake announcements.
+Each webhook gets its calls in order: a call waits until the previous one is accepted or given up. Teams
+accepts only a few cards at a time, so for Teams alerts overtake announcements.
 
-A call may arrive twice where its answer was lost; its `webhook-id` is the same then. Redirects are not
-followed. An address may hold a secret, so logs name the webhook by its id.
+A call may arrive twice, with the same `webhook-id`, if its response was lost. Redirects are not followed. A
+URL may contain a secret, so logs name the webhook by its id.
 """
 
 from __future__ import annotations
@@ -54,19 +54,19 @@ RETRY_PAUSES_MS = (
     *(5 * SECOND, 30 * SECOND, 2 * MINUTE, 10 * MINUTE, 30 * MINUTE),
     *(HOUR, 2 * HOUR, 4 * HOUR, 6 * HOUR),
 )
-"""Before the second attempt, the third, and so on; the last one from then on."""
+"""The pauses before the second attempt, the third, and so on. The last pause is repeated."""
 _GONE = 410
 _TRY_LATER = (408, 429)
 _CONTENT_REFUSED = (400, 413, 422)
 _ATTEMPTS_IF_REFUSED = 3
-"""After so many attempts, a call whose content is refused no longer holds up later calls."""
+"""A call whose content is rejected this many times is given up if later calls are waiting behind it."""
 _CHAT_ERROR = re.compile(rb'([a-z_]{1,60})\Z|\{"id":"([a-z_.]{1,100})"|\{"error":\{"code":"([A-Za-z]{1,60})"')
-"""The code of an error, as Slack, Mattermost and Teams answer it. Nothing else of an answer is kept."""
+"""Extracts the error code from a response of Slack, Mattermost or Teams. Nothing else is kept."""
 _WORKFLOW_OFF = "(WorkflowTriggerIsNotEnabled)"
 """A workflow of Teams that is turned off answers 400 with this code, whatever the content of the call."""
 _TEAMS_WINDOW_MS, _MAX_TEAMS_CARDS, _MAX_TEAMS_ANNOUNCEMENTS = 330 * SECOND, 24, 18
-"""Teams posts 25 cards in 300 seconds for one connection, and answers 202 even for those that it drops. We
-keep a margin, because a workflow may run late or its answer be lost. The last cards are kept for alerts."""
+"""Teams posts at most 25 cards in 300 s per connection, and answers 202 even if it drops one. We keep a
+margin, as a workflow may run late or its response be lost. The last cards are reserved for alerts."""
 _URGENT_PREFIXES = (ALERT_PREFIX, TEST_PREFIX)
 _CALLS_AT_ONCE = 20
 _CHECK_EVERY_S = 1.0
@@ -87,8 +87,8 @@ class QueuedCall(Struct, frozen=True):
 
 
 class CallResult(Struct, frozen=True):
-    """`status` is None where nothing answered; `reason` is for people; `retry_after_ms` is the pause that
-    the receiver asks for."""
+    """The outcome of one attempt to call a webhook. `status` is the HTTP status, or None without a response.
+    `reason` is a message for people. `retry_after_ms` is the pause that the receiver asked for."""
 
     status: int | None
     reason: str
@@ -100,13 +100,13 @@ class CallResult(Struct, frozen=True):
 
     @property
     def is_receiver_away(self) -> bool:
-        """Whether any other call would have failed, too."""
+        """Whether the failure lies with the receiver, so that any other call would have failed too."""
         is_off = self.reason.endswith(_WORKFLOW_OFF)
         return is_off or self.status is None or self.status >= 500 or self.status in _TRY_LATER
 
 
 async def post(call: QueuedCall, rules: AddressRules, now: Instant) -> CallResult:
-    """Posts once, within ten seconds in all. Raises nothing."""
+    """Makes one attempt to deliver the call, within 10 s in all. Failures are returned, not raised."""
     body = call.body.encode()
     signature = signed_headers(call.secret, call.call, now // SECOND, body)
     headers: dict[bytes | str, bytes | str] = {"user-agent": "Garant-Status/1"}
@@ -143,8 +143,8 @@ async def post(call: QueuedCall, rules: AddressRules, now: Instant) -> CallResul
 
 
 async def deliver_calls(engine: Engine, rules: AddressRules, clock: Clock, beat: Callable[[], None]) -> None:
-    """Delivers until it is cancelled or the database fails, to each webhook one call at a time. On PostgreSQL
-    one instance at a time delivers."""
+    """Delivers queued webhook calls until the task is cancelled or the database fails. Each webhook gets one
+    call at a time. On PostgreSQL only one instance delivers at a time."""
     running: dict[asyncio.Task[None], str] = {}
 
     async def start_calls() -> None:
@@ -167,8 +167,8 @@ async def _deliver(engine: Engine, call: QueuedCall, rules: AddressRules, clock:
 
 
 def _due_calls(engine: Engine, now: Instant, busy: set[str]) -> list[QueuedCall]:
-    """The first call in the queue of each webhook that is not busy, if it is due; as many as may run at once.
-    First attempts come first, so that receivers that time out do not take the turns of the others."""
+    """Returns the first queued call of each webhook that is not `busy`, if it is due, up to the concurrency
+    limit. First attempts come before retries, so that receivers that time out do not starve the others."""
     c, hook = webhook_calls.c, webhooks.c
     is_urgent = or_(*(c.announcement.startswith(prefix) for prefix in _URGENT_PREFIXES))
     can_wait = (hook.format == "teams") & ~is_urgent
@@ -192,10 +192,11 @@ def _due_calls(engine: Engine, now: Instant, busy: set[str]) -> list[QueuedCall]
 def _pace_teams(
     connection: Connection, calls: list[QueuedCall], busy: set[str], now: Instant
 ) -> Iterator[QueuedCall]:
-    """The calls without those that would exceed the limit of Teams.
+    """Yields the calls, except those that would exceed the rate limit of Teams.
 
-    All workflows of one person share a connection. A URL does not name that person, but its host names the
-    organization's environment, so the workflows on one host share the limit."""
+    The limit applies to a connection, which all workflows of one person share. A URL does not name that
+    person, but its host names the organization's environment, so workflows on one host share the limit.
+    """
     c, urls = webhook_calls.c, select(webhooks.c.url).where(webhooks.c.format == "teams")
     is_recent = func.abs(c.ended_at - now) < _TEAMS_WINDOW_MS  # the clock may have been set back
     posted = urls.join(webhook_calls).where(c.state == "delivered", is_recent)
@@ -218,8 +219,8 @@ def _retry_pause_ms(call: QueuedCall, now: Instant) -> int:
 
 
 def _note_result(engine: Engine, call: QueuedCall, result: CallResult, now: Instant) -> None:
-    """Notes whether the call was accepted, or when it is tried again. Where the webhook was removed meanwhile
-    there is no call."""
+    """Records an attempt's result: the call is delivered, given up, or scheduled for a retry. If the webhook
+    was removed meanwhile, there is no call to update."""
     c, attempts, state, reason = webhook_calls.c, call.attempts + 1, "waiting", result.reason
     retry_at = now + max(_retry_pause_ms(call, now), result.retry_after_ms)
     is_refused = result.status in _CONTENT_REFUSED and attempts >= _ATTEMPTS_IF_REFUSED
@@ -246,7 +247,8 @@ def _note_result(engine: Engine, call: QueuedCall, result: CallResult, now: Inst
             ended_at=None if is_waiting else now,
         )
         connection.execute(noted.where(c.call == call.call).values(attempts=attempts))
-        if state == "given up" and result.is_receiver_away:  # one by one, a backlog might never shrink
+        # Give up all expired calls at once. One at a time, a backlog might never shrink.
+        if state == "given up" and result.is_receiver_away:
             expired = connection.execute(noted.where(is_behind, c.created_at < now - GIVE_UP_AFTER_MS))
             WEBHOOK_CALLS.labels(state).inc(expired.rowcount)
         delete_old_calls(connection, now)

@@ -10,7 +10,8 @@ from shared.locales.locale import Language
 
 
 class WebhookOptions(Struct, frozen=True):
-    """By default only what is public: a webhook may be a customer's. `language` is that of chat messages."""
+    """What a webhook receives, and in which format. By default it gets only public announcements, because it
+    may belong to a customer. `language` applies to chat messages."""
 
     announcements: bool = True
     alerts: tuple[AlertKind, ...] | None = None

@@ -1,4 +1,4 @@
-"""Webhooks: where changes are posted to, what is posted, and what still waits to be."""
+"""Stores webhooks, and builds and queues the calls to them."""
 
 from __future__ import annotations
 
@@ -37,9 +37,9 @@ from shared.alerts.wording import alert_locale, describe_alert
 from shared.clock import Clock
 
 KEPT_MS = 30 * DAY
-"""How long calls that ended are shown."""
+"""How long delivered and given-up calls are kept."""
 ALERT_PREFIX = "alert/"
-"""How the `announcement` of a call with an alert to staff begins."""
+"""The prefix of a call's `announcement` key if the call carries an alert to staff."""
 TEST_PREFIX = "test/"
 _CALLS_SHOWN = 50
 _SECRET_BYTES = 32
@@ -48,7 +48,7 @@ _NOT_FOR_TEAMS = (
     "format teams. In a shell, put the URL in quotes."
 )
 _ACTIVE = select(webhooks).where(webhooks.c.stopped.is_(None)).order_by(webhooks.c.hook)
-"""Sorted, so that two transactions that queue calls cannot deadlock."""
+"""Selects the webhooks that are not stopped. Sorting prevents deadlocks when queueing calls."""
 
 
 def add_webhook(
@@ -59,8 +59,8 @@ def add_webhook(
     clock: Clock,
     options: WebhookOptions = PUBLIC_JSON,
 ) -> tuple[str, str, bool]:
-    """Adds a webhook. Returns its id, its secret (whsec_...) and whether it is new: with the same idempotency
-    key there is one. Raises Conflict where the key was used for another webhook."""
+    """Adds a webhook, and returns its id, its secret (whsec_...) and whether it is new. A repeated
+    idempotency `key` returns the existing webhook. Raises Conflict if the key was for another webhook."""
     chosen = None if components is None else sorted(set(components))
     request = [url, chosen] if options == PUBLIC_JSON else [url, chosen, options]
     digest = sha256(msgspec.json.encode(request)).hexdigest()
@@ -101,7 +101,7 @@ def list_webhooks(connection: Connection) -> list[WebhookResponse]:
 
 
 def find_webhook(connection: Connection, hook: str) -> WebhookResponse:
-    """The webhook `hook`. Raises NotFound."""
+    """Returns the webhook with the id `hook`. Raises NotFound if there is none."""
     found = next((one for one in list_webhooks(connection) if one.hook == hook), None)
     if found is None:
         raise _not_found(hook)
@@ -124,7 +124,7 @@ def remove_webhook(connection: Connection, hook: str) -> None:
 
 
 def stop_webhook(connection: Connection, hook: str, why: str, now: Instant) -> None:
-    """Posts nothing more to the webhook; calls that are waiting are given up."""
+    """Stops all deliveries to the webhook, and gives up its waiting calls."""
     connection.execute(update(webhooks).where(webhooks.c.hook == hook).values(stopped=why))
     waiting = update(webhook_calls).where(is_waiting_for(hook))
     connection.execute(waiting.values(state="given up", next_attempt_at=None, ended_at=now, reason=why))
@@ -133,8 +133,8 @@ def stop_webhook(connection: Connection, hook: str, why: str, now: Instant) -> N
 def queue_calls(
     connection: Connection, site: Site, announcements: Sequence[Announcement], now: Instant
 ) -> None:
-    """Queues a call to each webhook that wants an announcement, in the caller's transaction. Chats get one
-    message for all corrections, and their changes of condition from `queue_chat_message`."""
+    """Queues calls to the webhooks that the announcements concern, in the caller's transaction. Chat webhooks
+    get all corrections in one message, and get up/down changes from `queue_chat_message` instead."""
     hooks = connection.execute(_ACTIVE.where(webhooks.c.announcements)).all()
     bodies = {one.key: _announcement_body(site, one, now) for one in announcements} if hooks else {}
     for hook in hooks:
@@ -151,7 +151,7 @@ def queue_calls(
 
 
 def rewrite_calls(connection: Connection, site: Site, edited: Mapping[str, Announcement]) -> None:
-    """Gives the waiting calls about these announcements, which are listed by key, their present text."""
+    """Rebuilds the bodies of the waiting calls about the `edited` announcements, which are given by key."""
     c = webhook_calls.c
     query = select(c.call, c.announcement, c.created_at, webhooks.c.format, webhooks.c.language).join(
         webhooks
@@ -166,7 +166,7 @@ def rewrite_calls(connection: Connection, site: Site, edited: Mapping[str, Annou
 
 
 def queue_chat_message(connection: Connection, site: Site, message: PacedMessage, now: Instant) -> None:
-    """Queues a call to each chat that the message concerns, and drops the waiting calls that it outdates."""
+    """Queues the message for each chat that it concerns, and drops the waiting calls that it supersedes."""
     chats = _ACTIVE.where(webhooks.c.announcements, webhooks.c.format != "json")
     for hook in connection.execute(chats).all():
         changes, outdated = message.select(hook.components, hook.created_at)
@@ -178,7 +178,7 @@ def queue_chat_message(connection: Connection, site: Site, message: PacedMessage
 
 
 def queue_alert_calls(connection: Connection, alert: StaffAlert, console_url: str) -> None:
-    """Queues a call to each webhook that has asked for such alerts, in the caller's transaction."""
+    """Queues a call to each webhook that subscribes to this kind of alert, in the caller's transaction."""
     key, now = f"{ALERT_PREFIX}{alert.alert}", Instant(alert.at)
     for hook in connection.execute(_ACTIVE).all():
         if hook.format == "json" and alert.about.type in LISTED_ON_REQUEST:
@@ -209,8 +209,8 @@ def is_waiting_for(hook: str) -> ColumnElement[bool]:
 
 
 def queue_test(connection: Connection, hook: str, now: Instant) -> str:
-    """Queues a test call, whatever the webhook wants, and starts it again if it was stopped. Returns the
-    call's id. Raises NotFound."""
+    """Queues a test call, and restarts the webhook if it was stopped. Returns the call's id. Raises NotFound
+    for an unknown webhook."""
     if connection.execute(update(webhooks).where(webhooks.c.hook == hook).values(stopped=None)).rowcount == 0:
         raise _not_found(hook)
     announcement = f"{TEST_PREFIX}{secrets.token_hex(10)}"
@@ -223,17 +223,18 @@ def queue_test(connection: Connection, hook: str, now: Instant) -> str:
 
 
 def delete_old_calls(connection: Connection, now: Instant) -> None:
-    """Deletes calls that ended 30 days ago."""
+    """Deletes the calls that ended more than 30 days ago."""
     connection.execute(delete(webhook_calls).where(webhook_calls.c.ended_at < now - KEPT_MS))
 
 
 def _append_calls(
     connection: Connection, hook: Row[Any], bodies: Mapping[str, str], now: Instant
 ) -> list[str]:
-    """Adds calls to the end of a webhook's queue, and returns their ids. `bodies` are by announcement.
+    """Appends calls to a webhook's queue, and returns their ids. `bodies` maps announcement keys to bodies.
 
-    Earlier calls are retried at once, unless the receiver has asked for a pause: news must not wait for hours
-    when the receiver is back."""
+    Earlier calls are retried at once, unless the receiver has asked for a pause, so that news does not wait
+    for hours after the receiver has recovered.
+    """
     due_at = max(now, hook.paused_until)
     reschedule_calls(connection, hook.hook, due_at)
     last = connection.scalar(select(func.max(webhook_calls.c.created_at)).where(is_waiting_for(hook.hook)))
