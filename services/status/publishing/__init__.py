@@ -1,1 +1,1 @@
-"""Carries out what staff request: once, in turn, and as events on Kafka."""
+"""Turns staff's requests into Kafka events, one request at a time and without duplicates."""

@@ -1,8 +1,8 @@
-"""Publishes what staff state about targets, maintenance and terms. A request is answered once every replica
+"""Publishes staff's changes to targets, maintenance and terms. A request is answered once every Kafka replica
 has its event.
 
-There is no outbox: whoever got no answer sends the request again. Requests take turns, and each decides from
-all that is on the topic by then, so that what has arrived is not published a second time.
+There is no outbox, so a client that gets no response must repeat its request. Requests run one at a time, and
+each first sees everything on the topic, so an event that has already arrived is not published again.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ from shared.topics import TOPIC_OF, Topic, key_of
 
 _TIMEOUT_S = 8.0
 _TURNS = 400
-"""How often it is asked whether something is applied, each time after 20 ms. Seconds would not do: after a
-standstill of the machine the consumer has had no turn yet."""
+"""The most polls, 20 ms apart, while waiting for an event to be applied. A deadline in seconds would expire
+while the machine is stalled, before the consumer has had a chance to run."""
 _SOURCE = "/garant/status"
 
 
 async def until_applied(is_applied: Callable[[], bool], turns: int = _TURNS) -> bool:
-    """Waits until this instance has what was published or stored, so that the next request sees it. Returns
-    whether it has."""
+    """Polls until `is_applied` says that this instance has processed a change, so that the next request sees
+    the change. Returns False if it gives up after `turns` polls."""
     for _ in range(turns):
         if is_applied():
             return True
@@ -47,7 +47,7 @@ async def until_applied(is_applied: Callable[[], bool], turns: int = _TURNS) -> 
 
 
 async def confirm_applied(is_applied: Callable[[], bool]) -> None:
-    """The same for an answer that is made from what was published. Raises Unavailable."""
+    """Like `until_applied`, but raises Unavailable on timeout. Use it if the response needs the change."""
     if not await until_applied(is_applied):
         raise Unavailable(
             "Kafka accepted the change, but the status service has not processed it yet. "
@@ -56,9 +56,8 @@ async def confirm_applied(is_applied: Callable[[], bool]) -> None:
 
 
 class EventPublisher:
-    """It connects when there is something to publish, and anew after a failure. For the event loop only.
-
-    A request that decides what to publish on a topic does so within `take_turn(topic)`."""
+    """Publishes events to Kafka. It connects on first use and again after a failure, and must be used only on
+    the event loop. A request must hold the lock `take_turn(topic)` while it decides what to publish."""
 
     def __init__(
         self,
@@ -72,7 +71,7 @@ class EventPublisher:
         self._connecting = asyncio.Lock()
 
     def in_turn(self, topic: Topic) -> list[params.Depends]:
-        """The dependencies of a route that runs within `take_turn(topic)`."""
+        """Returns the FastAPI dependencies that make a route hold the lock `take_turn(topic)`."""
 
         async def turn() -> AsyncIterator[None]:
             async with self.take_turn(topic):
@@ -81,22 +80,22 @@ class EventPublisher:
         return [params.Depends(turn)]
 
     async def publish(self, event: Struct) -> None:
-        """Publishes `event` on its topic. Raises Unavailable, and InvalidRequest for an event that readers
-        would reject: on a compacted topic, such a record would replace the last good one."""
+        """Publishes `event` on its topic. Raises Unavailable if Kafka fails, and InvalidRequest if consumers
+        cannot decode the event: on a compacted topic it would replace the last good record."""
         data, headers = encode(event), {}
         try:
             decode_as(type(event), data)
         except Undecodable as error:
             raise InvalidRequest(f"the change cannot be saved: {error}") from None
         if isinstance(event, TermsPublished):
-            # An attempt that timed out may still arrive after the next one. A second copy would be judged
-            # again, on another day perhaps; with the same origin the journal drops it.
+            # An attempt that timed out may still arrive after the next one. The duplicate would be judged
+            # again, perhaps on another day. With the same origin header, the journal drops it instead.
             headers[ORIGIN] = str(Origin(f"status.terms.{sha256(data).hexdigest()[:32]}", 0, 0))
         await self._send(TOPIC_OF[type(event)], key_of(event), data, type(event).__name__, headers)
 
     async def publish_removal(self, topic: Topic, key: str, author: str) -> None:
-        """Publishes a record without a value, which removes what `key` names. Its header `author` says who
-        did it. Raises Unavailable."""
+        """Publishes a tombstone (a record without a value) for `key`, with `author` in a header. Raises
+        Unavailable if Kafka fails."""
         type_name = f"{topic.records[0].__name__}Removed"
         await self._send(topic, key.encode(), None, type_name, {AUTHOR: author})
 
@@ -143,11 +142,10 @@ class EventPublisher:
             return self._broker
 
     async def close(self) -> None:
-        """Closes the connection."""
         broker, self._broker = self._broker, None
         if broker is not None:
             try:
                 async with asyncio.timeout(_TIMEOUT_S):
                     await broker.stop()
             except (KafkaError, OSError, TimeoutError):
-                return  # it is gone already
+                return  # the connection is already gone

@@ -1,4 +1,4 @@
-"""Requests that are repeated with the same idempotency key, and carried out once."""
+"""Detects requests that are repeated with the same idempotency key, so that they are carried out once."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from shared.database import lock_name
 
 
 def find_repeated(connection: Connection, table: Table, key: str | None, digest: str) -> Row[Any] | None:
-    """The row of `table` that the same request has inserted under `key`; None where the key is new. Others
-    with the same key wait until this transaction ends. Raises Conflict where it was another request."""
+    """Returns the row that an earlier request with this idempotency key inserted, or None if there is none.
+    Locks the key until the transaction ends. Raises Conflict if the earlier request had another `digest`."""
     if key is None:
         return None
     lock_name(connection, f"{table.name}/{key}")
@@ -26,6 +26,6 @@ def find_repeated(connection: Connection, table: Table, key: str | None, digest:
 
 
 def digest_request(request: BaseModel, subject: str = "") -> str:
-    """Tells requests apart; `subject` is the id in the request's path."""
+    """Returns a hash that identifies the request's content. `subject` is the id in the request's path."""
     content = [type(request).__name__, subject, request.model_dump()]
     return sha256(json.encode(content, order="sorted")).hexdigest()

@@ -1,4 +1,4 @@
-"""The checks of a target and their options, between the API and `TargetConfigured`."""
+"""Converts a target's checks and their options between the API's models and the `TargetConfigured` event."""
 
 from __future__ import annotations
 
@@ -15,19 +15,19 @@ from shared.requests.status.checks import ProbeCheck
 from shared.targets import check_options as rules
 
 _MAX_OPTIONS_BYTES = 500_000
-"""Of all checks of a target, which share one Kafka record."""
+"""The size limit for the options of all of a target's checks, which must fit into one Kafka record."""
 
 
 def has_checks(checks: Iterable[Check]) -> bool:
-    """False for the checks of a target that only other monitors watch."""
+    """Whether agents have any check to run. It is False for a target that only external monitors watch."""
     return any(one.check != MONITOR_CHECK for one in checks)
 
 
 def merge_checks(
     asked: list[ProbeCheck], before: TargetConfigured | None
 ) -> tuple[tuple[Check, ...], tuple[CheckOptions, ...]]:
-    """The checks and options of an event. A client that knows of no options leaves them as they were
-    `before`. Raises InvalidRequest."""
+    """Converts the requested checks to the checks and options of a `TargetConfigured` event. A check without
+    options keeps those in `before`, as some clients know nothing of options. Raises InvalidRequest."""
     if not asked:
         return (Check(MONITOR_CHECK, required=True),), ()
     kept = {one.check: one for one in before.options} if before else {}
@@ -54,7 +54,7 @@ def merge_checks(
 
 
 def _check_nothing_is_lost(asked: list[ProbeCheck], before: TargetConfigured) -> None:
-    """A client that knows of no options would lose them by changing the path or port of their check."""
+    """Raises InvalidRequest if a client unaware of options would lose them by changing a path or port."""
     names, known = {one.check for one in asked}, {one.check for one in before.checks}
     lost = [one.check for one in before.options if one.check not in names and _options_of(one)]
     if lost and names - known and all(one.options is None for one in asked):
@@ -65,7 +65,7 @@ def _check_nothing_is_lost(asked: list[ProbeCheck], before: TargetConfigured) ->
 
 
 def check_timeouts(event: TargetConfigured) -> None:
-    """Raises InvalidRequest where a check could still run when its next slot comes."""
+    """Raises InvalidRequest if a check's timeout is so long that it could run into the next probe."""
     most = event.interval_s * rules.MAX_TIMEOUT_SHARE
     for one in event.options:
         if one.timeout_s is not None and one.timeout_s > most:
@@ -76,7 +76,7 @@ def check_timeouts(event: TargetConfigured) -> None:
 
 
 def describe_checks(checks: Iterable[Check], options: Iterable[CheckOptions]) -> list[CheckResponse]:
-    """The checks as the API answers, and takes them again. What is stored is not judged again."""
+    """Converts stored checks to the API's form, which clients can send back. They are not validated again."""
     by_name = {one.check: one for one in options}
     described = []
     for check in (one for one in checks if one.check != MONITOR_CHECK):

@@ -23,7 +23,8 @@ def preview_credits(
     now: int,
     assumed: Sequence[Event] = (),
 ) -> list[CreditChange]:
-    """The changes that `events` would cause at `now` (ms), after the `assumed` events. Raises Unavailable."""
+    """Returns the credit changes that `events` would cause at `now` (ms), after the `assumed` events. Raises
+    Unavailable if the journal replica is not ready."""
     targets = {event.target for event in events}
     with replica.reading(_PATIENCE_S) as histories:
         copies = [
@@ -33,7 +34,8 @@ def preview_credits(
         ]
     changes = []
     for copy in map(SlaProjection, map(state_decoder(History).decode, copies)):
-        for event in (*assumed, ClockAdvanced()):  # what falls due anyway is not these events' doing
+        # Advance the clock first, so that credits that are due anyway are not attributed to `events`.
+        for event in (*assumed, ClockAdvanced()):
             apply_event(copy, event, now)
         changes += preview_partition(copy, events, now).changes
     return changes

@@ -1,6 +1,6 @@
-"""Keeps in the database how agents probe targets.
+"""Stores in the database the agents' declarations of how they probe each target.
 
-They declare it only when it changes, and a new instance reads the records of the last minutes only.
+Agents declare a target only when it changes, and a new instance reads only the last minutes of the topic.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ _SAVE_EVERY_S = 5.0
 
 
 async def keep_declared_targets(engine: Engine, projection: PageProjection, beat: Callable[[], None]) -> None:
-    """Adds the saved targets to `projection`, and saves what changes there, until it is cancelled or the
-    database fails."""
+    """Loads the saved declarations into `projection`, and then saves its changes to them, until the task is
+    cancelled or the database fails."""
     saved = await asyncio.to_thread(_read, engine)
     for event in saved.values():
         projection.note_declaration(event)

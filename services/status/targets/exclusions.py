@@ -43,7 +43,7 @@ def exclusion_routes(
     events: EventPublisher,
     clock: Clock,
 ) -> APIRouter:
-    """The routes. They are coroutines, because the projection belongs to the event loop."""
+    """Builds the exclusion routes. They are async, because only the event loop may read the projection."""
     routes, in_turn = APIRouter(tags=["targets"]), events.in_turn(UPTIME_CHANGES)
 
     def timeline(target: str) -> Timeline:
@@ -73,8 +73,8 @@ def exclusion_routes(
     async def exclude(
         target: AnyId, new: NewExclusion, response: Response, key: IdempotencyKey = None
     ) -> ExclusionResponse:
-        """Excludes the target's downtime in a past interval. The measurement stays, and credits are computed
-        again at once. If the same exclusion is in force already, it is returned with status 200."""
+        """Excludes the target's downtime in a past interval. The measurements are kept, and credits are
+        recomputed at once. If the same exclusion is already in force, it is returned with status 200."""
         line, now, state = timeline(target), clock(), projection.state
         if not new.starts_at < new.ends_at <= now + MINUTE:
             raise InvalidRequest("ends_at: it must lie after the start, and not in the future")
@@ -144,7 +144,8 @@ def _find_warnings(
     bridge_ms = state.terms.bridge_hours(local_date(start, state.terms.zone)) * HOUR
     states = {span[2] for span in spans_between(lasting_until(line, now), start, end, lambda _: bridge_ms)}
     has_failed = any(one.failed and one.starts_at < end and start < one.ends_at for one in line.counts)
-    if TimelineState.DOWN not in states and not has_failed and start > now - 366 * DAY:  # older is forgotten
+    # Older history has been forgotten, so it cannot justify this warning.
+    if TimelineState.DOWN not in states and not has_failed and start > now - 366 * DAY:
         yield "no_downtime"
     if not terms.clauses and not terms.binding_url:
         yield "no_clauses"

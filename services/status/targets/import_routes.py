@@ -1,5 +1,5 @@
-"""Publishes history from a former monitor. `garant outage import` and the console decide what, and in which
-order: they have the journal, and show the credits first."""
+"""Publishes history imported from a former monitor. `garant outage import` and the console choose the
+corrections and their order, because they have the journal and preview the credits first."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ from shared.topics import UPTIME_CHANGES
 def import_routes(
     projection: PageProjection, views: TargetViews, events: EventPublisher, clock: Clock
 ) -> APIRouter:
-    """The route. It is a coroutine, because the projection belongs to the event loop."""
+    """Builds the import route. It is async, because only the event loop may read the projection."""
     routes = APIRouter()
 
     @routes.post("/imported-corrections", status_code=204, dependencies=events.in_turn(UPTIME_CHANGES))
     async def import_corrections(body: ImportedCorrections) -> None:
-        """Publishes history from a former monitor in this order; of two that overlap the later one counts.
-        Subscribers are not notified. State the observed period as up before its outages."""
+        """Publishes history from a former monitor in the given order. If two corrections overlap, the later
+        one counts, so send the observed period as up before its outages. Subscribers are not notified."""
         at = now = clock()
         corrected: dict[str, CorrectionIndex] = {}
         for one in body.corrections:

@@ -1,7 +1,7 @@
-"""The latest results of each target, from every location: for staff, who see whether a server answers now.
+"""Follows each target's latest probe results from every location, so staff can see if a server responds now.
 
-Only the last minutes of `probe.results` are read, and nothing is saved. What was concluded from the results
-is on `uptime.changes`.
+Only the last minutes of `probe.results` are read, and nothing is saved. The states derived from the results
+are on `uptime.changes`.
 """
 
 from __future__ import annotations
@@ -30,15 +30,15 @@ from shared.topics import PROBE_RESULTS
 log = structlog.get_logger()
 
 _READ_BACK_MS = 10 * MINUTE
-"""How far back a new process reads."""
+"""How far back in `probe.results` a new process starts to read."""
 _TRIAL_KEPT_MS = 10 * MINUTE
 _RECORDS_AT_ONCE = 20
-"""Between so many records requests are answered."""
+"""The most records per fetch. It is small so that HTTP requests are answered between fetches."""
 _RETRY_S = 2.0
 
 
 class LatestResult(Struct, frozen=True, gc=False):
-    """What a check found at `slot` (ms)."""
+    """The result of one check from one location. `slot` is the probe's scheduled time (ms)."""
 
     slot: int
     outcome: ProbeOutcome
@@ -47,13 +47,16 @@ class LatestResult(Struct, frozen=True, gc=False):
 
 
 Results = Mapping[tuple[str, str], LatestResult]
-"""By location and check."""
+"""A target's latest results, keyed by location and check."""
 
 
 class LatestResults:
-    """`locations` has when each was heard of last (ms), `read_from` since when results were read without a
-    gap (ms). `last_slots` has the highest slot of each target that counts for the SLA service (ms).
-    `on_declared` gets the declarations of agents. `is_read` is false until this process has caught up."""
+    """Consumes `probe.results`, and keeps each target's latest results in memory. Times are in ms.
+
+    `locations` has each location's latest slot (scheduled probe time), and `last_slots` each target's highest
+    slot that the SLA service counts. Results were read without a gap since `read_from`. `is_read` is False
+    until this process has caught up. `on_declared` is called with each target that an agent declares.
+    """
 
     def __init__(
         self, kafka: KafkaSettings, clock: Clock, on_declared: Callable[[TargetDeclared], None]
@@ -70,14 +73,14 @@ class LatestResults:
         return self._results.get(target, {})
 
     def forget(self, target: str) -> None:
-        """Forgets a target that was removed, and what agents still report of it in this minute."""
+        """Forgets a removed target, and ignores any further results for it during the next minute."""
         for name in (target, TRIAL_PREFIX + target):
             self._results.pop(name, None)
             self.last_slots.pop(name, None)
         self._removed[target] = self._clock() + MINUTE
 
     async def run(self) -> None:
-        """Reads until it is cancelled. While Kafka is away, the results stay as they are."""
+        """Consumes results until the task is cancelled. While Kafka is down, the last results are kept."""
         await Reconnector(self._kafka, _RETRY_S).run(self._consume, self._log_failure)
 
     def _log_failure(self, error: Exception) -> None:
@@ -97,7 +100,7 @@ class LatestResults:
                     await asyncio.sleep(0)
 
     async def _find_offsets(self, consumer: AIOKafkaConsumer) -> tuple[dict[TopicPartition, int], ...]:
-        """Each partition's first offset to read, and its end. Raises OperatorError until the topic exists."""
+        """Returns the start and end offsets by partition. Raises OperatorError if the topic is missing."""
         partitions = await list_partitions(consumer, [self._kafka.topic(PROBE_RESULTS)])
         if not partitions:
             raise OperatorError(f"topic {self._kafka.topic(PROBE_RESULTS)} does not exist yet")
@@ -116,7 +119,7 @@ class LatestResults:
             return
         location, slot = event.location, int(event.slot)
         counts = slot <= record.timestamp + MAX_CLOCK_AHEAD
-        # An agent that was cut off reports the past, so the later slot stays, unless a wrong clock gave it.
+        # A reconnected agent reports old slots. Keep the later slot, unless it came from a wrong clock.
         plausible_until = self._clock() + MAX_CLOCK_AHEAD
         if not slot < self.locations.get(location, 0) <= plausible_until:
             self.locations[location] = slot
@@ -140,7 +143,7 @@ class LatestResults:
 
 
 def find_ahead(last_slots: Mapping[str, int], known: Mapping[str, int], now: int) -> dict[str, int]:
-    """The targets whose last slot is in the future, with that slot (ms). Agents may be a few minutes ahead,
-    but a target in `known`, the previous answer, stays until the clock has reached its slot there."""
+    """Maps each target whose last slot (probe time, ms) is in the future to that slot. Agents may be a few
+    minutes ahead. A target in `known`, the previous result, is kept until the clock reaches its slot."""
     waiting = {target: slot for target, slot in known.items() if slot > now}
     return waiting | {target: slot for target, slot in last_slots.items() if slot > now + MAX_CLOCK_AHEAD}

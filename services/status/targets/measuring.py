@@ -1,4 +1,4 @@
-"""Which targets are measured now, for whoever must know it of all of them at once."""
+"""The routes that report, for all targets at once, whether each is being measured."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from shared.web.api import AnyId, Text
 
 
 def measuring_routes(projection: PageProjection, views: TargetViews, clock: Clock) -> APIRouter:
-    """The routes. They are coroutines, because the projection belongs to the event loop."""
+    """Builds the measuring routes. They are async, because only the event loop may read the projection."""
     routes = APIRouter(tags=["targets"])
 
     def judge(names: Collection[str], now: int) -> dict[str, Measuring]:
@@ -31,8 +31,8 @@ def measuring_routes(projection: PageProjection, views: TargetViews, clock: Cloc
 
     @routes.get("/measuring")
     async def measuring(target: Annotated[list[AnyId] | None, Query()] = None) -> dict[str, Measuring]:
-        """Every target that is known, by id, or those of them that `target` names. `silent`: no location says
-        whether it is up or down."""
+        """Says for each known target, by id, whether it is being measured. `target` limits the response to
+        the given targets. `silent` means that no location reports whether the target is up or down."""
         now = clock()
         if target:
             return judge(target, now)
@@ -40,8 +40,8 @@ def measuring_routes(projection: PageProjection, views: TargetViews, clock: Cloc
 
     @routes.get("/measuring-problems")
     async def measuring_problems(reported_version: Text = "") -> MeasuringProblems:
-        """What `/measuring` says, for whoever asks often. Send the `reported_version` of the last answer, and
-        the measured targets are left out until their list changes."""
+        """A compact form of `/measuring` for frequent polling. Send the `reported_version` of the last
+        response, and the measured targets are left out until their list changes."""
         judged = judge_doubtful(clock())
         problems = {name: judged[name] for name in judged if judged[name] != "measured"}
         version, reported = projection.watch.list_reported()
@@ -58,7 +58,7 @@ def measuring_routes(projection: PageProjection, views: TargetViews, clock: Cloc
 
 
 def _judge(view: TargetView, *, is_removed: bool) -> Measuring:
-    # After a removal the last state stands for a while, but only an agent's file can still have it probed.
+    # A removed target keeps its last state for a while, but is probed only if an agent's file lists it.
     if is_removed and view.source is None:
         return "removed"
     return "measured" if view.condition in (Condition.UP, Condition.DOWN) else "silent"

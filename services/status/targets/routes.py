@@ -1,5 +1,5 @@
-"""The part of the staff's API that is about targets: see them, add, change and remove what agents probe, try
-something, and correct what was measured."""
+"""The staff API for targets: listing, adding, changing and removing them, running trial probes, and
+correcting measurements."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ _TargetId = Annotated[str, Path(min_length=1, max_length=200)]
 _TrialId = Annotated[str, Path(pattern="^[0-9a-f]{1,40}$")]
 _RECENT_COUNTS = 10
 _TRIAL_INTERVAL_S = 120
-"""Long enough for any timeout."""
+"""The interval of a trial probe. It is long enough to allow any check timeout."""
 
 
 def target_routes(
@@ -62,7 +62,7 @@ def target_routes(
     events: EventPublisher,
     clock: Clock,
 ) -> APIRouter:
-    """The routes. They are coroutines, because the projection belongs to the event loop."""
+    """Builds the target routes. They are async, because only the event loop may read the projection."""
     routes = APIRouter(tags=["targets"])
     routes.include_router(import_routes(projection, views, events, clock))
 
@@ -100,8 +100,8 @@ def target_routes(
 
     @routes.get("/probing")
     async def probing() -> ProbingResponse:
-        """The locations that report on Kafka, the groups of the status page, and the number of targets by
-        state. Added locations are left out, so that no target gets one by default."""
+        """Returns the locations that publish directly to Kafka, the status page's groups, and the number of
+        targets by state. Locations that staff added are left out, so that no target gets one by default."""
         states, listed = dict.fromkeys(Condition, 0), views.list_targets(clock())
         for view in listed:
             states[view.condition] += 1
@@ -119,8 +119,8 @@ def target_routes(
     async def list_(
         page: Annotated[TargetPage, Query()], cut: CutPage, response: Response
     ) -> list[TargetResponse]:
-        """The targets that are probed: those that are down first. The header `Garant-Total` says how many
-        there are on all pages."""
+        """Lists the targets that are probed, starting with those that are down. The header `Garant-Total` has
+        the number of targets on all pages."""
         listing = views.list_down if page.state is Condition.DOWN else views.list_targets
         found = [
             view
@@ -164,7 +164,7 @@ def target_routes(
 
     @routes.post("/targets", status_code=201, dependencies=events.in_turn(PROBE_TARGETS))
     async def add(new: NewTarget) -> TargetResponse:
-        """Adds a target. Agents probe it from their next slot on, a second later."""
+        """Adds a target. About a second later, agents begin to probe it, starting at their next slot."""
         declared = [one for one in projection.state.declared if find(one).source]
         taken = {"new", *projection.state.configured, *declared}  # /targets/new is a form
         target = new.target or new_id(new.name, taken)
@@ -177,8 +177,8 @@ def target_routes(
 
     @routes.put("/targets/{target}", dependencies=events.in_turn(PROBE_TARGETS))
     async def change(target: _TargetId, settings: TargetSettings) -> TargetResponse:
-        """Changes how a target is probed, and where the status page shows it. A check without `options` keeps
-        those that it has."""
+        """Changes how a target is probed, and where the status page shows it. A check that is sent without
+        `options` keeps its current options."""
         _check_not_in_file(find(target))
         return await configure(target, settings)
 
@@ -203,7 +203,7 @@ def target_routes(
         history = projection.state.targets.get(target)
         stated = reversed(history.corrections if history else ())
         overlapping = (one for one in stated if one.starts_at < new.ends_at and new.starts_at < one.ends_at)
-        last = next(overlapping, None)  # the one that counts
+        last = next(overlapping, None)  # of overlapping corrections, the latest counts
         if last and (last.starts_at, last.ends_at, last.state) == (new.starts_at, new.ends_at, new.state):
             raise Conflict(f"{last.author} has corrected this already, at {format_instant(last.at)}")
         event = DowntimeCorrected(
@@ -222,8 +222,8 @@ def target_routes(
 
     @routes.post("/trials", status_code=201)
     async def begin_trial(new: Trial) -> TrialResponse:
-        """Has each location probe something once, now. Nothing is saved; ask for the results after a
-        moment. Other monitors cannot be asked, and are left out."""
+        """Starts a trial, in which each location runs the checks once, immediately. No target is saved. Ask
+        for the results after a moment. External monitors cannot run a trial, and are left out."""
         trial, agents = secrets.token_hex(8), without_monitors(projection.state.locations, new.locations)
         if not agents:
             raise InvalidRequest("locations: only agents can try a target; choose one, or save it untried")
@@ -244,14 +244,14 @@ def target_routes(
 
     @routes.get("/trials/{trial}")
     async def show_trial(trial: _TrialId) -> TrialResponse:
-        """What the locations have found so far. A location that never answers has no agent."""
+        """Returns the trial's results so far. If a location never reports, no agent is running there."""
         return TrialResponse(trial=trial, results=result_responses(results.of(TRIAL_PREFIX + trial)))
 
     return routes
 
 
 def request_author() -> str:
-    """Who sent this request; "api" for a program that names nobody."""
+    """Returns the author of the current request, or "api" if the caller named nobody."""
     return current_author() or "api"
 
 
@@ -305,7 +305,7 @@ def _uptime(figure: Figure) -> dict[str, Any]:
 
 
 def event_of(projection: PageProjection, target: str) -> TargetConfigured | None:
-    """How staff have configured a target; None if they have not."""
+    """Returns the event with which staff last configured the target, or None if they never did."""
     known = projection.state.configured.get(target)
     return known.event if known else None
 

@@ -8,8 +8,8 @@ from services.status.targets.latest_results import LatestResults
 
 
 def kafka_locations(state: ProjectionState, results: LatestResults) -> dict[str, int]:
-    """The locations that publish on Kafka themselves, each with its latest slot (ms). The last results of a
-    removed location do not make it one of them."""
+    """Maps each location that publishes directly to Kafka to its latest probe time (ms). A location that
+    staff added and then removed is not included because of its last results."""
     return {
         name: slot
         for name, slot in results.locations.items()

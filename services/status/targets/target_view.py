@@ -32,12 +32,12 @@ Source = Literal["console", "file"]
 _ORDER = {Condition.DOWN: 0, Condition.UNMEASURED: 1, Condition.SILENT: 2, Condition.UP: 3}
 _GONE_AFTER_MS = 31 * DAY
 _PROBED_MS = 10 * MINUTE
-"""After so long without a result a target is no longer taken for one in the agents' files."""
+"""After this long without a result, a target is assumed to be gone from the agents' configuration files."""
 
 
 class TargetView(Struct, frozen=True):
-    """`source` says where the target is configured, None where it no longer is. `condition` is that since
-    `since` (ms); `as_of` is when it was last reported."""
+    """A target's settings, state and latest results. `source` says where it is configured, and is None if it
+    no longer is. `since` is when `condition` began, and `as_of` is the time of the last report (both ms)."""
 
     target: str
     source: Source | None
@@ -54,7 +54,7 @@ class TargetView(Struct, frozen=True):
 
     @property
     def host(self) -> str | None:
-        """None where only the agents' file has it, and for a target without checks."""
+        """The probed host. It is None if only the agents' file has it, or if the target has no checks."""
         return getattr(self.settings, "host", None) if has_checks(self.checks) else None
 
     @property
@@ -67,7 +67,7 @@ class TargetView(Struct, frozen=True):
 
 
 class TargetViews:
-    """All targets as of now. Whoever calls it must run in the projection's thread."""
+    """Builds staff's views of the targets' current state. Call it only from the projection's thread."""
 
     def __init__(self, projection: PageProjection, results: LatestResults, silent_after_ms: int) -> None:
         self._projection, self._results = projection, results
@@ -75,7 +75,7 @@ class TargetViews:
         self._listed: tuple[object, list[TargetView]] = None, []
 
     def find(self, target: str, now_ms: int) -> TargetView | None:
-        """One target; None where nothing is known of it."""
+        """Returns the view of a target, or None if the target is unknown."""
         state = self._projection.state
         history, configured = state.targets.get(target), state.configured.get(target)
         declared = state.declared.get(target)
@@ -95,9 +95,9 @@ class TargetViews:
         return TargetView(target, source, settings, configured, condition, since, as_of, results)
 
     def list_targets(self, now_ms: int) -> list[TargetView]:
-        """All that are probed, or were within a month: those that are down first, then by name.
-
-        With thousands of them this takes a while, so the answer stays for a second if no event comes."""
+        """Returns the targets that are probed, or were in the last month. Those that are down come first, and
+        each state is sorted by name. This is slow, so the result is cached for a second unless an event
+        arrives."""
         state = self._projection.state
         version = now_ms // SECOND, sum(state.positions.values()), len(state.declared)
         if self._listed[0] == version:
@@ -106,13 +106,13 @@ class TargetViews:
         return self._listed[1]
 
     def list_down(self, now_ms: int) -> list[TargetView]:
-        """Those of `list_targets` that are down. It is quick however many are up."""
+        """Like `list_targets`, but returns only targets that are down. It is fast however many are up."""
         return [
             one for one in self._list(self.perhaps_not_up(now_ms), now_ms) if one.condition is Condition.DOWN
         ]
 
     def list_among(self, names: Iterable[str], now_ms: int) -> list[TargetView]:
-        """Those of `list_targets` that have one of these ids. It is quick however many others there are."""
+        """Like `list_targets`, but only for the ids in `names`. It is fast however many targets there are."""
         state = self._projection.state
         known = (state.targets, state.configured, state.declared)
         return self._list({name for name in names if any(name in one for one in known)}, now_ms)
@@ -123,28 +123,28 @@ class TargetViews:
         return sorted(listed, key=lambda one: (_ORDER[one.condition], one.name.casefold(), one.target))
 
     def perhaps_not_up(self, now_ms: int) -> list[str]:
-        """The targets but those that were reported up lately. It is quick with thousands of them."""
+        """Returns the ids of the targets not recently reported as up. It is fast even for thousands."""
         histories = self._projection.state.targets
         doubtful = self._projection.watch.list_doubtful(now_ms - self._silent_after_ms)
         doubtful.update(self._projection.ahead_since)
         return sorted(name for name in doubtful if name in histories and histories[name].timeline.states)
 
     def perhaps_unmeasured(self, now_ms: int) -> set[str]:
-        """The targets but those of `surely_measured`. It is quick however many are up."""
+        """Returns the ids of all targets not in `surely_measured`. It is fast however many are up."""
         silent_before, histories = now_ms - self._silent_after_ms, self._projection.state.targets
         doubtful = self._projection.watch.list_doubtful(silent_before)
         unmeasured = {name for name in doubtful if not _is_measured(histories.get(name), silent_before)}
         return unmeasured.union(self._projection.ahead_since)
 
     def surely_measured(self, now_ms: int) -> list[str]:
-        """The targets that were reported up or down lately. It is quick with thousands of them."""
+        """Returns the ids of the targets recently reported as up or down. It is fast even for thousands."""
         silent_before, histories = now_ms - self._silent_after_ms, self._projection.state.targets
         measured = (name for name, one in histories.items() if _is_measured(one, silent_before))
         return [name for name in measured if name not in self._projection.ahead_since]
 
     async def watch_clock(self, on_change: Callable[[], None], clock: Clock) -> None:
-        """Keeps `PageProjection.ahead_since` and its gauge up to date, until it is cancelled. After the clock
-        was set back, the SLA service silently ignores results until it has passed the last decided slot."""
+        """Keeps `PageProjection.ahead_since` and its gauge up to date until cancelled. After the clock is set
+        back, the SLA service silently ignores results until the clock passes the last decided slot."""
         ahead: dict[str, int] = {}
         while True:
             now = clock()
@@ -156,8 +156,8 @@ class TargetViews:
             await asyncio.sleep(2)
 
     def _is_probed(self, declared: TargetDeclared | None, results: Results, now_ms: int) -> bool:
-        """Whether agents still probe a target, as far as is known: they never say that they have stopped. Of
-        one that they have named, their locations must have reported for a while without it."""
+        """Guesses whether agents still probe a target, since they never report that they have stopped. A
+        declared target counts as probed until its locations have reported for a while without it."""
         last = max((one.slot for one in results.values()), default=0)
         if declared is None:
             return last > now_ms - _PROBED_MS
@@ -199,7 +199,7 @@ def _is_listed(view: TargetView, now_ms: int) -> bool:
 
 
 def _is_overruled(configured: ConfiguredTarget, declared: TargetDeclared | None) -> bool:
-    """Whether agents have another target of that name in their files, which they probe instead."""
+    """Whether the agents' files define a different target with this id, which agents then probe instead."""
     if declared is None or declared.at <= configured.at:
         return False
     fields = ("name", "interval_s", "checks", "locations", "confirm_down", "confirm_up")
@@ -224,7 +224,7 @@ def _is_known(history: TargetHistory | None) -> bool:
 
 
 def _state_of(history: TargetHistory | None, silent_before: int) -> tuple[Condition, int | None, int | None]:
-    """The last reported state, since when the target has it, and when it was reported last."""
+    """Returns the target's condition, when that began, and when it was last reported (ms, None if never)."""
     if history is None or not history.timeline.changed_at:
         return Condition.SILENT, None, None
     timeline = history.timeline

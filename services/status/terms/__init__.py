@@ -1,1 +1,1 @@
-"""The terms of service: publishing them, and what the SLA page shows of them."""
+"""Publishes the terms of service, and selects the parts of them that the SLA page shows."""

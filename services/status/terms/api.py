@@ -1,4 +1,4 @@
-"""The part of the staff's API that is about the terms of service: see and publish them."""
+"""The staff API for listing, checking and publishing the terms of service."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ from shared.topics import TERMS_EVENTS
 from shared.web.api import IdempotencyKey
 
 _VERDICT_TURNS = 100
-"""Two seconds. Without the SLA service there is no verdict to wait for."""
+"""How many polls (2 s in all) to wait for the journal's verdict. None comes while the SLA service is down."""
 
 
 def terms_routes(
     engine: Engine, projection: PageProjection, events: EventPublisher, clock: Clock
 ) -> APIRouter:
-    """The routes. They are coroutines, because the projection belongs to the event loop."""
+    """Builds the routes for the terms. They are async, as only the event loop may read the projection."""
     routes = APIRouter(tags=["terms"])
 
     def find(version: str) -> list[JudgedTerms]:
@@ -52,8 +52,8 @@ def terms_routes(
 
     @routes.get("/terms")
     async def list_(rejected: bool = False) -> list[TermsResponse]:
-        """Every version of the terms as the journal has judged it, the latest `effective_on` first.
-        `rejected`: those that it has rejected, too."""
+        """Lists the versions of the terms with the journal's verdict, the latest `effective_on` first.
+        Rejected versions are included only if `rejected` is true."""
         return [one for _, one in await list_all() if rejected or one.state != "rejected"]
 
     def check_new(event: TermsPublished, now: int) -> None:
@@ -96,13 +96,13 @@ def terms_routes(
 
     @routes.post("/terms/check-subscriptions", status_code=204)
     async def check_only_subscriptions(new: NewTerms) -> None:
-        """Refuses terms that drop a plan in use or change the time zone, whatever their name and date.
-        It is for those who publish on the topic themselves."""
+        """Refuses terms that drop a plan in use or change the time zone, whatever their name and date. This
+        check is for clients that publish terms directly to Kafka."""
         check_against_subscriptions(read_new_terms(new))
 
     @routes.post("/terms/check", status_code=204)
     async def check(new: NewTerms) -> None:
-        """Refuses what publishing would refuse at this moment, and publishes nothing."""
+        """Runs the checks that publishing these terms would run now, but publishes nothing."""
         check_new(read_new_terms(new), clock())
 
     @routes.post("/terms/warnings")
@@ -116,9 +116,9 @@ def terms_routes(
     async def publish(
         new: NewTerms, response: Response, key: IdempotencyKey = None
     ) -> PublishedTermsResponse:
-        """Publishes terms, and waits a moment for the journal's verdict. Of two versions for one date the
-        later one counts. The same terms are published once: sent again, they are answered with 200 if the
-        request has an Idempotency-Key, else with 409."""
+        """Publishes terms, and waits briefly for the journal's verdict. If two versions have the same date,
+        the later one counts. Identical terms are published only once: a repeated request gets 200 if it has
+        an Idempotency-Key, and 409 otherwise."""
         event = read_new_terms(new)
         async with events.take_turn(TERMS_EVENTS):
             same, now = find_same(event), clock()
@@ -137,7 +137,7 @@ def terms_routes(
 
 
 def read_new_terms(new: NewTerms) -> TermsPublished:
-    """The event for a request's body. Raises RequestValidationError with the place of what is wrong."""
+    """Converts a request body to its event. Raises RequestValidationError naming each invalid field."""
     try:
         return read_draft(new.model_dump(mode="json"))
     except DraftInvalid as error:
@@ -158,11 +158,11 @@ def _may_count(one: JudgedTerms) -> bool:
 
 
 def _check_date(judged: list[JudgedTerms], event: TermsPublished, now: int) -> None:
-    """Raises RequestValidationError for terms that the journal would be likely to reject. It only spares
-    people a rejection: terms that pass are not accepted yet."""
+    """Raises RequestValidationError if the journal would probably reject the terms' start date. This is only
+    an early check: terms that pass it can still be rejected."""
     if (first := next(filter(_may_count, judged), None)) is None:
         return
-    # Each journal partition judges the date by when it records the event: for today that may be too late.
+    # Each journal partition compares the date with the time of recording, so today may already be too late.
     tomorrow = local_date(now, first.event.terms.zone) + timedelta(days=1)
     if event.effective_on < tomorrow:
         raise _wrong_field(
@@ -171,7 +171,8 @@ def _check_date(judged: list[JudgedTerms], event: TermsPublished, now: int) -> N
 
 
 def _check_built_in(judged: list[JudgedTerms], event: TermsPublished) -> None:
-    """Raises RequestValidationError where the answer about the built-in terms would have no effect."""
+    """Raises RequestValidationError if terms other than the first deny that the built-in terms applied, or if
+    they take the built-in terms' name after that was denied."""
     first = next((one.event for one in judged if _may_count(one)), event)
     if first.built_in_applied and not event.built_in_applied:
         raise _wrong_field(
@@ -196,7 +197,7 @@ def _state(one: TermsVersion, versions: TermsVersions, today: date) -> State:
 
 
 def _note_publication(engine: Engine, version: str, now: int) -> None:
-    """Stores who publishes it. The name is known already after a rejection, or where Kafka did not answer."""
+    """Stores who publishes a version, and when. It overwrites the row of a rejected or failed attempt."""
     with write_transaction(engine) as connection:
         upsert(connection, published_terms, {"version": version, "at": now, "author": current_author()})
 
@@ -210,8 +211,8 @@ def _read_publications(engine: Engine) -> dict[str, Row[Any]]:
 def _responses(
     judged: list[JudgedTerms], now: int, published: dict[str, Row[Any]]
 ) -> list[tuple[TermsPublished | None, TermsResponse]]:
-    """The answer about each of `judged`, with its event, and about the time before the first: the built-in
-    terms, or a version without any promise."""
+    """Returns the event and the API response for each of `judged`. The time before the first version gets an
+    entry without an event, which has the built-in terms or a version that promises nothing."""
     versions = accepted_terms(judged).as_promised()
     today = local_date(now, versions.zone)
     found: list[tuple[TermsPublished | None, dict[str, Any]]] = []

@@ -1,7 +1,7 @@
-"""Which subscriptions exist and which plans they have, so that new terms do not pull a plan or the time zone
-from under them.
+"""Tracks the subscriptions and their plans, so that new terms cannot drop a plan that is in use or change the
+time zone of existing subscriptions.
 
-The status service may not read `subscription.events`, so it learns of them from the journal.
+The status service may not read `subscription.events`, so it learns of subscriptions from the journal.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _NAMED_MOST = 3
 
 
 class KnownSubscription(Struct, array_like=True, gc=False):
-    """The service window of a subscription, and its plans."""
+    """A subscription's account, start and end dates, and plan history."""
 
     account: str
     starts_on: date
@@ -34,11 +34,11 @@ class KnownSubscription(Struct, array_like=True, gc=False):
 
 
 class KnownSubscriptions(Struct):
-    """The subscriptions of each journal partition by their ids, and the last offset that it has from each of
-    its `sources`. `next_offsets` says how far each partition was noted.
+    """The subscriptions by journal partition and id. For each partition, `sources` has the last offset seen
+    from each source topic, and `next_offsets` says how far the partition has been applied.
 
-    `is_in_step` is False in a snapshot of a release that did not keep this: the journal before that
-    snapshot's positions has to be read again first.
+    `is_in_step` is False in a snapshot from a release that did not store this data. The journal up to that
+    snapshot's positions must then be read again first.
     """
 
     by_partition: dict[int, dict[str, KnownSubscription]] = {}
@@ -48,7 +48,7 @@ class KnownSubscriptions(Struct):
 
 
 class SubscriptionsAffected(TermsRejected):
-    """Terms that the journal would accept, but that do not fit the subscriptions; `field` is the reason."""
+    """New terms conflict with subscriptions in `field`, although the journal would accept them."""
 
     def __init__(self, message: str, field: Literal["zone", "plans"]) -> None:
         super().__init__(message)
@@ -56,8 +56,8 @@ class SubscriptionsAffected(TermsRejected):
 
 
 def note_subscription(known: KnownSubscriptions, partition: int, offset: int, data: bytes) -> None:
-    """Applies an entry of the journal, unless the SLA projection skips or rejects it."""
-    # Much quicker than decoding, and few entries are about subscriptions.
+    """Applies a subscription's journal entry to `known`, unless the SLA projection skips or rejects it."""
+    # Searching the bytes is much quicker than decoding, and few entries are about subscriptions.
     if b'"Subscription' not in data or offset < known.next_offsets.get(partition, 0):
         return
     known.next_offsets[partition] = offset + 1
@@ -92,10 +92,10 @@ def _apply(subscriptions: dict[str, KnownSubscription], event: SubscriptionEvent
 def check_subscriptions(
     known: KnownSubscriptions | None, earlier: Sequence[TermsPublished], new: TermsPublished
 ) -> None:
-    """Raises SubscriptionsAffected where the `new` terms would drop a plan in use, or change the time zone of
-    existing subscriptions. `earlier` are the terms that count or may count, in the order of publication.
+    """Raises SubscriptionsAffected if the `new` terms would drop a plan in use, or change the time zone of
+    existing subscriptions. `earlier` are the accepted or pending terms, in order of publication.
 
-    `known` is None while the journal is not read. Only terms that depend on it raise Unavailable then.
+    `known` is None until the journal has been read. If the check needs it before then, raises Unavailable.
     """
     changes_zone = not earlier and new.terms.zone != BUILT_IN.zone
     if changes_zone and (ids := [id for some in _read(known).values() for id in some]):
@@ -105,7 +105,7 @@ def check_subscriptions(
             "publish the terms before you add customers",
             "zone",
         )
-    # A plan that the terms never had is the base already: there is nothing to drop.
+    # Subscriptions on a plan that the terms never had already use the base terms, so they lose nothing.
     by_date = {one.effective_on: one for one in earlier}
     replaced = max((day for day in by_date if day <= new.effective_on), default=None)
     dropped = set() if replaced is None else by_date[replaced].terms.plans.keys() - new.terms.plans.keys()

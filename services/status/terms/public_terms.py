@@ -1,7 +1,7 @@
-"""What the SLA page shows of the accepted terms: the base, and the plans that the vendor has made public.
+"""Selects the accepted terms that the SLA page shows: the base terms, and the plans that are public.
 
-Of other plans nothing gets into the result, not even that they exist: a version in which only they changed is
-no version here.
+The result reveals nothing about other plans, not even that they exist. A version that changes only those
+plans is left out.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from shared.terms.wording.describe import describe_terms, shown_version
 from shared.terms.wording.sections import Section
 
 _Words = dict[Language, list[Section]] | None
-"""What a version says to the customers of a plan; None where it has no such plan."""
+"""The wording of one version of the terms for one plan, by language. None if the version lacks that plan."""
 
 
 def public_terms(
     accepted: Sequence[TermsVersion], plans: Sequence[str], default: Language = "en"
 ) -> tuple[SlaDocument, ...]:
-    """The base, and those of `plans` that any version has. The built-in terms are another vendor's promise,
-    so they are shown only if they are given among the `accepted` ones. `default` is the vendor's language."""
+    """Returns the SLA documents of the base terms and of those `plans` that any version has. The built-in
+    terms, being another vendor's, appear only if in `accepted`. `default` is the vendor's language."""
     private = {plan for version in accepted for plan in version.terms.plans} - set(plans)
     versions = partial(_versions, accepted, private=private, default=default)
     documents = (
@@ -38,8 +38,8 @@ def public_terms(
 
 
 def choose_targets_note(terms: Terms, config: PageConfig) -> str:
-    """The key of the sentence that says how a subscription's uptime can differ from the components' figures,
-    or "". Plans that are not public have no part in it."""
+    """Returns the translation key of the note on how a subscription's uptime can differ from the components'
+    figures, or "" if no note is needed. Plans that are not public are ignored."""
     promises = (terms.for_plan(plan).uptime for plan in (None, *config.public_plans))
     rules = {one.targets for one in promises if one}
     components = [one for group in config.groups for one in group.components]

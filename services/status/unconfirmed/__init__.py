@@ -1,1 +1,1 @@
-"""Downtime that only other monitors have reported, and the credits that rest on it (ADR 0012)."""
+"""Downtime that only external monitors have reported, and the credits that depend on it (ADR 0012)."""

@@ -26,7 +26,7 @@ from shared.web.api import Text
 def unconfirmed_routes(
     consumer: EventConsumer, replica: JournalReplica, watch: MonitorWatch, clock: Clock
 ) -> APIRouter:
-    """The routes. They are coroutines, because the projection belongs to the event loop."""
+    """Builds this module's routes. They are async, because only the event loop may read the projection."""
     routes = APIRouter(tags=["locations"])
 
     def read_targets(subscription: str) -> Collection[str]:
@@ -42,9 +42,9 @@ def unconfirmed_routes(
 
     @routes.get("/unconfirmed-outages")
     async def list_unconfirmed(target: Text = "", subscription: Text = "") -> list[UnconfirmedOutage]:
-        """The downtime that only untrusted monitors have reported or whose report has expired, and that no
-        correction covers: all of it, or that of a `subscription` or a `target`. A correction to down confirms
-        it."""
+        """Lists the downtime that no correction covers and that only untrusted monitors reported, or whose
+        report has expired. It can be filtered by `subscription` or `target`. To confirm such downtime,
+        correct it to down."""
         consumer.check_caught_up()
         targets = await asyncio.to_thread(read_targets, subscription) if subscription else [target]
         return [
@@ -62,8 +62,8 @@ def unconfirmed_routes(
 
     @routes.post("/unconfirmed-outages/check")
     async def check_credits(credits: list[CreditTotal]) -> CreditCheck:
-        """Which of the credits would be smaller without unconfirmed outages, by all that is on
-        `uptime.changes` now. Billing asks before it books them."""
+        """Says which of the credits would be smaller without unconfirmed outages, based on everything now on
+        `uptime.changes`. Billing calls this before it books credits."""
         has_monitors, watch.asked_at = watch.has_monitors, clock()
         if has_monitors and not (credits and watch.has_read_votes):
             return CreditCheck(has_monitors=True, unconfirmed=None if credits else [])
@@ -74,7 +74,7 @@ def unconfirmed_routes(
             spans = await watch.read_spans()
             has_monitors |= bool(spans)
             unconfirmed = await asyncio.to_thread(judge, spans, credits)
-        except (Unavailable, DBAPIError):  # billing must learn of the monitors all the same
+        except (Unavailable, DBAPIError):  # billing must still learn whether monitors exist
             return CreditCheck(has_monitors=has_monitors, unconfirmed=None)
         return CreditCheck(has_monitors=has_monitors, unconfirmed=unconfirmed)
 

@@ -1,4 +1,4 @@
-"""Decides which credits rest on unconfirmed downtime, by computing them again as if that time had been up."""
+"""Finds the credits that depend on unconfirmed downtime, by recomputing them as if that time had been up."""
 
 from __future__ import annotations
 
@@ -25,11 +25,12 @@ from shared.requests.status.locations import CreditTotal
 def rest_on_monitors(
     histories: Mapping[int, History], spans: Sequence[ReportedSpan], credits: Sequence[CreditTotal]
 ) -> Iterator[bool]:
-    """Whether each total may be more than its credit earns without the unconfirmed part of `spans`.
+    """Yields for each credit whether its total may depend on the unconfirmed downtime in `spans`.
 
-    Only the corrections in `histories` count. So a total stays in doubt after its outage was corrected away,
-    although the revision that takes it back has not reached billing yet."""
-    reported = {span.target: span.starts_at for span in reversed(spans)}  # the first of each target
+    Only the corrections in `histories` count. So a total stays in doubt after a correction has removed its
+    outage, while the revision that lowers the credit has not reached billing yet.
+    """
+    reported = {span.target: span.starts_at for span in reversed(spans)}  # each target's earliest start
     shared: dict[object, tuple[Mapping[str, Timeline], dict[Any, Any]]] = {}
     for credit in credits:
         history = histories.get(credit.partition) or History()
@@ -37,7 +38,7 @@ def rest_on_monitors(
         if subscription is not None and reported.keys().isdisjoint(all_targets(subscription)):
             yield False
         elif subscription is None or history.position < credit.offset:
-            yield True  # billing asks again, when the replica has come that far
+            yield True  # billing asks again, and the replica will have caught up
         else:
             view = SubscriptionView(copy_credits(subscription), history.targets, history.terms)
             group = credit.partition, frozenset(all_targets(subscription)), view.own_exclusions
@@ -57,8 +58,8 @@ def rest_on_monitors(
 
 
 def assume_up(history: History, spans: Sequence[ReportedSpan]) -> Mapping[str, Timeline]:
-    """The timelines with the spans as up. Each span is added as the oldest possible import, so that every
-    correction and all counted requests overrule it."""
+    """Returns the targets' timelines as if `spans` had been up. Each span is added as the oldest possible
+    imported correction, so that every other correction and all request counts overrule it."""
     changed: dict[str, Timeline] = {}
     for target, start, end, _ in spans:
         if target not in changed:

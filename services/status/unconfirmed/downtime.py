@@ -1,4 +1,4 @@
-"""Finds the downtime that rests on untrusted monitors alone, or on an expired report. Times are in ms."""
+"""Finds the downtime whose only evidence is an untrusted monitor or an expired report. Times are in ms."""
 
 from __future__ import annotations
 
@@ -19,16 +19,16 @@ from services.status.history.target_history import TargetHistory
 from shared.calendar import local_date
 
 LoneVotes = Mapping[tuple[str, int], tuple[int, Collection[str]]]
-"""The outages that came to rest on monitors after they began. The key is the target and the outage's start;
-the value says since when only monitors vote down, and which ones."""
+"""The outages in which, some time after their start, only monitors still voted down. The key is the target
+and the outage's start. The value is the time since which that was so, and the monitors."""
 Expired = Collection[tuple[str, int, str]]
-"""The outages that a monitor stopped repeating: the target, its change to down, and the monitor."""
+"""The outages that a monitor stopped repeating, each as the target, the outage's start and the monitor."""
 
 
 class ReportedSpan(NamedTuple):
-    """Downtime that only the locations `monitors` vouch for. It ends with the target's last observation at
-    the latest, as it does for credits. The span of an expired outage includes the unmeasured time after
-    it, in which the outage may have gone on."""
+    """Downtime that only the locations in `monitors` reported. As for credits, it ends no later than the
+    target's last observation. The span of an expired outage includes the unmeasured time after it, in which
+    the outage may have continued."""
 
     target: str
     starts_at: int
@@ -39,8 +39,8 @@ class ReportedSpan(NamedTuple):
 def find_reported_spans(
     state: ProjectionState, lone: LoneVotes, now: int = 0, expired: Expired = ()
 ) -> list[ReportedSpan]:
-    """The spans of all targets, whether they were corrected or not. Those of one target ascend. With `now`,
-    an outage that goes on lasts until then, as it does in the figures of an open period."""
+    """Returns all downtime that only monitors reported, including corrected time, in order for each target.
+    If `now` is given, an ongoing outage lasts until then, as it does in the figures of an open period."""
     concerned = {target for target, _ in lone}
     spans: list[ReportedSpan] = []
     for target, history in state.targets.items():
@@ -58,7 +58,7 @@ def _walk(
     state: ProjectionState, target: str, lone: LoneVotes, now: int, expired: Expired
 ) -> Iterator[ReportedSpan]:
     history, terms = state.targets[target], state.terms
-    line, last = history.timeline, None  # the latest downtime, until the target is up again
+    line, last = history.timeline, None  # `last` is the latest downtime, or None once the target is up
     ends = [*line.changed_at, lasting_until(line, now).observed_until][1:]
     monitors: Collection[str] = ()
     has_expired = False
@@ -88,14 +88,14 @@ def _walk(
 def leave_out_corrected(
     spans: Iterable[ReportedSpan], histories: Mapping[str, TargetHistory], subscription: str = ""
 ) -> Iterator[ReportedSpan]:
-    """The parts of the spans that no correction covers: nobody has confirmed or denied them. Time that is
-    excluded for all, or for the `subscription`, is left out too, because nothing depends on it."""
+    """Yields the parts of `spans` that no correction has confirmed or denied. Time that is excluded for
+    everybody, or for the `subscription`, is left out too, because no credit depends on it."""
     for target, own in groupby(spans, attrgetter("target")):
         line = histories[target].timeline
         excluded = excused_time(line, subscription, -NEVER, NEVER)
         corrected = merge_overlaps([*excluded, *((one.starts_at, one.ends_at) for one in line.corrections)])
         for span in own:
-            # Each confirmed outage has a correction, so a span must not look at all of them.
+            # Use binary search: each confirmed outage has a correction, so there can be many.
             first = bisect_right(corrected, span.starts_at, key=itemgetter(1))
             inside = corrected[first : bisect_left(corrected, span.ends_at, key=itemgetter(0))]
             whole = span.starts_at, span.ends_at

@@ -45,9 +45,9 @@ _Result = TypeVar("_Result", Outage, Uptime, TerminationRight)
 def without_doubts(
     history: History, name: str, spans: Sequence[ReportedSpan], reviews: CreditReviews
 ) -> SubscriptionView | None:
-    """A copy of the subscription `name` in which the doubtful time was up. None if no time is in doubt."""
+    """Returns the subscription `name` as if its doubtful time had been up, or None if it has none."""
     view = SubscriptionView(history.subscriptions[name], history.targets, history.terms)
-    # Only the corrections in `history` count: a false alarm stays in doubt until the figures have lost it.
+    # Only the corrections in `history` count, so a false alarm stays in doubt until the figures drop it.
     targets = {target: TargetHistory(view.timeline(target)) for target in all_targets(view.subscription)}
     unconfirmed = leave_out_corrected((span for span in spans if span.target in targets), targets, name)
     accepted = merge_overlaps(_released_times(view, reviews))
@@ -95,7 +95,7 @@ def _released_times(view: SubscriptionView, reviews: CreditReviews) -> Iterator[
 def review_month(
     history: History, shown: SubscriptionMonth, view: SubscriptionView | None, month: date, now: int
 ) -> SubscriptionMonth:
-    """Returns `shown` with a mark on each result that is different in the `view` from `without_doubts`."""
+    """Returns `shown` with results marked as under review if they differ in the `without_doubts` view."""
     if view is None:
         return shown
     certain = subscription_month(replace(history, targets=view.targets), view.subscription, month, now)
@@ -121,7 +121,8 @@ def review_month(
 def review_consequences(
     history: History, shown: Consequences, view: SubscriptionView, now: int
 ) -> Consequences:
-    """Returns `shown` with the recent periods, and the right, that differ in the `view` without doubts."""
+    """Returns `shown` with its recent periods and its right to terminate marked as under review if they
+    differ in `view`, which comes from `without_doubts`."""
     periods, right = {}, None
     for month in (month for month in recent_months(now, view.zone) if has_window(view, month)):
         figures = subscription_month(history, history.subscriptions[shown.subscription], month, now)

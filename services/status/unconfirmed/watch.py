@@ -1,8 +1,9 @@
-"""Notices outages that come to rest on monitors alone after they began, and outages whose report expires.
+"""Detects outages that only external monitors still report, and outages whose report has expired.
 
-The first happens when the agents die, or when they see the target up again but the monitor's call about that
-was lost, so that a tie keeps the target down. Only the latest results show that, so the database remembers.
-The database also remembers expiries, because the history shows only those that left a target unmeasured.
+Monitors are left alone with an outage when the agents die, or when the agents see the target up but the
+monitor's recovery call was lost, so that a tie keeps the target down. Only the latest results show this, so
+it is stored in the database. Expiries are stored too, because the history shows only those that left a target
+unmeasured.
 """
 
 from __future__ import annotations
@@ -38,15 +39,15 @@ from shared.database import insert_missing, read_transaction, write_transaction
 from shared.locations.monitors import REPEATS_STOPPED, REPORTED_BY
 
 _ALONE_MS = 5 * MINUTE
-"""A monitor may notice this much later than the agents that an outage is over."""
+"""The grace period for monitors, which may notice the end of an outage this much later than the agents."""
 _ASKED_WITHIN_MS = 15 * MINUTE
 
 
 def judge_votes(
     target: TargetConfigured, results: Results, since: int, now: int
 ) -> tuple[int, list[str], bool]:
-    """Judges the latest votes on a target that is down. Returns when an agent last voted down (ms, at least
-    `since`), the monitors that still vote down too long after that, and whether any location votes up."""
+    """Evaluates the latest votes on a down target. Returns when an agent last voted down (ms, at least
+    `since`), the monitors that still vote down after a grace period, and whether any location votes up."""
     checks = {one.check for one in target.checks if one.required} or {one.check for one in target.checks}
     votes = [(at, one) for (at, check), one in results.items() if check in checks and at in target.locations]
     failed = (one for _, one in votes if one.outcome == "down")
@@ -89,17 +90,17 @@ def _mark_breach(month: Month, spans: list[ReportedSpan], zone: str) -> Month:
 
 
 class MonitorWatch:
-    """Follows the votes on targets that are down, and finds the downtime that rests on monitors alone. It
-    must be called on the event loop. Its coroutines raise DBAPIError."""
+    """Follows the votes on targets that are down, and finds the downtime that only external monitors report.
+    Call it only on the event loop. Its coroutines raise DBAPIError if the database fails."""
 
     def __init__(
         self, engine: Engine, projection: PageProjection, results: LatestResults, clock: Clock
     ) -> None:
         self._engine, self._projection, self._results, self._clock = engine, projection, results, clock
         self._seen_until: dict[tuple[str, int], int] = {}
-        """For each outage that lasts, when an agent saw it last. A new process knows only its start."""
+        """When an agent last saw each ongoing outage (ms). A new process knows only the outage's start."""
         self._questions: dict[tuple[str, str], dict[str, int]] = {}
-        """By condition and monitor, the targets that staff are asked about, each with its outage's start."""
+        """The targets that staff must check, each with its outage's start, keyed by condition and monitor."""
         self._lone: LoneVotes = {}
         self._expired: Expired = ()
         self.asked_at = clock()
@@ -117,7 +118,7 @@ class MonitorWatch:
         return self._results.is_read
 
     async def read_spans(self) -> list[ReportedSpan]:
-        """Looks at the latest votes, and returns all downtime that rests on monitors alone."""
+        """Evaluates the latest votes, and returns all downtime that only monitors have reported."""
         state, before, rows, expired = self._projection.state, self._seen_until, [], []
         self._seen_until, self._questions = {}, defaultdict(dict)
         for target, configured in state.configured.items():
@@ -145,8 +146,8 @@ class MonitorWatch:
         return find_reported_spans(self._projection.state, self._lone, now, self._expired)
 
     def spans_until_now(self) -> list[ReportedSpan]:
-        """The downtime that rests on monitors alone, by the votes that were read last. Needs no database."""
-        # The caller computes its figures a moment later, when a lasting outage has grown.
+        """Returns the downtime that only monitors reported, from the votes last read, without a query."""
+        # Add a minute, because an ongoing outage grows before the caller computes its figures.
         return self._find_spans(self._clock() + MINUTE)
 
     def mark_breaches(self, site: Site) -> Site:
@@ -165,13 +166,13 @@ class MonitorWatch:
         return replace(site, components=components)
 
     async def read_unconfirmed(self, subscription: str = "") -> list[ReportedSpan]:
-        """Returns the downtime that rests on monitors alone, and is not confirmed, corrected or excluded."""
+        """Returns the downtime that only monitors reported and nobody confirmed, corrected or excluded."""
         return list(
             leave_out_corrected(await self.read_spans(), self._projection.state.targets, subscription)
         )
 
     def is_lasting(self, span: ReportedSpan) -> bool:
-        """Whether the span is the latest part of an outage that goes on, or may go on."""
+        """Whether the span is the latest part of an outage that is, or may be, still ongoing."""
         line = self._projection.state.targets[span.target].timeline
         is_open = any(span.target in self._questions.get(("outage_expired", at), ()) for at in span.monitors)
         return (is_open or line.states[-1] == "down") and span.ends_at >= line.observed_until
@@ -184,9 +185,9 @@ class MonitorWatch:
         return any((span.target, at, monitor) in self._expired for at in changes for monitor in span.monitors)
 
     async def find_conditions(self) -> list[Finding]:
-        """Finds the targets with unconfirmed outages that are over, the monitors whose open outages
-        are in doubt, and a billing that does not ask: it would hold nothing if it had never reached this
-        service."""
+        """Returns the problems to report to staff: targets with unconfirmed outages that have ended, monitors
+        whose open outages are in doubt, and billing not asking about credits. Billing would hold no credits
+        if it had never reached this service."""
         is_unasked = self.has_monitors and self._clock() - self.asked_at > _ASKED_WITHIN_MS
         ended = Counter(one.target for one in await self.read_unconfirmed() if not self.is_lasting(one))
         return [
@@ -196,7 +197,7 @@ class MonitorWatch:
         ]
 
     def _ask(self, monitor: str, targets: dict[str, int]) -> ConditionCase:
-        """The case of a monitor's open outages. Its stage rises each day, and when their number doubles."""
+        """Builds the alert case for a monitor's open outages. It escalates daily and when they double."""
         stage = len(targets).bit_length() + max(self._clock() - min(targets.values()), 0) // DAY
         listed = ", ".join(sorted(targets)[:10])
         return ConditionCase(subject=monitor, value=len(targets), stage=stage, detail=listed)
