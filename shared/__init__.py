@@ -1,4 +1,4 @@
-"""What several services need."""
+"""Code that several services share."""
 
 from shared.old_paths.finder import install
 

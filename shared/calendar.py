@@ -1,7 +1,7 @@
-"""Local dates: when a date begins, the date at an instant, months, and the terms of subscriptions.
+"""Calendar arithmetic for local dates, months, and the billing periods of subscriptions.
 
-The rules of time zones come from the package `tzdata`, which pyproject.toml pins. So the same history gives
-the same results on every machine, whatever its operating system knows about summer time.
+Time zone rules come from the package `tzdata`, which pyproject.toml pins. So the same history gives the same
+results on every machine, whatever its operating system knows about summer time.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class UnknownZone(ValueError):
 @lru_cache(maxsize=64)
 def zone(name: str) -> ZoneInfo:
     """The zone `name`, e.g. "Europe/Zurich". Raises UnknownZone."""
-    if name not in list_zones():  # a disk would find a file under other spellings, too
+    if name not in list_zones():  # a file system might also accept other spellings
         raise UnknownZone(f"{quote(name)} is not a time zone; use a name like Europe/Zurich")
     with resources.files("tzdata").joinpath(f"zoneinfo/{name}").open("rb") as file:
         return ZoneInfo.from_file(file, key=name)
@@ -46,14 +46,14 @@ def list_zones() -> tuple[str, ...]:
 
 
 def spell_zone(text: str) -> str:
-    """The name of the zone that `text` is in any case, or with dots for slashes. Raises UnknownZone."""
+    """Returns the exact name of a zone typed in any case, or with dots for slashes. Raises UnknownZone."""
     typed = text.replace(".", "/").casefold()
     return zone(next((name for name in list_zones() if name.casefold() == typed), text)).key
 
 
 @lru_cache(maxsize=65_536)
 def day_start(day: date, zone_name: str) -> int:
-    """When the local date `day` begins (ms). Where clocks skip 00:00, that is the first time that exists."""
+    """When the local date `day` begins (ms). If clocks skip 00:00, the day begins at its first valid time."""
     local = datetime(day.year, day.month, day.day, tzinfo=zone(zone_name))
     return int(local.timestamp()) * SECOND
 
@@ -69,9 +69,11 @@ def local_date(ms: int, zone_name: str) -> date:
 
 @lru_cache(maxsize=65_536, typed=True)
 def _local_midnight(number: int, zone_name: str) -> tuple[int, date, date] | None:
-    """When the local date changes (ms) in UTC day `number`, and the dates before and after.
+    """Returns the local midnight (ms) in UTC day `number`, and the local dates before and after that
+    midnight.
 
-    None where clocks change that day: the date may then skip or go back. They never change twice in a day.
+    Returns None if clocks change that day, as the date may then skip or go back. They never change twice a
+    day.
     """
     first, last = _local_time(number * DAY, zone_name), _local_time((number + 1) * DAY - 1, zone_name)
     if first.utcoffset() != last.utcoffset():
@@ -91,14 +93,15 @@ def next_day_start(day: date, zone_name: str) -> int:
 
 
 def last_date_begun(ms: int, zone_name: str) -> date:
-    """The last date that has begun at instant `ms`. Clocks that go back over midnight show the one before."""
+    """Returns the latest local date that has begun by `ms`. Unlike `local_date`, it does not go back when
+    clocks are set back across midnight."""
     day = local_date(ms, zone_name)
     return day + _DAY if ms >= next_day_start(day, zone_name) else day
 
 
 @lru_cache(maxsize=65_536)
 def month_of(day: date) -> date:
-    """The first date of the month that contains `day`; months are represented by it."""
+    """The first day of the month that contains `day`. Garant represents a month by its first day."""
     return day.replace(day=1)
 
 
@@ -144,7 +147,7 @@ def next_month(month: date) -> date:
 
 @lru_cache(maxsize=65_536, typed=True)
 def add_months(anchor: date, months: int) -> date:
-    """`anchor` moved by whole months. Where the month has no such day, it is the month's last."""
+    """Returns `anchor` moved by whole months. If that month is too short, returns its last day."""
     index = anchor.year * 12 + anchor.month - 1 + months
     year, month = divmod(index, 12)
     last = _calendar.monthrange(year, month + 1)[1]
@@ -153,14 +156,14 @@ def add_months(anchor: date, months: int) -> date:
 
 @lru_cache(maxsize=65_536)
 def term_start(starts_on: date, term_months: int, index: int) -> date:
-    """The first date of term `index` (0, 1, ...) of a subscription. They are counted from `starts_on`:
-    after 31 January and 28 February comes 31 March."""
+    """Returns the first day of a subscription's billing period `index` (0, 1, ...). Each period is counted
+    from `starts_on`, so 31 January is followed by 28 February and then 31 March."""
     return add_months(starts_on, term_months * index)
 
 
 @lru_cache(maxsize=65_536, typed=True)
 def term_of(day: date, starts_on: date, term_months: int) -> tuple[date, date]:
-    """The term that contains `day`: its first date, and the first date after it."""
+    """Returns the first day of the billing period that contains `day`, and the first day after it."""
     months = (day.year - starts_on.year) * 12 + day.month - starts_on.month
     index = months // term_months
     if term_start(starts_on, term_months, index) > day:
@@ -170,12 +173,12 @@ def term_of(day: date, starts_on: date, term_months: int) -> tuple[date, date]:
 
 @lru_cache(maxsize=65_536)
 def term_length(day: date, starts_on: date, term_months: int) -> int:
-    """How many days the term that contains `day` has."""
+    """Returns the number of days in the billing period that contains `day`."""
     first, end = term_of(day, starts_on, term_months)
     return (end - first).days
 
 
 def dates(first: date, end: date) -> Iterator[date]:
-    """The dates from `first` to the one before `end`."""
+    """Yields the dates from `first` up to, but not including, `end`."""
     for offset in range((end - first).days):
         yield first + timedelta(days=offset)

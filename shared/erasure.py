@@ -17,13 +17,13 @@ from shared.locales.locale import Locale
 T = TypeVar("T")
 
 _TIMEOUT_S = 600
-"""Erasing rewrites the whole file of a SQLite database."""
+"""The timeout of each erasure request. It is long, because erasing rewrites a whole SQLite file."""
 
 
 @dataclass
 class Erasure:
-    """What each service has erased; None where it was not asked, or has failed. `failed` has the reasons by
-    service. `kept` lists service, table and the number of rows that still name the person."""
+    """The result of erasing a person. A service's field is None if the service was not asked or failed, and
+    `failed` has the errors by service. `kept` lists (service, table, rows) that still mention the person."""
 
     person: KnownPerson
     billing: ErasedBillingAddresses | None = None
@@ -48,10 +48,11 @@ class Erasure:
 def erase_person(
     person: KnownPerson, billing: ServiceClient, status: ServiceClient, support: ServiceClient
 ) -> Erasure:
-    """Erases the person wherever a service answers. It can be repeated with each of the person's addresses.
+    """Erases the person in every service that responds. It can be repeated with any of the person's
+    addresses.
 
-    Support comes last: the other two hand emails and contacts over to it, and only support knows a contact's
-    addresses, which an interrupted erasure needs again.
+    Support comes last, because billing and status send emails and contacts to it. Also, only support knows a
+    contact's addresses, which are needed again if the erasure is interrupted.
     """
     erasure, body = Erasure(person), person.model_dump(include={"addresses", "spared_addresses"})
 

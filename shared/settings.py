@@ -30,13 +30,13 @@ class ConflictingSettings(OperatorError):
 
 
 class SettingsInvalid(OperatorError):
-    """Settings with wrong values. The message has a line for each, with the variable's name and without its
-    value."""
+    """Some settings have invalid values. The message has a line for each, which names the variable but never
+    shows its value."""
 
 
 def check_web_address(url: str) -> str:
-    """Returns the address without a slash at its end; it may be empty. For `field_validator`. Raises
-    ValueError."""
+    """A `field_validator` that returns the URL without a trailing slash. Raises ValueError unless the URL is
+    empty or begins with http:// or https://."""
     if url and not url.startswith(("https://", "http://")):
         raise ValueError("an address begins with https:// or http://")
     return url.rstrip("/")
@@ -86,14 +86,14 @@ ZoneName = Annotated[str, AfterValidator(spell_zone)]
 
 
 class ServiceSettings(Settings):
-    """What the services with a database have in common. An empty `database_url` is the SQLite file
-    `GARANT_HOME/SERVICE.db`; an empty `token` is the one in `GARANT_HOME/SERVICE.token`."""
+    """The common settings of services with a database. `database_url` defaults to the SQLite file
+    `GARANT_HOME/SERVICE.db`, and `token` to the content of `GARANT_HOME/SERVICE.token`."""
 
     database_url: SecretStr = SecretStr("")
     host: str = "127.0.0.1"
     port: int
     url: str = ""
-    """Where callers find the service's HTTP API; empty: on this machine at `port`."""
+    """The URL at which callers reach the service's HTTP API. If empty, it is this machine at `port`."""
     token: SecretStr = SecretStr("")
 
     def engine_url(self, home: Path) -> str:
@@ -107,7 +107,7 @@ class ServiceSettings(Settings):
 
 
 class DatabaseSettings(Settings):
-    """What the databases of all services have in common; environment variables `GARANT_DATABASE_...`."""
+    """Database settings that all services share, from the environment variables `GARANT_DATABASE_...`."""
 
     model_config = SettingsConfigDict(env_prefix="GARANT_DATABASE_", extra="ignore", env_ignore_empty=True)
 
@@ -122,7 +122,7 @@ def _check_addresses(text: str) -> str:
 
 
 def _read_extensions(text: str) -> dict[str, str]:
-    """SASL extensions as RFC 7628 allows them. Raises ValueError."""
+    """Parses `NAME=VALUE,NAME=VALUE` into SASL extensions. Raises ValueError if RFC 7628 forbids them."""
     pairs = [
         re.fullmatch(r"\s*([A-Za-z]+)\s*=\s*([!-~]+)\s*", one)
         for one in re.split(r",(?=[^,]*=)", text)
@@ -143,21 +143,21 @@ def _check_extensions(text: str) -> str:
 
 def _check_token_url(url: str) -> str:
     check_web_address(url)
-    return url  # a slash at its end may count
+    return url  # a trailing slash may matter, so it is kept
 
 
 KAFKA_DEFAULTS_NAME = "kafka.env"
-"""A file in GARANT_HOME with Kafka's settings that belong to the data there. The environment overrides it."""
+"""A file in GARANT_HOME with the Kafka settings for the data in that folder. The environment overrides it."""
 RECEIVER_MARKER = "run.receiver"
-"""A file in GARANT_HOME, which the status service keeps while there are locations that need the receiver."""
+"""A marker file in GARANT_HOME. The status service keeps it there while any location needs the receiver."""
 LOCAL_KAFKA_USER, LOCAL_KAFKA_PASSWORD = "garant", "kafka/password"
-"""The login at the Kafka of `garant up`. The password is a file in GARANT_HOME, if that Kafka wants one."""
+"""The user for the Kafka of `garant up`, and the path of its password file, if any, within GARANT_HOME."""
 _OAUTH_ENDPOINT = ("oauth_token_url", "oauth_scope", "oauth_ca_file")
 _OAUTH = (*_OAUTH_ENDPOINT, "oauth_token_file", "oauth_extensions")
 
 
 def local_kafka_login() -> dict[str, str]:
-    """The settings for that login, by field; none for another Kafka."""
+    """Returns the login settings for the Kafka of `garant up`, or {} for another Kafka or no password."""
     password = home_folder().absolute() / LOCAL_KAFKA_PASSWORD
     if os.environ.get("GARANT_KAFKA_BOOTSTRAP") or not os.access(password, os.R_OK):
         return {}
@@ -172,24 +172,24 @@ class KafkaSettings(Settings):
 
     bootstrap: Annotated[str, AfterValidator(_check_addresses)] = "127.0.0.1:29092"
     prefix: str = ""
-    """Comes before every name of a topic or group, so that several installations can share a broker."""
+    """The prefix of all topic and consumer group names, so that several installations can share a broker."""
     target_partitions: int = Field(default=12, ge=1, le=1_000)
     account_partitions: int = Field(default=6, ge=1, le=1_000)
     replication: int = Field(default=1, ge=1, le=9)
     wait_s: float = Field(default=60.0, ge=0)
     """How long a service waits for the broker at its start before it gives up with an error."""
     session_s: float = Field(default=10.0, ge=1)
-    """An instance that has not been heard of for so long loses its partitions to the others. At least the
-    broker's `group.min.session.timeout.ms`, usually 6 s."""
+    """The consumer session timeout: an instance that is silent for this long loses its partitions. It must be
+    at least the broker's `group.min.session.timeout.ms`, usually 6 s."""
     sla_heartbeat_s: float = Field(default=0.5, ge=0.1)
-    """How soon an instance of the SLA service learns that others join or leave. Those that learn it first
-    stand still until the last does."""
+    """The SLA service's consumer heartbeat, which sets how soon an instance learns that others join or leave.
+    Instances that learn it first pause until the last one does."""
     security_protocol: Literal["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"] = "PLAINTEXT"
     sasl_mechanism: Literal["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"] = "SCRAM-SHA-512"
     default_username: str = ""
-    """The user where `username` is empty: the chart cannot know whether a Secret names one."""
+    """The user if `username` is empty. The Helm chart cannot know whether a Secret names a user."""
     username: str = ""
-    """With OAUTHBEARER this is the client's id, and the password is the client's secret."""
+    """The SASL user. With OAUTHBEARER it is the client id, and the password is the client secret."""
     password: SecretStr = SecretStr("")
     password_file: Path | None = None
     """A file with the password, such as a mounted secret; it is read for each new connection."""
@@ -199,19 +199,19 @@ class KafkaSettings(Settings):
     oauth_ca_file: Path | None = None
     """The certificates to trust at `oauth_token_url`, instead of the usual ones."""
     oauth_token_file: Path | None = None
-    """Instead of `oauth_token_url`: a file with a token that something else renews."""
+    """A file with an OAuth token that another program renews. It is an alternative to `oauth_token_url`."""
     oauth_extensions: Annotated[str, AfterValidator(_check_extensions)] = ""
-    """What the broker gets beside the token: `NAME=VALUE,NAME=VALUE`."""
+    """The SASL extensions to send to the broker with the token, as `NAME=VALUE,NAME=VALUE`."""
     ca_file: Path | None = None
     """The certificates to trust, instead of the system's."""
     cert_file: Path | None = None
-    """Our own certificate (PEM), where the broker asks for one."""
+    """The client certificate (PEM), for a broker that requires one."""
     key_file: Path | None = None
-    """The certificate's key, without a password; None: it is in the same file."""
+    """The client certificate's private key, without a password. If None, the key is in `cert_file`."""
     check_hostname: bool = True
     """Whether the broker's certificate must name the host that we connect to."""
     check_every_s: float = Field(default=30.0, gt=0)
-    """How often a running service checks that the broker still accepts it; only with security on."""
+    """How often a running service checks that the broker still accepts it. Used only with TLS or SASL."""
 
     def __init__(self, **given: Any) -> None:
         defaults = home_folder() / KAFKA_DEFAULTS_NAME
@@ -220,11 +220,11 @@ class KafkaSettings(Settings):
 
     @property
     def secured(self) -> bool:
-        """Whether we use TLS or a password; then the broker may also restrict what we may do."""
+        """Whether connections use TLS or SASL, in which case the broker may also restrict our permissions."""
         return self.security_protocol != "PLAINTEXT"
 
     def sasl_extensions(self) -> dict[str, str]:
-        """`oauth_extensions` by their names."""
+        """Returns `oauth_extensions` parsed into names and values."""
         return _read_extensions(self.oauth_extensions)
 
     @field_validator("username")
@@ -235,8 +235,8 @@ class KafkaSettings(Settings):
 
     @model_validator(mode="after")
     def _check_conflicts(self) -> KafkaSettings:
-        """Raises ConflictingSettings. A ValueError would show the values of all settings, the password
-        too."""
+        """Raises ConflictingSettings if the security settings contradict each other. It avoids ValueError,
+        whose report would show all values, including the password."""
         given = {
             name
             for name in self.model_fields_set
@@ -296,7 +296,7 @@ class KafkaSettings(Settings):
         return f"{self.prefix}garant-{name}"
 
     def partitions(self, topic: Topic) -> int:
-        """How many partitions the topic has here."""
+        """The number of partitions that the topic has in this installation."""
         return {
             Spread.TARGETS: self.target_partitions,
             Spread.ACCOUNTS: self.account_partitions,

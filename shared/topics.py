@@ -1,7 +1,7 @@
 """The registry of topics: their names, keys, events, partitions and retention. No other module names a topic.
 
-Topics of accounts have as many partitions as the journal, so that one journal partition has the whole history
-of an account. Topics of targets have the same number among each other, so that all records of a target are in
+Topics keyed by account have as many partitions as the journal, so that one journal partition has an account's
+whole history. Topics keyed by target also share one partition count, so that all records of a target are in
 one partition.
 """
 
@@ -20,7 +20,7 @@ MAX_RECORD_BYTES = 8 * 1024 * 1024
 
 
 class Spread(Enum):
-    """What decides the number of a topic's partitions."""
+    """How a topic is partitioned: by target, by account, or not at all."""
 
     TARGETS = "targets"
     ACCOUNTS = "accounts"
@@ -28,9 +28,11 @@ class Spread(Enum):
 
 
 class Topic(Struct, frozen=True):
-    """A topic. `kept_ms` is how long records are kept (None: for ever); of a `compacted` topic only the last
-    record of each key is kept. With `append_time` the broker sets the time of records, not the client.
-    An installation that lacks an `optional` topic only lacks the feature that uses it."""
+    """A Kafka topic. `kept_ms` is its retention, and None means for ever. A `compacted` topic keeps only the
+    last record of each key. With `append_time` the broker, not the client, sets the time of records.
+
+    An installation without an `optional` topic works, except for the feature that uses the topic.
+    """
 
     name: str
     what: str
@@ -60,7 +62,7 @@ PROBE_TARGETS = Topic(
     (events.TargetConfigured, events.LocationConfigured),
 )
 LOCATION_KEY_PREFIX = "location/"
-"""The key of a location on `probe.targets` begins with it, which no target's id can."""
+"""The prefix of a location's key on `probe.targets`. No target id can begin with it."""
 PROBE_LOCATIONS = Topic(
     "probe.locations",
     "What the receiver has heard last from each location, and from each alert of another monitor.",
@@ -256,12 +258,12 @@ TOPIC_OF: dict[type[Any], Topic] = {record: topic for topic in TOPICS for record
 
 
 HOLD_MANY_TARGETS: tuple[type[Any], ...] = (events.ProbeResults, events.TargetsObserved)
-"""Events about several targets. They have no key: whoever publishes one names the partition, which is the one
-that the keys of all its targets lead to."""
+"""The event types that cover several targets. They have no key, so the producer must choose the partition to
+which the keys of all the event's targets map."""
 
 
 def key_of(record: Any) -> bytes | None:
-    """The key of an event on its topic, None if it has none. Raises KeyError for anything else."""
+    """Returns an event's Kafka key, or None if it has none. Raises KeyError for an unknown type."""
     if isinstance(record, events.LocationConfigured):
         return f"{LOCATION_KEY_PREFIX}{record.location}".encode()
     if isinstance(record, events.MonitorReported):

@@ -1,4 +1,4 @@
-"""Gives a service's API its activity log."""
+"""Adds the activity log to a service's API."""
 
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ class ActivityQuery(PageById):
 
 
 def log_activity(api: FastAPI, engine: Engine, table: Table, clock: Clock, *owners: Table) -> APIRouter:
-    """Records the changes of `api` in `table`, and returns the route that lists them. Where a request names
-    no account, it is looked up in the tables `owners`, by their primary key."""
+    """Makes `api` record its changes in `table`, and returns the route that lists them. If a request names no
+    account, the account is looked up in the `owners` tables by their primary keys."""
     api.add_middleware(record_requests, engine, table, owners, clock)
     routes, c = APIRouter(tags=["activity"]), table.c
 

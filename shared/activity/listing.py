@@ -19,8 +19,8 @@ _TIMEOUT_S = 10.0
 
 
 def read_activity(limit: int, **query: str | None) -> tuple[list[Activity], str | None, dict[str, str]]:
-    """Returns the newest `limit` changes, the `after` of the next page if there is one, and for each service
-    whose changes are missing the reason. Raises RequestRefused for a wrong query."""
+    """Returns the newest `limit` changes, the `after` cursor of the next page or None, and an error message
+    for each service that could not be read. Raises RequestRefused if the query is invalid."""
     if author := query.get("author"):
         query["author"] = escape_author(author)
     targets = _targets_of(account) if (account := query.get("account")) else []
@@ -48,7 +48,7 @@ def read_activity(limit: int, **query: str | None) -> tuple[list[Activity], str 
 
 
 def _targets_of(account: str) -> list[str]:
-    """Every target that the account has had. Empty while billing is away, which the list reports."""
+    """Returns every target that the account has had, or [] if billing fails, which the caller reports."""
     try:
         recorded = BILLING.read_all(LIST_SUBSCRIPTION_EVENTS, account=account)
     except (RequestRefused, TokenMissing):
@@ -57,7 +57,7 @@ def _targets_of(account: str) -> list[str]:
 
 
 def between_days(first: date | None, last: date | None, zone: str) -> dict[str, str]:
-    """The query for the local dates from `first` through `last`."""
+    """Returns the `since` and `before` query parameters for the local dates from `first` through `last`."""
     days = {"since": first, "before": last and last + timedelta(1)}
     earliest, latest = date(FIRST_YEAR, 1, 2), date(LAST_YEAR, 12, 31)  # valid instants in every zone
     days = {name: day and min(max(day, earliest), latest) for name, day in days.items()}
@@ -66,5 +66,5 @@ def between_days(first: date | None, last: date | None, zone: str) -> dict[str, 
 
 @cache
 def name_action(action: str, language: Language) -> str:
-    """An action in words. One that only a newer service knows stays as it is."""
+    """Returns the action's translated name. An unknown action from a newer service is returned unchanged."""
     return str(read_translations("shared.activity", "translations", language).get(action, action))

@@ -1,4 +1,4 @@
-"""Finds the changes that went straight to Kafka, past the services' APIs."""
+"""Finds the changes that were published directly to Kafka, bypassing the services' APIs."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from shared.kafka.topic_reader import KafkaRecord
 
 
 def find_published(records: Iterable[KafkaRecord]) -> Iterator[dict[str, Any]]:
-    """The activity log's rows for the events of commands and of other people's producers. Measurements
-    that name no author are left out: another monitor sends them all day."""
+    """Yields activity log rows for the events published by Garant's command line or by third-party producers.
+    Measurements without an author are skipped, because external monitors send them all day."""
     for record in records:
         source = dict(record.headers).get("ce_source") or b""
         if source.startswith(b"/garant/") and source != PUBLISH_SOURCE.encode():

@@ -46,11 +46,12 @@ _LISTS = {
 }
 """Routes that change many objects, and the field that lists them."""
 LENIENT_ROUTES = {"POST /hooks", "POST /signing-keys/restore", "POST /zammad"}
-"""These ignore unknown fields, so their bodies are not read: a stray `dry_run` would hide a change."""
+"""Routes that ignore unknown fields. Their bodies are not read, as a stray `dry_run` would hide a change."""
 _KEY_FIELDS = {"goodwill", "settlement", "release", "claim", "entry"}
 """Fields of a body that are idempotency keys."""
 _LONGEST_WAIT_S = 3.0
-"""The status service also takes changes while its database is away."""
+"""The longest that a response waits for its change to be logged. There is a limit because the status service
+accepts changes even while its database is down."""
 
 
 def record_requests(
@@ -72,7 +73,7 @@ def record_requests(
             with write_transaction(engine) as connection:
                 for one in changes.values():
                     one["account"] = one.get("account") or _find_account(connection, owners, one)
-                # A repeat is recorded only if its first attempt ended before that was done.
+                # A repeated request is recorded only if its first attempt ended before being recorded.
                 first = rows(request)
                 added = set(insert_missing(connection, table, first))
                 if not is_known and _KEY_FIELDS.isdisjoint(sent):
@@ -117,7 +118,7 @@ def record_requests(
 
 
 def _name_route(scope: Scope) -> str:
-    """The route as `ACTIONS` names it. A ticket's `change` is a verb, so it stays in the name."""
+    """Returns the route's key in `ACTIONS`. A ticket's `change` parameter is a verb, so its value is kept."""
     prefix = PORTAL_PREFIX if scope["path"].startswith(f"{PORTAL_PREFIX}/") else ""
     path = getattr(scope.get("route"), "path", "").removeprefix(prefix)
     path = path.replace("{change}", scope["path_params"].get("change", ""))
@@ -140,7 +141,8 @@ def _list_changes(
     ):
         return {}
     action, fields = ACTIONS[route], sent | scope["path_params"] | answer
-    if isinstance(nested := answer.get(id_field(action)), dict):  # a location, beside its token
+    # the response nests a location beside its token
+    if isinstance(nested := answer.get(id_field(action)), dict):
         fields |= nested
     fields["author"] = sent.get("author") or Headers(scope=scope).get("garant-author")
     if route.startswith(f"POST {PORTAL_PREFIX}/"):
@@ -153,7 +155,7 @@ def _list_changes(
 
 
 def _was_changed(item: Mapping[str, Any]) -> bool:
-    """False for a row or a contact that an import refused, or left as it was."""
+    """Whether an item of a bulk request was changed. False if an import rejected it or left it as it was."""
     if "is_new" in item:
         return bool(item["is_new"] or item["changes"]) and not item["problems"]
     return item.get("outcome", "new") in ("new", "renamed", "corrected")

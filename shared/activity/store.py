@@ -16,7 +16,7 @@ _LENGTHS = {"author": 200, "subject": 500, "account": 200, "reason": 1_000}
 
 
 def activity_table(metadata: MetaData) -> Table:
-    """The table `activity`."""
+    """Defines the activity log's table in `metadata`."""
     return Table(
         "activity",
         metadata,
@@ -31,8 +31,8 @@ def activity_table(metadata: MetaData) -> Table:
 
 
 def activity_row(source: str, number: int, at: int, action: str, fields: Mapping[str, Any]) -> dict[str, Any]:
-    """The row for a change at `at` (ms), which takes only ids, author and reason from `fields`. The same
-    `source` and `number` give the same id; `number` orders the changes of one millisecond."""
+    """Builds the row for a change at `at` (ms). Only ids, author and reason are taken from `fields`. The same
+    `source` and `number` give the same row id, and `number` orders changes within a millisecond."""
     values = {**fields, "subject": fields.get(id_field(action))}
     if action in ("target.excluded", "target.exclusion_withdrawn"):
         only = ", ".join(fields.get("subscriptions") or ())

@@ -11,6 +11,6 @@ BURST, _BURST_WITHIN_MS, _AFTER_BURST_MS = 5, 30 * MINUTE, 5 * MINUTE
 
 
 def is_flooding(times: Sequence[int], now: int) -> bool:
-    """Whether a message has to wait at `now`. `times` (ms) are those of the last `BURST` messages of its
-    sort, the oldest first."""
+    """Whether a message must wait at `now` because too many were sent recently. `times` (ms) are the send
+    times of the last `BURST` messages of its kind, the oldest first."""
     return len(times) == BURST and now - times[0] < _BURST_WITHIN_MS and now - times[-1] < _AFTER_BURST_MS

@@ -1,4 +1,4 @@
-"""An alert in words, the same for emails, chat messages and the command line."""
+"""Words alerts to staff. Emails, chat messages and the command line all use this wording."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ Row = tuple[str, str]
 
 
 class AlertText(Struct, frozen=True):
-    """Plain text. Each row has a label and a value; `path` leads to a page of the console."""
+    """An alert as plain text. Each row is a label and a value. `path` is the console page to link to."""
 
     title: str
     rows: Sequence[Row]
@@ -55,13 +55,13 @@ class AlertText(Struct, frozen=True):
     link_label: str
 
     def lines(self, language: Language) -> list[str]:
-        """The rows, a line each."""
+        """Returns each row as a line of the form "label: value"."""
         return [f"{label}{alert_locale(language).text('colon')}{value}" for label, value in self.rows]
 
 
 @cache
 def alert_locale(language: Language) -> Locale:
-    """The language, with the words of alerts."""
+    """Returns the locale for `language` with the translations for alerts."""
     return Locale(language, read_translations("shared.alerts", "translations", language))
 
 
@@ -127,18 +127,18 @@ def _write_alert(alert: StaffAlert, language: Language) -> AlertText:
 
 
 def describe_expiry(certificate: str, at: int, now: int, zone: str, language: Language) -> str:
-    """Says that the certificate of a setting expires, or has expired, at `at` (ms)."""
+    """Returns a sentence saying that the named certificate expires, or has expired, at `at` (ms)."""
     locale, key = alert_locale(language), "certificate_expires" if at > now else "certificate_expired"
     return locale.text(key, name=certificate, at=locale.instant(at, zone))
 
 
 def name_customer(account: str, names: Mapping[str, str], locale: Locale) -> str:
-    """The customer's name, or else the id of the account; "no customer" for a stranger's account."""
+    """Returns the customer's name, or else the account id. The `NO_SLA` account reads "no customer"."""
     return locale.text("no_customer") if account == NO_SLA else _short(names.get(account, account))
 
 
 def name_origin(account: str, names: Mapping[str, str], locale: Locale) -> str:
-    """Whose a ticket is, as it follows the ticket's id in a sentence: "from Acme", or "with no customer"."""
+    """Returns the phrase after a ticket's id that names its customer: "from Acme" or "with no customer"."""
     if account == NO_SLA:
         return locale.text("from_no_customer")
     return locale.text("from_customer", name=name_customer(account, names, locale))
@@ -157,7 +157,7 @@ class _Writer:
         self._locale, self._alert, self.text = locale, alert, locale.text
 
     def time(self, at: int) -> str:
-        """With its date, for an alert may be read days later."""
+        """Formats an instant to the minute. It includes the date, because an alert may be read days later."""
         return self._locale.instant(at - at % MINUTE, self._alert.zone)
 
     def duration(self, ms: int) -> str:

@@ -1,1 +1,1 @@
-"""Conditions that need a person: how a service declares and finds them, and how others collect them."""
+"""Conditions are operational problems that staff must fix. This package finds and collects them."""

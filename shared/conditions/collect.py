@@ -1,4 +1,5 @@
-"""Asks services for their conditions. Today, System, `garant platform check` and the alerts all do so."""
+"""Collects the services' conditions (operational problems) for the console's Today and System pages, `garant
+platform check` and the alerts."""
 
 from __future__ import annotations
 
@@ -29,26 +30,26 @@ _AT_ONCE = 16
 def collect_conditions(
     services: Iterable[tuple[str, str]] | None = None, known: Iterable[ActiveCondition] = ()
 ) -> list[ActiveCondition]:
-    """The conditions of `services`, each given as its name and URL, together with the `known` ones. The
-    default is SERVICES. A service that does not answer is a condition itself."""
+    """Returns the conditions of `services`, merged with the `known` ones. Each service is given as its name
+    and URL, and the default is SERVICES. A service that does not respond is reported as a condition."""
     asked = [(one.name, one.url) for one in SERVICES] if services is None else services
     with ThreadPoolExecutor(_AT_ONCE) as threads:
         found = [*chain.from_iterable(threads.map(lambda one: _ask_service(*one), asked)), *known]
     findings = [(one.name, case) for one in found for case in one.cases]
-    # The SLA service also misses an added location that is silent, but the status service knows more of it.
+    # The SLA service also reports a silent added location. Drop that, as the status service knows more.
     repeated = {("location_silent", case.subject) for name, case in findings if name in NOT_CALLING}
     findings = [(name, case) for name, case in findings if (name, case.subject) not in repeated]
     return group_findings({one.name: one for one in found}, findings)
 
 
 def drop_pending(conditions: Iterable[ActiveCondition]) -> list[ActiveCondition]:
-    """The conditions with only those cases that people have to be told of."""
+    """Returns the conditions without their pending cases, which are not yet a reason to alert staff."""
     cut = ((one, [case for case in one.cases if not case.is_pending]) for one in conditions)
     return [one.model_copy(update={"cases": cases}) for one, cases in cut if cases]
 
 
 def _ask_service(name: str, url: str) -> list[ActiveCondition]:
-    """Each instance knows only its own conditions, so a name with several addresses is asked at each."""
+    """Asks every IP address of a service for its conditions, because each instance knows only its own."""
     with ThreadPoolExecutor(_AT_ONCE) as threads:
         asked = {address: threads.submit(_ask_instance, name, address) for address in _list_addresses(url)}
     answers, problem = [], ""
@@ -63,7 +64,7 @@ def _ask_service(name: str, url: str) -> list[ActiveCondition]:
 
 
 def _list_addresses(url: str) -> list[str]:
-    with suppress(OSError, ValueError):  # the request then says what is wrong
+    with suppress(OSError, ValueError):  # the request will then report the error
         parts = urlsplit(url)
         hosts = {one[4][0] for one in socket.getaddrinfo(parts.hostname, None, socket.AF_INET)}
         if parts.scheme == "http" and len(hosts) > 1:
@@ -76,8 +77,9 @@ def _ask_instance(name: str, url: str) -> list[ActiveCondition]:
         response = send_request("GET", f"{url}/conditions", timeout_s=_TIMEOUT_S)
         if response.status == 200:
             return [ActiveCondition.model_validate(one) for one in response.json()]
-        if response.status != 404:  # 404 is from an earlier release
-            why = response.text[:300].strip() if response.status == 403 else ""  # a proxy is in between
+        if response.status != 404:  # an earlier release answers 404
+            # A 403 means that a proxy is in between.
+            why = response.text[:300].strip() if response.status == 403 else ""
             raise ConnectionError(f"it answered {response.status}. {why}".strip())
     response = send_request("GET", f"{url}/ready", timeout_s=_TIMEOUT_S)
     problems = "; ".join(dict(response.json()).get("wrong", ())) if name in _DECLARING else ""
