@@ -1,4 +1,4 @@
-"""Turns the rows of a sheet into requests to billing, which keep the rows of an account together."""
+"""Groups a sheet's rows into requests to billing, keeping the rows of each account together."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from shared.user_input.addresses import NamedAddress
 
 _MAX_ROWS = 250
 _MAX_SIZE = 250_000
-"""In characters, each of which may take six bytes of a request."""
+"""The maximum size of a batch, in characters. Each character may take up to six bytes in the request."""
 
 
 class ImportRow(Struct):
-    """A row on its way: what billing is sent (`body`), and what has become of it so far."""
+    """A row being imported, with the `body` that is sent to billing and the row's `result` so far."""
 
     source: SheetRow
     result: RowResult
@@ -35,8 +35,8 @@ class ImportRow(Struct):
 
 
 def prepare_row(row: SheetRow) -> ImportRow:
-    """An empty `deployment` is the cloud, empty `targets` are none, an empty `plan` is the base of the
-    terms, and an empty `ends_on` is no end."""
+    """Builds the request body for a row. An empty cell means the cloud for `deployment`, no targets for
+    `targets`, the base terms for `plan`, and no end for `ends_on`."""
     values = {**{name: "" for name in ADDRESS_COLUMNS if name in row.empty}, **row.values}
     customer = {name: values.pop(name) for name in ADDRESS_COLUMNS if name in values}
     contacts = values.pop("contacts", [])
@@ -69,7 +69,7 @@ def refuse_disagreeing(rows: Sequence[ImportRow]) -> None:
 
 
 def split_into_batches(rows: Sequence[ImportRow]) -> Iterator[list[ImportRow]]:
-    """The rows that are wanted, in batches that each fit one request."""
+    """Yields batches that each fit into one request. Refused, repeated and skipped rows are left out."""
     by_account = defaultdict[str, list[ImportRow]](list)
     for row in rows:
         if row.is_wanted:
@@ -97,7 +97,7 @@ def _size(row: ImportRow) -> int:
 
 
 def _share_address(rows: list[ImportRow]) -> None:
-    """An account that fills several requests needs its address in each."""
+    """Copies an account's billing details into all its rows, because they are split over several requests."""
     given = {name: value for row in rows for name, value in row.body["customer"].items() if value}
     for row in rows:
         row.body["customer"] |= given

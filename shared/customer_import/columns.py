@@ -6,7 +6,7 @@ from garant.client.billing.customers import CUSTOMER_FIELDS
 
 
 def _words(text: str) -> tuple[str, ...]:
-    """French writes a number as "n°" and as "no"."""
+    """Splits a comma-separated list, and adds the French spelling "no" for each entry starting with "n°"."""
     words = text.split(", ")
     return (*words, *(f"no{word[2:]}" for word in words if word.startswith("n° ")))
 
@@ -79,10 +79,10 @@ COLUMNS = {
     ),
     "contacts": _words("contact, Kontakte, Kontakt, contatti, contatto, support contacts, contact email"),
 }
-"""Each column with its other headers. Where a file has two of them, the earlier one here is read."""
+"""The alternative headers of each column. If a file has two of them, the one listed first here is read."""
 
 LENGTH_HEADERS = ("term", "Laufzeit", "durée", "durata")
-"""Headers of the billing period that also mean how long a contract runs."""
+"""Headers for the billing period that can also mean the length of a contract."""
 
 PLAN_COLUMN = {
     "plan": _words(
@@ -91,7 +91,7 @@ PLAN_COLUMN = {
         "piano SLA, livello di servizio, piano tariffario, piano, pacchetto"
     )
 }
-"""A column only where the terms have plans. Other vendors' files use these headers for something else."""
+"""The plan's headers, read only if the terms have plans. Other vendors' files use them for something else."""
 
 DETAIL_COLUMNS = {
     "quantity": _words(
@@ -109,7 +109,7 @@ DETAIL_COLUMNS = {
     "price_id": (),
     "contact_name": _words("contact person, Ansprechpartner, Ansprechperson, interlocuteur, referente"),
 }
-"""Columns that billing does not get. They go into a row's price, period, start, end and contact."""
+"""Columns that are not sent to billing, but help to derive a row's price, period, start, end and contact."""
 
 FALLBACK_HEADERS = DETAIL_COLUMNS | {
     "subscription": ("ID",),
@@ -119,7 +119,7 @@ FALLBACK_HEADERS = DETAIL_COLUMNS | {
     "email": _words("customer email, Kunden-E-Mail, e-mail du client, e-mail del cliente"),
     "contacts": _words("E-Mail Ansprechpartner, Kontakt-E-Mail, e-mail du contact, e-mail del referente"),
 }
-"""Headers that count only where none in `COLUMNS` names their column."""
+"""Headers that are used for a field only if the file has none of that field's headers from `COLUMNS`."""
 
 LOOSE_HEADERS = {
     "term": _words(
@@ -135,7 +135,8 @@ LOOSE_HEADERS = {
     "street": _words("billing address, Anschrift, Strasse und Hausnummer, Strasse Nr"),
     "contacts": _words("main contact, primary contact, Hauptkontakt, contact principal, contatto principale"),
 }
-"""Headers of hand-typed lists. They come last, and not in a sheet that a script may rely on."""
+"""Vague headers from hand-typed lists. They are tried after the other headers, and not at all in a sheet with
+a subscription column, which a script may rely on."""
 
 WORDED_HEADERS = {
     "account": _words(
@@ -167,13 +168,13 @@ FIELDS = (
     *PLAN_COLUMN,
     *DETAIL_COLUMNS,
 )
-"""What a column of a file can be mapped to."""
+"""All fields that a file's column can be mapped to."""
 
 CHOICE_COLUMNS = ("plan", "term", "deployment", "targets")
-"""The columns whose values a person can map."""
+"""The columns whose cell values the user can map to other values."""
 
 INVOICED_COLUMNS = (*PRICE_COLUMNS, "currency", "term", "starts_on", "ends_on", "invoice_from")
-"""These decide what a customer pays, so a warning is not enough where two headers could mean one."""
+"""The columns that decide what a customer pays. A row is refused if two headers for one disagree."""
 
 DATE_COLUMNS = (
     *("starts_on", "ends_on", "invoice_from", "ended_on", "cancelled_on"),
@@ -181,7 +182,7 @@ DATE_COLUMNS = (
 )
 
 ADDRESS_COLUMNS = tuple(name for name in CUSTOMER_FIELDS if name != "language")
-"""An account's billing details. The column for the language belongs to the subscription."""
+"""The columns with an account's billing details. The language is left out: it belongs to the subscription."""
 
 TERMS = {
     "year": _words(

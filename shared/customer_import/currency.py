@@ -1,4 +1,4 @@
-"""Gives a currency to the new subscriptions of a sheet that name none."""
+"""Fills in the currency of new subscriptions whose rows do not give one."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from shared.customer_import.sheet import Sheet, SheetRow
 
 
 def find_rows_without_currency(sheet: Sheet, billing: ServiceClient) -> list[SheetRow]:
-    """The rows that would start a subscription with a price in no currency. Raises RequestRefused."""
+    """The rows that would start a subscription with a price but no currency. Raises RequestRefused."""
     if not any(_lacks_currency(row) or _lacks_currency(row.earlier or row) for row in sheet.rows):
         return []
     known = fetch_known(billing)
@@ -34,7 +34,7 @@ def _fill(row: SheetRow, currency: str) -> SheetRow:
 
 
 def fill_currency(sheet: Sheet, rows: Sequence[SheetRow], currency: str) -> Sheet:
-    """The sheet with `currency` in these of its rows, and a warning that says so."""
+    """A copy of the sheet with `currency` filled into `rows`, and a warning that the currency was assumed."""
     filled = {row.line: _fill(row, currency) for row in rows}
     warning = finding(
         "currency_assumed", currency=currency, count=len({row.subscription or row.line for row in rows})
@@ -44,7 +44,7 @@ def fill_currency(sheet: Sheet, rows: Sequence[SheetRow], currency: str) -> Shee
 
 
 def is_from_abroad(rows: Sequence[SheetRow]) -> bool:
-    """Whether the rows' vendor is evidently not Swiss: people leave out the country of domestic addresses,
-    and no Swiss postal code has five digits."""
+    """Whether the vendor is evidently not Swiss, judging by the rows without a country. These are the
+    vendor's domestic addresses, and no Swiss postal code has five digits."""
     codes = [row.values.get("postal_code") for row in rows if "country" not in row.values]
     return any(codes) and all(sum(map(str.isdigit, code)) > 4 for code in codes if code)

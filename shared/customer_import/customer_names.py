@@ -1,7 +1,7 @@
-"""Finds or makes the account of a row that has only a company's name.
+"""Finds the account, or generates an account ID, for a row that has only a company's name.
 
-Only case and spacing may differ between two names of one customer. Any other likeness is pointed out: a wrong
-merge would give one company the invoices of another, and a wrong split would invoice it twice.
+Two names mean the same customer only if they differ in nothing but case and spacing. Other similar names are
+reported: a wrong merge would give one company another's invoices, and a wrong split would invoice it twice.
 """
 
 from __future__ import annotations
@@ -23,13 +23,13 @@ _LONGEST = 60
 
 
 def _normalize_name(name: str) -> str:
-    """What all spellings of a name share that differ only in case and spacing."""
+    """The name in lower case and without spaces, for comparing spellings."""
     return plain_text(name).casefold().replace(" ", "")
 
 
 def make_id(name: str) -> str:
-    """Such as "mueller-soehne-gmbh". A digest stands for what an ID cannot hold: another script, or a long
-    name's end."""
+    """Turns a name into an ID such as "mueller-soehne-gmbh". A hash is appended if the name is too long or
+    uses a non-Latin script."""
     folded = fold_text(plain_text(name).lower().translate(_UMLAUTS))
     id = "-".join(re.findall("[a-z0-9]+", folded))
     if 0 < len(id) <= _LONGEST and all(one.isascii() for one in folded if one.isalnum()):
@@ -39,7 +39,8 @@ def make_id(name: str) -> str:
 
 
 def drop_guessed_accounts(rows: list[SheetRow], names: Mapping[str, str]) -> list[SheetRow]:
-    """A column that is only guessed to hold customer IDs must not double a customer who has another ID."""
+    """Removes a row's guessed account ID if it is unknown and the customer's name already belongs to another
+    account. This keeps a wrongly guessed column from duplicating a customer."""
     listed = {row.values.get("account") for row in rows}
     others = {make_id(name or account) for account, name in names.items() if account not in listed}
     return [
@@ -51,8 +52,8 @@ def drop_guessed_accounts(rows: list[SheetRow], names: Mapping[str, str]) -> lis
 
 
 def find_accounts(rows: list[SheetRow], names: Mapping[str, str], accounts: Iterable[str]) -> list[SheetRow]:
-    """The rows, each with an account or a problem. `names` are those of billing's customers by account, and
-    `accounts` include those that have no name."""
+    """Returns the rows, each with an account or a problem added. `names` maps accounts to their customers'
+    names. `accounts` also lists the accounts that have no name."""
     by_name, by_id, by_stem = defaultdict[str, list[str]](list), dict[str, str](), dict[str, str]()
     for account, name in (dict.fromkeys(accounts, "") | dict(names)).items():
         by_name[_normalize_name(name or account)].append(account)

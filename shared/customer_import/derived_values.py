@@ -18,7 +18,8 @@ _DAYS_A_MONTH = 365.25 / 12
 
 
 def derive_price(values: dict[str, Any], price_per: str) -> Iterator[Finding]:
-    """No header tells whether an amount beside a quantity is for one seat, so `price_per` has to."""
+    """Multiplies the price by the quantity if `price_per` is "seat". Headers do not show whether a price is
+    per seat, so a quantity other than 1 yields a problem if `price_per` is empty."""
     if "price" not in values or values.get("quantity", 1) == 1 or price_per == "subscription":
         return
     total = parse_amount(values["price"]) * values["quantity"]
@@ -31,7 +32,7 @@ def derive_price(values: dict[str, Any], price_per: str) -> Iterator[Finding]:
 
 
 def derive_start(values: dict[str, Any]) -> None:
-    """A subscription that begins with a trial starts when the trial ends. A later trial changes nothing."""
+    """Moves the start to the trial's end if the subscription begins with that trial."""
     if values.get("status") == "trial" and "period_end" in values:
         values.setdefault("trial_end", values["period_end"])
     if (start := values.get("starts_on")) and values.get("trial_start", start) <= start:
@@ -39,7 +40,8 @@ def derive_start(values: dict[str, Any]) -> None:
 
 
 def derive_term(values: dict[str, Any], may_correct: bool) -> Iterator[Finding]:
-    """An export without the interval's count calls a quarter "month", but its current period shows it."""
+    """Sets the billing period from the interval and its count. An export without the count calls a quarter
+    "month", so the current period's dates are checked and, with `may_correct`, used instead."""
     if "term" not in values:
         return
     months = TERM_MONTHS[values["term"]] * values.get("interval_count", 1)
@@ -59,7 +61,8 @@ def derive_term(values: dict[str, Any], may_correct: bool) -> Iterator[Finding]:
 
 
 def derive_end(values: dict[str, Any]) -> Iterator[Finding]:
-    """The day on which somebody cancelled is not the end: the service usually runs on for a while."""
+    """Sets the end date, or yields a problem if a cancelled subscription has none. The day of the
+    cancellation is not used, because the service usually continues for a while."""
     is_ending = values.get("cancel_at_period_end")
     if end := values.get("ended_on") or values.get("ends_on") or (is_ending and values.get("period_end")):
         values["ends_on"] = max(end, values.get("starts_on", end)) if "trial_end" in values else end

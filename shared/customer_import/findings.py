@@ -1,4 +1,4 @@
-"""What an import has to say about a row or a file: why it is refused, or what is not applied."""
+"""The problems and warnings that an import reports about a row or a file."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ MESSAGES = {
         "version {version} of the terms has no plan {plan!r} on {day}; choose another plan, or publish terms "
         "that keep it"
     ),
-    # A warning, or a reason where only known targets are allowed
+    # Warnings, which refuse the row if only known targets are allowed
     "unknown_target": (
         "no target {target!r} is monitored; add it, correct the name, or give --value "
         "'targets:{target}=ID,ID'"
@@ -190,11 +190,11 @@ MESSAGES = {
     ),
     "contacts_follow": "support does not answer; billing hands it the contacts as soon as it does",
 }
-"""The English text of each code. It may name the finding's `column`, and its `values`."""
+"""The English message for each code. Its placeholders are the finding's `column` and `values`."""
 
 
 class Finding(Struct, frozen=True):
-    """A problem or a warning. `code` is a key of `MESSAGES`, and `column` our name of the column, or ""."""
+    """A problem or a warning. `code` is a key of `MESSAGES`. `column` is Garant's column name, or empty."""
 
     code: str
     column: str = ""
@@ -206,5 +206,5 @@ class Finding(Struct, frozen=True):
 
 
 def finding(code: str, column: str = "", /, **values: object) -> Finding:
-    """A finding, with its `values` as text."""
+    """Creates a Finding, converting its `values` to text."""
     return Finding(code, column, {name: str(value) for name, value in values.items()})

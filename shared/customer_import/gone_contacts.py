@@ -1,4 +1,4 @@
-"""Contacts who keep getting emails about incidents, although a file of subscribers marks them as gone."""
+"""Finds contacts who still get incident emails although a subscriber file marks them as inactive."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from garant.client.support.contacts import LIST_CONTACTS
 
 
 def find_gone_contacts(imported: ImportedSubscribers, support: ServiceClient) -> list[str]:
-    """The addresses that the file marks as gone, but whose owners get emails about incidents as contacts.
-    An import of subscribers changes no contact, so staff must decide about them."""
+    """The addresses that the subscriber file marks as inactive, but that still get incident emails as
+    contacts. Importing subscribers never changes contacts, so staff must decide about these addresses."""
     gone = {row.address.lower() for row in imported.skipped if row.reason == "inactive"}
     contacts = support.call(LIST_CONTACTS) if gone else []
     emailed = (one for one in contacts if one.notifications and one.incident_emails)

@@ -15,7 +15,8 @@ _ASIDES = re.compile(
     r"\b(iva esclusa|net|our|current|agreed|main|primary|key|xero|quickbooks|sage|datev|bexio|crm|erp)\b",
     re.IGNORECASE,
 )
-"""What does not change a header's meaning. Any other word may: "MRR (inc VAT)", "Bank account no."."""
+"""Matches the words that do not change a header's meaning, such as "ex VAT". Any other word may change it, as
+in "MRR (inc VAT)" or "Bank account no."."""
 _HEADERS = (COLUMNS, FALLBACK_HEADERS, LOOSE_HEADERS, WORDED_HEADERS)
 _KNOWN = KnownColumns(
     {name: [word for one in _HEADERS for word in one.get(name, ())] for name in WORDED_HEADERS}
@@ -23,7 +24,7 @@ _KNOWN = KnownColumns(
 
 
 def drop_asides(header: str) -> str:
-    """The words that matter: "Price EUR" of "Current price (EUR, ex VAT)"."""
+    """Strips irrelevant words from a header: "Current price (EUR, ex VAT)" becomes "price EUR"."""
     return " ".join(_ASIDES.sub(" ", header).split())
 
 

@@ -18,8 +18,8 @@ from shared.customer_import.sheet import SheetRow
 
 
 def match_subscriptions(rows: list[SheetRow], billing: ServiceClient) -> list[SheetRow]:
-    """The rows with their accounts and subscription IDs, the price of their billing period, and the starts
-    that billing has. Raises RequestRefused."""
+    """Completes the rows from billing's data: fills in accounts and subscription IDs, converts prices to the
+    billing period, and keeps existing start dates. Raises RequestRefused."""
     is_open = any(row.details or row.price_basis or row.guessed or _has_only_name(row) for row in rows)
     if not is_open and all(row.subscription for row in rows):
         return rows
@@ -31,8 +31,8 @@ def match_subscriptions(rows: list[SheetRow], billing: ServiceClient) -> list[Sh
 def match_rows(
     rows: list[SheetRow], known: dict[str, SubscriptionResponse], billing: ServiceClient
 ) -> list[SheetRow]:
-    """Matches each row with and without the guesses from its headers' words, and takes the reading that
-    counts. Raises RequestRefused."""
+    """Matches each row to billing's subscriptions twice, with and without the columns guessed from their
+    headers' words, and returns the version to import. Raises RequestRefused."""
     if any("account" in row.worded for row in rows):
         accounts = {one.account: "" for one in known.values()}
         rows = drop_guessed_accounts(rows, accounts | billing.call(GET_CUSTOMER_NAMES))
@@ -51,7 +51,7 @@ def match_rows(
         for row in rows
         if row.subscription in known
     ]
-    # The template's own header counts too, unless the sheet has been imported without it.
+    # The template's "product" header is also read, unless this sheet was imported before without it.
     is_template = rows[0].worded.get("product") == "product" and (not pairs or any(a == b for a, b in pairs))
     return [
         row
@@ -62,8 +62,8 @@ def match_rows(
 
 
 def _read_as_products(rows: list[SheetRow], known: dict[str, SubscriptionResponse]) -> list[SheetRow]:
-    """A column "Products" passes for targets while no customer has two rows. For a customer whose products
-    were imported as rows, it must not turn one of them into another."""
+    """Reads a column that was guessed to hold targets as the product instead, for customers who were imported
+    with a row per product. Otherwise the row could turn one product's subscription into another's."""
     accounts = {
         one.account for one in known.values() if one.subscription.endswith(f"-{make_id(one.product)}")
     }
@@ -81,15 +81,15 @@ def _read_as_products(rows: list[SheetRow], known: dict[str, SubscriptionRespons
 
 
 def _is_product(row: SheetRow) -> bool:
-    """Whether the sheet tells the row's subscription by its customer and product."""
+    """Whether the row identifies its subscription by customer and product rather than by an ID."""
     return {"account", "product"} <= row.values.keys() and not (row.earlier or row).subscription
 
 
 def _choose_reading(
     row: SheetRow, earlier: SheetRow, known: dict[str, SubscriptionResponse], keeps_product: bool
 ) -> SheetRow:
-    """A row that can be imported without the guesses from its headers' words may come from a script that
-    relies on these columns being ignored."""
+    """Chooses between `row` and `earlier`, the same row without the columns guessed from their headers'
+    words. Prefers `earlier` if it can be imported, since a script may rely on these columns being ignored."""
     current, values, warnings = known.get(earlier.subscription), earlier.values, earlier.warnings
     can_start = {"account", "price", "term", "starts_on"} <= values.keys() and row.subscription not in known
     if row.worded and (earlier.problems or not (current or can_start)):
@@ -104,7 +104,8 @@ def _choose_reading(
 
 
 def _keep_name(row: SheetRow, known: SubscriptionResponse | None, names: dict[str, str]) -> SheetRow:
-    """A column that is only guessed to hold names may hold IDs or short forms, so it renames nobody."""
+    """Keeps an existing customer's name and warns if the row differs: a column that is only guessed to hold
+    names may hold IDs or short forms."""
     current = names.get(known.account if known else row.values.get("account", ""))
     if not current or row.values.get("name", current) == current:
         return row
@@ -140,7 +141,7 @@ def fetch_known(billing: ServiceClient) -> dict[str, SubscriptionResponse]:
 
 
 def match_known(rows: list[SheetRow], known: dict[str, SubscriptionResponse]) -> list[SheetRow]:
-    """`match_subscriptions` for a caller that has fetched the subscriptions."""
+    """Matches the rows to the `known` subscriptions, filling in IDs, prices per billing period and starts."""
     by_account = defaultdict[str, list[SubscriptionResponse]](list)
     for one in known.values():
         by_account[one.account].append(one)
@@ -164,7 +165,7 @@ def match_known(rows: list[SheetRow], known: dict[str, SubscriptionResponse]) ->
                 row, subscription=id, values=row.values | {"subscription": id}, **(found if said else {})
             )
         elif account and not row.subscription and len(groups[account]) > 1 and row.line not in products:
-            # Without IDs, even two rows that are the same may be two subscriptions.
+            # Without IDs, even two identical rows may be two subscriptions.
             twice = finding("account_twice", "account", account=account)
             row = structs.replace(row, problems=(*row.problems, twice))
         elif account and not row.subscription and not row.problems:
@@ -176,8 +177,8 @@ def match_known(rows: list[SheetRow], known: dict[str, SubscriptionResponse]) ->
 
 
 def _choose_row(row: SheetRow, strict: SheetRow, known: dict[str, SubscriptionResponse]) -> SheetRow:
-    """Loose guesses count only for a new subscription that takes its price, billing period or start from
-    them. Any other row may come from a script that relies on these columns being ignored."""
+    """Returns `row` only for a new subscription whose price, billing period or start comes from a loosely
+    guessed column. Otherwise returns `strict`, since a script may rely on these columns being ignored."""
     current, warnings = known.get(strict.subscription), strict.warnings
     if current is None and row.guessed.keys() & INVOICED_COLUMNS:
         return row
@@ -190,7 +191,8 @@ def _choose_row(row: SheetRow, strict: SheetRow, known: dict[str, SubscriptionRe
 
 
 def _find_id(row: SheetRow, own: list[SubscriptionResponse], is_taken: bool) -> SheetRow:
-    """An account's first subscription gets the account's ID, unless another subscription has taken it."""
+    """Fills in the row's subscription ID from the account's `own` subscriptions, or refuses an ambiguous row.
+    An account's first subscription gets the account's ID, unless that ID `is_taken`."""
     account, meant = row.values["account"], narrow_down(row, own)
     if len(meant) > 1 or (is_taken and not own):
         ids = ", ".join(one.subscription for one in meant) or account
@@ -226,7 +228,7 @@ def _compare_start(row: SheetRow, known: SubscriptionResponse | None) -> SheetRo
     is_successor = start and known.ends_on and not end and str(known.ends_on) <= start
     if start in (None, kept) or not may_have_trial or is_successor:
         return row
-    # A trial has moved. Refusing the row for that would also refuse its cancellation.
+    # A trial's end has moved, and the start with it. Refusing the row would also refuse its cancellation.
     ends = {"ends_on": max(kept, row.details.get("ended_on", end))} if end else {}
     warning = finding("start_kept", "starts_on", current=kept, wanted=start)
     return structs.replace(

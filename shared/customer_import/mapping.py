@@ -1,4 +1,4 @@
-"""Which field each column of a sheet holds: guessed from its header and values, or chosen by a person."""
+"""Maps a sheet's columns to fields, by guessing from headers and values or by the user's choice."""
 
 from __future__ import annotations
 
@@ -32,10 +32,12 @@ from shared.user_input.words import fold_text, nearest
 CONTRACT_LENGTH = re.compile(
     r"(?!1 ?m)\d|unbe(frist|stimmt)|unlimited|indefinite|open.ended|ind[eé]termin|illimit", re.IGNORECASE
 )
-"""How "12 months" or "unbefristet" begins. A contract of one month can only be billed monthly."""
+"""Matches the start of a contract length, such as "12 months" or "unbefristet". "1 month" does not match,
+because such a contract can only be billed monthly."""
 _PRICE_ID = re.compile(r"price_\w+|plan_[A-Za-z0-9]{14,}")
 _ON_REQUEST = ("email", "contacts", "contact_name", "trial_start", "trial_end", "interval_count")
-"""Guessing these would change who gets the invoices of a native sheet, or for which periods."""
+"""Fields that are not guessed from fallback headers if the sheet has subscription IDs. A guess could change
+who gets the invoices, or for which periods."""
 _NAME_OR_ID = KnownColumns(
     {"account": ("Konto", "compte", "conto", "customer", "Kunde", "client", "cliente")}
 )
@@ -47,13 +49,16 @@ _LAST_RANK = 1_000
 
 
 class SheetColumns:
-    """The columns of a file: `samples` has some values under each header. Raises TableUnreadable.
+    """A file's columns and their guessed fields. Raises TableUnreadable.
 
-    `is_native` is true where a header plainly names the subscription. Scripts may have been importing such a
-    file since before we read statuses and seats, so these must neither stop it nor change it unannounced.
+    `samples` has some values for each header. `has_targets` checks whether any given cell names a target.
+
+    `is_native` is true if a header plainly names the subscription. Scripts may rely on how older releases
+    read such a file, so its status and seat columns must neither stop the import nor silently change it.
+
     `loose` has the headers that Garant 0.3.0 ignored or read as IDs, such as MRR and "Customer since".
-    `worded` has the headers that are recognised by their words, and `earlier` the columns without these
-    guesses, as Garant 0.4.0 read them. `has_targets` tells whether any of some cells names a target.
+    `worded` has the headers that are recognised by their words. `earlier` is the mapping without the `worded`
+    guesses, as in Garant 0.4.0.
     """
 
     def __init__(
@@ -96,7 +101,7 @@ class SheetColumns:
     def _guess_by_words(
         self, has_plans: Callable[[], bool], has_targets: Callable[[list[str]], bool]
     ) -> dict[str, str]:
-        """Guesses only the fields that no column has yet, and that only one header names."""
+        """Maps headers to fields by their words. Skips fields that are taken or are named twice."""
         fields = self.list_fields({})
         for header in self._headers_of("contacts"):
             if self.samples[header] and "@" not in "".join(self.samples[header]):
@@ -152,7 +157,8 @@ class SheetColumns:
                 self._guessed[header] = column._replace(name=name)
 
     def _guess_names(self) -> set[str]:
-        """A column "Customer" may hold names. One mistyped ID among others must not make it pass for that."""
+        """Remaps a column such as "Customer" from account IDs to names if most of its values look like names.
+        A single mistyped ID is not enough. Returns the remapped headers."""
         headers = self._headers_of("account")
         for header in headers[: 1 if self.is_native else None]:
             values = self.samples[header]
@@ -174,7 +180,7 @@ class SheetColumns:
                 self._guessed[header] = Column(name, self.grid.labels.index(header), len(self._guessed))
 
     def _guess_period(self) -> None:
-        """A "Term" may be a contract's length. It is the billing period unless another column is."""
+        """Ignores a "Term" column with contract lengths if another column gives the billing period."""
         headers = self._headers_of("term")
         unclear = [header for header in headers if _LENGTH.count([header])]
         lengths = [one for one in unclear if any(map(CONTRACT_LENGTH.match, self.samples[one]))]
@@ -183,16 +189,17 @@ class SheetColumns:
                 del self._guessed[header]
                 self._notes[header] = finding("contract_length", header=header)
         elif headers and headers == unclear:
-            # Values such as "monthly" may be about notice or reports, so they can only contradict the period.
+            # Other columns with values such as "monthly" may be about notice periods or reports. They never
+            # set the billing period, and are only checked against it.
             periods = KnownColumns(TERMS)
             for header, values in self.samples.items():
-                # "3 months" is the usual notice.
+                # "3 months" usually means the notice period.
                 named = [one for one in values if periods.count([one]) and one[0] not in "36"]
                 if values and named == values and header not in self._guessed:
                     self._guessed[header] = Column("term", self.grid.labels.index(header), _LAST_RANK)
 
     def _pass_over_seconds(self) -> None:
-        """Keeps the likeliest column for each field, and the others that have to agree with it."""
+        """Drops all but the likeliest column for each field, except those that must agree with it."""
         for header, column in list(self._guessed.items()):
             if (first := self._headers_of(column.name)[0]) == header:
                 continue
@@ -205,7 +212,7 @@ class SheetColumns:
                 self._notes[header] = finding("second_column", column.name, header=header, chosen=first)
 
     def list_fields(self, chosen: Mapping[str, str]) -> dict[str, str]:
-        """The field of each header, or "" to ignore it. Choosing a field takes it from a guessed column."""
+        """The field for each header, or "" if it is ignored. The `chosen` fields override guessed ones."""
         taken = set(chosen.values())
         if not taken.isdisjoint(PRICE_COLUMNS):
             taken.update(PRICE_COLUMNS if "price" in taken else ["price"])
@@ -239,7 +246,7 @@ class SheetColumns:
         return found
 
     def list_warnings(self, chosen: Mapping[str, str]) -> Iterator[Finding]:
-        """Names the columns that are not imported, except those that a person chose to ignore."""
+        """Yields warnings about guessed and unimported columns, unless the user mapped or ignored them."""
         fields, labels = self.list_fields(chosen), self.grid.labels
         read = {name: labels[columns[0].place] for name, columns in self.find(chosen).items()}
         absent = {
@@ -269,12 +276,12 @@ class SheetColumns:
 
 
 def is_any_email(header: str) -> bool:
-    """Whether a header such as "Email" leaves open whether its addresses are for invoices or of contacts."""
+    """Whether the header is a generic one such as "Email", which could mean invoice or contact addresses."""
     return bool(_ANY_EMAIL.count([header]))
 
 
 def resembles_subscription(header: str) -> bool:
-    """A mistyped header must not make a sheet pass for one without subscription IDs."""
+    """Whether the header is a misspelt "subscription", so the sheet must not count as having no IDs."""
     return bool(get_close_matches(fold_text(header), ("subscription", "subscription id"), cutoff=0.9))
 
 

@@ -1,4 +1,4 @@
-"""Amounts per month or per year, such as MRR and ARR, and the price of a billing period that follows."""
+"""Converts amounts per month or per year, such as MRR and ARR, into the price of a billing period."""
 
 from __future__ import annotations
 
@@ -38,28 +38,29 @@ _REVENUE = re.compile(r"\b(mrr|arr|acv)\b|recurring revenue", re.IGNORECASE)
 
 
 class PriceBasis(Struct, frozen=True):
-    """A row's amount is for the period of `column`. `misread_header` names that period, but was mapped to the
-    price of a billing period."""
+    """The period that a row's amount is for: `column` is "monthly_price" or "yearly_price". `misread_header`
+    is set if a header names that period but was mapped to the price of a billing period."""
 
     column: str
     misread_header: str = ""
 
 
 def find_period(header: str) -> str:
-    """The column monthly_price or yearly_price, if the header names one of their periods; otherwise ""."""
+    """Returns "monthly_price" or "yearly_price" if the header names a month or a year, and otherwise ""."""
     named = [name for name, period in _PERIODS.items() if period.search(fold_text(header))]
     return named[0] if len(named) == 1 and not _OTHER_PERIOD.search(fold_text(header)) else ""
 
 
 def find_period_currency(header: str) -> str:
-    """The EUR of "€ pro Monat", or "". A code counts before a sign, because "$" may be a Canadian dollar."""
+    """The currency in a header that names a period, such as EUR for "€ pro Monat", or "" if there is none. A
+    currency code wins over a symbol, because "$" may be a Canadian dollar."""
     named = re.findall(_CURRENCIES, fold_text(header)) if find_period(header) else []
     return find_currency(max(named, key=len, default="")) or ""
 
 
 def guess_period_price(header: str) -> str:
-    """Like `find_period`, for a header that names only an amount and its period. "Annual revenue" may be the
-    customer's own, and "Monthly price (gross)" includes tax."""
+    """Like `find_period`, but returns "" unless the header names only an amount and its period. For example,
+    "Annual revenue" may be the customer's own revenue, and "Monthly price (gross)" includes tax."""
     if not (name := find_period(header)):
         return ""
     rest, words = _MONEY.subn(" ", _PERIODS[name].sub(" ", fold_text(header)))
@@ -67,12 +68,13 @@ def guess_period_price(header: str) -> str:
 
 
 def is_revenue(header: str) -> bool:
-    """Whether the header names recurring revenue, which is never that of a single seat."""
+    """Whether the header names recurring revenue, such as MRR, which is never a price per seat."""
     return bool(_REVENUE.search(header))
 
 
 def convert_price(amount: str, basis: PriceBasis, term: str) -> tuple[str | None, list[Finding]]:
-    """The price of the billing period `term`, with warnings; or None, with the reason."""
+    """Converts a monthly or yearly amount into the price of the billing period `term`. Returns the price and
+    any warnings, or None and the problem that refuses the row."""
     exact = Fraction(parse_amount(amount) * TERM_MONTHS[term], _MONTHS[basis.column])
     price = format_amount(round_half_up(exact))
     if basis.misread_header and price != amount:

@@ -1,4 +1,4 @@
-"""Finds the subscriptions of a sheet that has one row for each customer and product, but no IDs for them."""
+"""Matches rows to subscriptions in a sheet with a row per customer and product, but no subscription IDs."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from shared.user_input.words import fold_text
 def match_products(
     rows: list[SheetRow], own: list[SubscriptionResponse], taken: set[str]
 ) -> Iterator[tuple[str, Finding | None]]:
-    """For each row of one account, its subscription's ID and any warning; or "" and why it is refused. `own`
-    are the account's subscriptions. A new ID is added to those that are `taken`."""
+    """Yields (subscription ID, warning or None) for each row of one account, or ("", problem) for a refused
+    row. `own` are the account's subscriptions. Newly generated IDs are added to `taken`."""
     account, listed = rows[0].values["account"], Counter(map(fold_product, rows))
     meant = {key: [one for one in own if key and fold_text(one.product) == key] for key in listed}
     unmatched = [row for row in rows if not meant[fold_product(row)]]
@@ -50,12 +50,13 @@ def match_products(
 
 
 def fold_product(row: SheetRow) -> str:
-    """A row's product, whatever its case and accents."""
+    """The row's product name in lower case and without accents, for comparing."""
     return fold_text(row.values.get("product", ""))
 
 
 def narrow_down(row: SheetRow, own: list[SubscriptionResponse]) -> list[SubscriptionResponse]:
-    """The subscriptions with the row's start, or else those without an end, or else all."""
+    """The subscriptions in `own` that the row may mean: those with the row's start date, failing that those
+    without an end, failing that all of them."""
     same_start = [one for one in own if _says(row, one, "starts_on")]
     return same_start or [one for one in own if one.ends_on is None] or own
 
@@ -65,7 +66,7 @@ def _says(row: SheetRow, known: SubscriptionResponse, *fields: str) -> bool:
 
 
 def _find_row(known: SubscriptionResponse, rows: list[SheetRow]) -> SheetRow | None:
-    """The row that continues a subscription without a product name, if only one can."""
+    """The row that matches `known`, a subscription without a product name. None unless exactly one fits."""
     rows = [row for row in rows if _says(row, known, *row.values.keys() & {"starts_on", "term"})]
     rows = [row for row in rows if "product" not in row.values] or rows
     targets = make_id(" ".join(known.targets))

@@ -1,4 +1,4 @@
-"""Fetches how an installation reads a sheet."""
+"""Fetches the installation's saved settings for reading a sheet."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from shared.web.refusals import ignore_refusal
 
 
 def fetch_options(billing: ServiceClient, headers: Collection[str]) -> SheetOptions:
-    """The vendor's region, and the mapping remembered for these headers. A sheet that gains a column keeps
-    its mapping. Raises RequestRefused."""
+    """Fetches the vendor's time zone, country and currency, and the column mapping saved for these headers. A
+    saved mapping still applies if the sheet has gained a column. Raises RequestRefused."""
     with ignore_refusal(404):
         settings = billing.call(GET_IMPORT_SETTINGS)
         fitting = [one for one in settings.mappings if set(one.headers) <= set(headers)]

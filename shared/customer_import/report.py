@@ -19,9 +19,10 @@ from shared.customer_import.findings import Finding
 
 EmailKind = Literal["invoice", "terms", "quota"]
 InvoiceState = Literal["due", "waiting", "approval", "blocked", "later"]
-"""due: issued automatically, within a day. waiting: its billing periods began before the import, so a person
-decides. approval: more than two are due at once. blocked: something is missing. later: the next regular
-invoice, or a document that follows the subscription's end."""
+"""When a planned invoice is issued. "due": automatically, within a day. "waiting": staff decide, because its
+billing periods began before the import. "approval": after approval, because more than two are due at once.
+"blocked": once missing data is added. "later": as the next regular invoice, or after the subscription
+ends."""
 
 
 class Change(Struct, frozen=True):
@@ -46,18 +47,18 @@ class Price(Struct, frozen=True):
 
 @decoded_in_threads
 class RowResult(Struct):
-    """What becomes of one row. A row that has `problems` is refused as a whole, and has no `changes`."""
+    """The import's result for one row. A row with `problems` is refused as a whole, and has no `changes`."""
 
     line: int
     subscription: str
     account: str = ""
     is_new: bool = False
     changes: list[Change] = []
-    """Of a new subscription only its product, its end, the billing address and the contacts."""
+    """The changed values. A new subscription lists only its product, end, billing address and contacts."""
     problems: list[Finding] = []
     warnings: list[Finding] = []
     price: Price | None = None
-    """After the import."""
+    """The subscription's price after the import."""
 
     @property
     def outcome(self) -> Literal["refused", "started", "changed", "unchanged"]:
@@ -67,8 +68,8 @@ class RowResult(Struct):
 
 
 class PlannedInvoice(Struct, frozen=True):
-    """A document that follows from the import. Unless it is `due` or `later`, it stands for `count` invoices
-    from `term_start` to `term_end` (exclusive), and `total` is their sum."""
+    """An invoice or credit note that the import would cause. Unless its `state` is "due" or "later", it
+    represents `count` invoices from `term_start` to `term_end` (exclusive), and `total` is their sum."""
 
     subscription: str
     account: str
@@ -80,16 +81,16 @@ class PlannedInvoice(Struct, frozen=True):
     total: str
     count: int = 1
     price_settlement: str = "0.00"
-    """What it charges (above zero) or refunds for price changes, without VAT."""
+    """The amount that is charged (positive) or refunded (negative) for price changes, without VAT."""
     blocked_by: str | None = None
     email: str | None = None
-    """Where it is sent once it is issued."""
+    """The address to which the document is emailed once it is issued."""
     blocked_code: str | None = None
 
 
 class PlannedEmail(Struct, frozen=True):
-    """An email that follows from the import without anybody's doing. terms and quota are notifications that
-    have been waiting for the account to have a contact, or a support hours warning that a change causes."""
+    """An email that the import would trigger automatically. The kinds "terms" and "quota" are notifications
+    that were waiting for the account's first contact. "quota" can also be a new support hours warning."""
 
     kind: EmailKind
     account: str
@@ -106,7 +107,7 @@ class Report(Struct):
     invoices: list[PlannedInvoice] = []
     emails: list[PlannedEmail] = []
     events: list[SubscriptionEvent] = []
-    """Of a preview: what billing would publish, for whoever computes the credits that follow."""
+    """The events that billing would publish, from which the resulting credits are computed. Previews only."""
     is_applied: bool = False
 
     @property
@@ -116,7 +117,7 @@ class Report(Struct):
 
     @property
     def digest(self) -> str:
-        """Of a preview: differs as soon as anything that it shows does."""
+        """A hash of a preview's rows, invoices and emails, used to detect that the preview is outdated."""
         return sha256(json.encode([self.rows, self.invoices, self.emails])).hexdigest()
 
 

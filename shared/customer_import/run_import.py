@@ -1,7 +1,7 @@
 """Previews and applies a customer import through the APIs of billing, support and the status service.
 
-Every row is checked before the first is applied. Billing then stores each batch in one transaction, together
-with the contacts, which it hands to support itself if this process does not get that far.
+Every row is checked before the first is applied. Billing then stores each batch and its contacts in one
+transaction. If this process stops before passing the contacts to support, billing passes them on itself.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ from shared.terms.plan_names import fetch_plans
 from shared.user_input.words import fold_text
 
 Progress = Callable[[int, int], None]
-"""Gets how many steps are done, and of how many."""
+"""A progress callback, which receives the number of finished steps and the total number of steps."""
 
 _Checked = TypeVar("_Checked", bound=CheckedResponse)
 
@@ -66,11 +66,11 @@ _COUNTED = (
     "own_country_assumed",
     "address_needed",
 )
-"""Warnings that most rows of a file would have, so that they are counted instead."""
+"""Warnings that would apply to most rows, so they are reported once for the whole file, with a count."""
 
 
 class Services(NamedTuple):
-    """Support is asked only about a file with contacts, and the status service about one with targets."""
+    """The API clients of an import. Support is needed only for contacts, and `status` only for targets."""
 
     billing: ServiceClient
     support: ServiceClient
@@ -78,7 +78,7 @@ class Services(NamedTuple):
 
 
 class ImportChoices(NamedTuple):
-    """What a person has decided for all rows. Billing's `ImportRow` explains the fields."""
+    """The user's choices that apply to all rows. Billing's `ImportRow` explains the fields."""
 
     default_targets: Sequence[str] = ()
     targets_from_start: bool = False
@@ -115,11 +115,11 @@ def apply_import(
     progress: Progress | None = None,
     choices: ImportChoices = _NO_CHOICES,
 ) -> Report:
-    """Applies the rows that are not refused; with `all_or_nothing` none if any is. With `known_targets` a
-    target that is not monitored refuses its row.
+    """Imports the rows that are not refused. With `all_or_nothing`, one refused row stops the whole import.
+    With `known_targets`, a row is refused if it names a target that is not monitored.
 
-    Raises PreviewOutdated unless a preview would still have the digest `seen`. Raises RequestRefused and
-    TokenMissing; the rows that were applied by then are whole, and the import can be repeated.
+    Raises PreviewOutdated if `seen` is given and differs from the digest of a fresh preview. Raises
+    RequestRefused and TokenMissing; no row is then left half applied, and the import can be repeated.
     """
     run = _Import(sheet, services, known_targets, progress, choices, passes=2)
     checked = run.check(with_documents=seen is not None)
@@ -146,7 +146,7 @@ class _Import:
         rows = match_subscriptions(sheet.rows, services.billing)
         self._rows, self._warnings = [prepare_row(row) for row in rows], list(sheet.warnings)
         for row in self._rows:
-            # Billing of an earlier release refuses these fields, so they are sent only where they are set.
+            # Earlier releases of billing refuse these fields, so they are sent only if they are set.
             row.body |= {name: value for name, value in choices._asdict().items() if value}
         self._find_targets(known_targets)
         self._read_standard_plans()
@@ -194,7 +194,7 @@ class _Import:
             self._warnings.append(finding("unmonitored_targets", count=unmeasured))
 
     def _read_standard_plans(self) -> None:
-        """In a column "SLA", "Standard" means the base terms, unless a plan has that word in its name."""
+        """Reads "Standard" in a guessed SLA column as the base terms, unless a plan's name has that word."""
         guessed = (row for row in self._rows if "plan" in row.source.worded)
         rows = [row for row in guessed if fold_text(row.body.get("plan", "")).rstrip(".") == "standard"]
         if rows and "standard" not in fold_text(" ".join(fetch_plans(self._services.billing))):
@@ -203,7 +203,7 @@ class _Import:
                 row.result.warnings.append(finding("standard_plan"))
 
     def _find_accounts(self) -> None:
-        """A row need not name the account of a subscription that billing has."""
+        """Looks up the account in billing for rows that name only an existing subscription."""
         if rows := [row for row in self._rows if row.is_wanted and not row.result.account]:
             known = {
                 one.subscription: one.account for one in self._services.billing.read_all(LIST_SUBSCRIPTIONS)
@@ -237,7 +237,7 @@ class _Import:
         return report
 
     def _check_contacts(self, rows: Sequence[ImportRow]) -> None:
-        """Leaves in each row's body the contacts that support lacks."""
+        """Checks the rows' contacts with support, and adds the new or changed ones to each row's body."""
         asked = [(row, contact) for row in rows for contact in row.contacts]
         if not asked:
             return
@@ -284,7 +284,7 @@ class _Import:
     def _pass_on_contacts(
         self, handover: str, contacts: list[dict[str, str]], batch: Sequence[ImportRow]
     ) -> bool:
-        """Returns False where that is left to billing."""
+        """Sends the contacts to support. Returns False if a service is down; billing then sends them."""
         try:
             answer = self._services.support.call(IMPORT_CONTACTS, body={"contacts": contacts})
             self._services.billing.call(FINISH_HANDOVER, handover)
@@ -333,7 +333,7 @@ class _Import:
         return Report(list(results.values()), self._warnings + warnings)
 
     def _combine(self, row: ImportRow) -> RowResult:
-        """What was found here, together with billing's answer."""
+        """Merges the results of the local checks of a row with billing's answer."""
         own = row.result
         answer = self._answers.get(own.line, RowResult(own.line, own.subscription))
         problems = own.problems + [_name_empty_cell(one, row) for one in answer.problems]
@@ -345,7 +345,8 @@ class _Import:
 
 
 def _refuse_shared_addresses(rows: Sequence[ImportRow]) -> None:
-    """An address belongs to one account, or nobody would know whose ticket an email from it is."""
+    """Refuses a row if an earlier row gives one of its contact addresses to another account. Otherwise, a
+    ticket emailed from that address could belong to either account."""
     owners: dict[str, str] = {}
     for row in rows:
         for _, address in row.contacts if row.result.account else ():

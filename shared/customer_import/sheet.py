@@ -40,7 +40,7 @@ from shared.user_input.sheets.tables import Row, Table, begins_like_total, selec
 from shared.user_input.words import fold_text, plain_text, read_choice, read_language
 
 MAX_CONTACTS = 100
-"""In one row."""
+"""The maximum number of contacts in one row."""
 
 _ID = re.compile(ID)
 _DOUBTS = ("price_per", "longer_period")
@@ -52,8 +52,8 @@ _PAYS_INVOICES = re.compile(
 
 
 class SheetRow(Struct, frozen=True):
-    """A row of the file. `values` has its cells that are not empty, as billing takes them, and `empty` names
-    the others. `targets` is the cell as it was typed."""
+    """A row of the file. `values` has the non-empty cells in billing's format, except that "targets" is kept
+    as typed. `empty` names the columns whose cells are empty."""
 
     line: int
     subscription: str
@@ -61,23 +61,24 @@ class SheetRow(Struct, frozen=True):
     empty: frozenset[str] = frozenset()
     problems: tuple[Finding, ...] = ()
     repeats: int | None = None
-    """The line of an earlier row that is the same, or that includes this item."""
+    """The line number of an earlier row that this row duplicates, or whose price includes this row's item."""
     details: dict[str, Any] = {}
-    """The cells of the `DETAIL_COLUMNS`, which have gone into the `values`."""
+    """The row's cells from the `DETAIL_COLUMNS`, which were used to derive `values`."""
     warnings: tuple[Finding, ...] = ()
     is_skipped: bool = False
     price_basis: PriceBasis | None = None
-    """Set while the price is still an amount per month or year. Only billing may know the billing period."""
+    """Set while the price is still a monthly or yearly amount, as the billing period may not be known yet."""
     guessed: dict[str, str] = {}
     strict: SheetRow | None = None
-    """The row without the loose guesses, whose headers are in `guessed` by field. Only with an ID."""
+    """The same row read without the loosely guessed columns, if it then has a subscription or account ID.
+    `guessed` maps the guessed fields to their headers."""
     worded: dict[str, str] = {}
     earlier: SheetRow | None = None
-    """The row without the guesses from a header's words. Those headers are in `worded` by field."""
+    """The same row read without the columns that were guessed from their headers' words (see `worded`)."""
 
 
 class Sheet(Struct, frozen=True):
-    """The rows of a file, and `warnings` about its columns. `typed` has the values that a person can map."""
+    """A file's rows, and `warnings` about its columns. `typed` has each mappable column's distinct values."""
 
     rows: list[SheetRow]
     warnings: list[Finding]
@@ -85,10 +86,13 @@ class Sheet(Struct, frozen=True):
 
 
 class SheetOptions(Struct, frozen=True):
-    """How to read a sheet. Timestamps need the `zone`. `columns` has the field that a person chose for a
-    header, or "" to ignore it. `price_per` is "seat", "subscription", or "" until somebody has said.
-    `values` has, by field, what to read in place of a typed value. `date_order` is for a sheet whose dates do
-    not show theirs, and `separator` for amounts that the vendor's `country` and `currency` leave open."""
+    """The options for reading a sheet.
+
+    `zone` turns timestamps into dates. `columns` maps a header to the field that the user chose, or to "" to
+    ignore it. `price_per` is "seat", "subscription", or "" if undecided. `values` maps typed values to their
+    replacements, by field. `date_order` applies if the dates do not reveal their order. `separator` applies
+    to amounts that are still ambiguous given the vendor's `country` and `currency`.
+    """
 
     zone: str = ""
     columns: dict[str, str] = {}
@@ -101,8 +105,8 @@ class SheetOptions(Struct, frozen=True):
 
 
 def read_sheet(data: bytes, has_plans: Callable[[], bool] = lambda: False) -> Sheet:
-    """Reads a CSV or xlsx file with the guessed columns. A column for the plan is read only if the terms have
-    any, which `has_plans` is asked only then. Raises TableUnreadable."""
+    """Reads a CSV or xlsx file, guessing its columns. If there is a plan column, `has_plans` is called, and
+    the column is read only if the terms have plans. Raises TableUnreadable."""
     return read_mapped_sheet(SheetColumns(data, has_plans), SheetOptions())
 
 
@@ -159,7 +163,7 @@ def read_mapped_sheet(columns: SheetColumns, options: SheetOptions, *, is_review
 
 
 def read_id(text: str) -> str:
-    """The id of a subscription, account or target. Raises UnreadableValue."""
+    """Returns `text` if it is a valid subscription, account or target ID, or raises UnreadableValue."""
     if not _ID.fullmatch(text):
         raise UnreadableValue(
             "id", text, "is not an ID; use up to 100 letters without accents, digits and ._:@-"
@@ -168,7 +172,7 @@ def read_id(text: str) -> str:
 
 
 def describe_error(column: str, error: UnreadableValue) -> Finding:
-    """Why a cell of `column` cannot be read."""
+    """Converts the error from an unreadable cell of `column` into a Finding."""
     if isinstance(error, AmbiguousValue):
         return finding(
             "ambiguous", column, typed=error.typed, first=error.readings[0], second=error.readings[1]
@@ -177,14 +181,14 @@ def describe_error(column: str, error: UnreadableValue) -> Finding:
 
 
 def _is_total(row: Row) -> bool:
-    """A company may be called Total, but its row has an ID, a start or a billing period."""
+    """Whether the row is a totals line. A company called "Total" differs by having an ID, start or period."""
     filled = [row.cells[one] for one in ("subscription", "account", "starts_on", "term") if one in row.cells]
     return bool(filled) and not any(filled) and begins_like_total(row.cells.get("name", ""))
 
 
 def _share_addresses(row: SheetRow) -> SheetRow:
-    """The only column of email addresses serves for contacts and for invoices. Of "eva@…; accounts@…", the
-    first gets the contact's name, and the second the invoices."""
+    """Splits a sheet's only email column between contacts and invoices. In "eva@…; accounts@…", both become
+    contacts, the first gets the contact's name, and the second receives the invoices."""
     contacts, warnings = list(row.values["contacts"]), row.warnings
     payers = [one for one in contacts if _PAYS_INVOICES.match(one.address)]
     people = [one for one in contacts if one not in payers]
@@ -215,7 +219,7 @@ def _map_values(row: Row, values: dict[str, dict[str, str]]) -> Row:
 def _choose_readers(
     table: Table, options: SheetOptions, keeps_midnight: bool
 ) -> dict[str, Callable[..., Any]]:
-    # A column whose own dates do not tell the order follows the file's other dates.
+    # If a column's dates do not reveal their day/month order, the file's other dates decide.
     of_file = find_date_order(text for name in DATE_COLUMNS for text in table.column(name))
     read_day = partial(_read_day, zone=options.zone, keeps_midnight=keeps_midnight)
     return {
@@ -288,8 +292,8 @@ def _read_row(row: Row, table: Table, readers: dict[str, Callable[..., Any]]) ->
 
 
 def _choose_amount(row: SheetRow, headers: dict[str, str], price_per: dict[str, str]) -> SheetRow:
-    """Makes the amount per month or year the row's price. `headers` and `price_per` are by column. Of two
-    amounts, the monthly one may be a rounded twelfth, so it counts only for monthly billing."""
+    """Sets the row's price to its monthly or yearly amount. If the row has both, the monthly one is used only
+    for monthly billing, as it may be a rounded twelfth. `headers` and `price_per` are keyed by column."""
     if not row.values.keys() & {"monthly_price", "yearly_price"}:
         period = find_period(headers["price"]) if "price" in row.values else ""
         return structs.replace(row, price_basis=PriceBasis(period, headers["price"]) if period else None)
@@ -309,7 +313,8 @@ def _choose_amount(row: SheetRow, headers: dict[str, str], price_per: dict[str, 
 
 
 def _apply_details(row: SheetRow, price_per: str, is_lenient: bool) -> SheetRow:
-    """With `is_lenient`, a detail that is unclear is left out with a warning, and does not refuse the row."""
+    """Derives the row's start, price, billing period and end from its `DETAIL_COLUMNS`. With `is_lenient`, an
+    unclear detail is ignored with a warning instead of refusing the row."""
     values, empty = dict(row.values), row.empty
     if not is_lenient:
         derive_start(values)
@@ -349,7 +354,7 @@ def _read_text(text: str, most: int = _MAX_TEXT) -> str:
 
 
 def _read_postal_code(text: str) -> str:
-    """Undoes what a program that took it for a number has made of it: 8000.0, 8’000 or 20,095."""
+    """Reads a postal code, undoing number formats that a spreadsheet added, as in 8000.0, 8’000 or 20,095."""
     number = re.fullmatch(r"(\d{1,3})(?:[.,']|(?<!\d{3}) )?(\d{3})(?:[.,]00?)?", plain_text(text))
     return number[1] + number[2] if number else _read_text(text)
 
@@ -394,7 +399,7 @@ def _read_contacts(text: str) -> list[NamedAddress]:
 
 
 def _add_up_items(rows: list[SheetRow]) -> list[SheetRow]:
-    """Rows of one subscription that each have another price ID are its items. Each gets their total."""
+    """Sets each row's price to the total if all have different price IDs, being items of one subscription."""
     ids = {row.details["price_id"] for row in rows if "price_id" in row.details and "price" in row.values}
     if not 1 < len(ids) == len(rows):
         return rows
@@ -407,7 +412,7 @@ def _add_up_items(rows: list[SheetRow]) -> list[SheetRow]:
 
 
 def _mark_duplicates(rows: list[SheetRow]) -> list[SheetRow]:
-    """Refuses all rows of a subscription unless they are the same: nobody knows which one is meant."""
+    """Marks identical rows of a subscription as repeats. If the rows differ, all of them are refused."""
     by_id = defaultdict[str, list[SheetRow]](list)
     for row in rows:
         if row.subscription:

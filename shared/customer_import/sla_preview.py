@@ -1,4 +1,4 @@
-"""Completes the preview of an import with what the SLA service would make of its events."""
+"""Adds the expected credit notes and support hours warnings to an import's preview."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from shared.customer_import.report import PlannedEmail, Report
 def add_sla_preview(
     report: Report, support: ServiceClient, credited: Collection[str], quota_warnings: Sequence[QuotaWarned]
 ) -> Report:
-    """The `report` once it is known which subscriptions are `credited`, and who is warned about support
-    hours. It is for showing: `apply_import` takes the digest of the report as it was. Raises RequestRefused
-    and TokenMissing."""
+    """A copy of `report` with the credit note warning for `credited` subscriptions and the emails for
+    `quota_warnings`. The copy is for display only: `apply_import` needs the original report's digest. Raises
+    RequestRefused and TokenMissing."""
     warnings = [one for one in report.warnings if one.code != "credits_may_follow"]
     ending = {
         one.subscription for one in report.events if isinstance(one, SubscriptionCancelled) and one.ends_on
@@ -34,7 +34,7 @@ def add_sla_preview(
 
 
 def _list_recipients(report: Report, support: ServiceClient, account: str) -> Iterator[str]:
-    """The account's contacts who get notifications, and those whom the import adds."""
+    """The addresses of the account's contacts who get notifications, and of the contacts the import adds."""
     for contact in support.call(LIST_CONTACTS, account=account):
         if contact.notifications:
             yield from contact.addresses[:1]

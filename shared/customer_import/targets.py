@@ -17,11 +17,12 @@ from shared.user_input.errors import UnreadableValue
 
 _AND = re.compile(r"([+&/]|(?<!\S)(?:and|und|et|e)\s)", re.IGNORECASE)
 _MOST_PIECES = 9
-"""Of one name: five words and what joins them."""
+"""The most pieces that one target name can have: five parts and four joiners, such as "&" or "and"."""
 
 
 class FoundTargets(NamedTuple):
-    """`ids` include those that are `unknown`: they may be monitored later. `problems` refuse the row."""
+    """The targets in a cell. `ids` includes the `unknown` ones, which may be monitored later. Any `problems`
+    refuse the row."""
 
     ids: list[str]
     unknown: list[Finding]
@@ -29,7 +30,7 @@ class FoundTargets(NamedTuple):
 
 
 def find_targets(text: str, known: TargetNames) -> FoundTargets:
-    """The targets in a cell, which lists ids or names."""
+    """Resolves a cell that lists targets by ID or by name."""
     listed, ids, unknown, problems = text.split(), list[str](), list[Finding](), list[Finding]()
     if not all(word in known.names for word in listed):
         listed = []
@@ -70,7 +71,7 @@ def has_targets(status: ServiceClient, cells: list[str]) -> bool:
 
 
 def _split_joined(text: str, known: TargetNames) -> list[str]:
-    """The names in "API and Search & Rescue". The longest known name counts."""
+    """Splits "API and Search & Rescue" into target names, preferring the longest known name."""
     pieces, names = _AND.split(text), []
     while pieces:
         longest = (n for n in range(_MOST_PIECES, 1, -2) if known.candidates("".join(pieces[:n])))

@@ -45,8 +45,9 @@ _ROWS_PER_REQUEST = 500
 
 
 class UsageRow(Struct):
-    """A row of the sheet. `problem` is a key of `USAGE_PROBLEMS`, an English sentence about a broken row, or
-    the error of a cell. `fee` is billing's answer. `rounded_from` is the cell, if its amount was rounded."""
+    """A row of the usage sheet. `problem` is a key of `USAGE_PROBLEMS`, an English sentence about a malformed
+    row, or a cell's error. `fee` is billing's answer. `rounded_from` is the typed amount, if it was
+    rounded."""
 
     line: int
     label: str
@@ -68,8 +69,9 @@ def preview_usage(
     separator: Separator | None = None,
     columns: Mapping[str, str] | None = None,
 ) -> UsageRows:
-    """The rows of a CSV or xlsx file, each with its problem or with what it would change. `columns` says
-    which of our columns a header means, or "" to ignore it. Raises TableUnreadable or ColumnsUndecided."""
+    """Reads a CSV or xlsx file, and returns each row with its problem or with billing's dry-run result.
+    `columns` maps a header to a column name, or to "" to ignore it. Raises TableUnreadable or
+    ColumnsUndecided."""
     grid, known = read_grid(data, _COLUMNS, required=("month", "amount")), _Subscriptions(billing)
 
     def may_matter(_header: str, cells: Sequence[str]) -> bool:
@@ -133,7 +135,7 @@ def preview_usage(
 
 
 def send_usage(rows: Sequence[UsageRow], billing: ServiceClient, *, dry_run: bool = False) -> None:
-    """Sends rows without a problem, and notes billing's answer in each. It is safe to send them again."""
+    """Sends the valid `rows` to billing, and stores billing's answer in each. Sending them again is safe."""
     for start in range(0, len(rows), _ROWS_PER_REQUEST):
         some = rows[start : start + _ROWS_PER_REQUEST]
         answer = billing.call(ENTER_USAGE, body={"rows": [row.body for row in some], "dry_run": dry_run})
@@ -149,13 +151,13 @@ def _is_month(cell: str) -> bool:
 
 
 def _is_figure(cell: str) -> bool:
-    """Whether it is a number, perhaps with a currency or a unit: 85, CHF 85.00 or 5000 GB."""
+    """Whether the cell is a number, perhaps with a currency or a unit: 85, CHF 85.00 or 5000 GB."""
     found = re.search(r"\d(.*\d)?", cell)
     return bool(found and (is_number(cell[: found.end()]) or (find_currency(cell) and is_number(found[0]))))
 
 
 class _Subscriptions:
-    """All subscriptions, by what a cell may call them. A customer goes by its id or its name."""
+    """An index of all subscriptions by ID, by product, and by their customer's ID or name."""
 
     def __init__(self, billing: ServiceClient) -> None:
         names = {one.account: one.name for one in billing.read_all(LIST_CUSTOMERS)}
@@ -171,7 +173,7 @@ class _Subscriptions:
         return bool(self._ids.get(("product", fold_text(cell))))
 
     def find(self, cells: dict[str, str], month: date) -> list[SubscriptionResponse]:
-        """The subscriptions that fit all cells; of several, those in service in `month`."""
+        """The subscriptions that match all cells and run in `month`. If none runs then, one match at most."""
         named = {column: cells.get(column) for column in ("subscription", "account", "product")}
         named["account"] = named["account"] or cells.get("name")
         if not (named["subscription"] or named["account"]):
