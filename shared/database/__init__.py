@@ -1,8 +1,8 @@
-"""A service's database, which is a SQLite file by default or PostgreSQL by URL: connections, transactions,
-migrations and locks.
+"""Connections, transactions, migrations and locks for a service's database, which is a SQLite file by
+default, or PostgreSQL.
 
-What must not happen twice at the same time is done in a `write_transaction` after `lock_name`. SQLite has one
-writer at a time anyway; PostgreSQL takes an advisory lock.
+Work that must not run concurrently is done in a `write_transaction`, after calling `lock_name`. SQLite has
+one writer at a time anyway; PostgreSQL takes an advisory lock.
 
 Behind a connection pooler, such as PgBouncer, each transaction may get another session of the server. So
 nothing may outlast a transaction there: no lock, no SET, no LISTEN, no prepared statement.

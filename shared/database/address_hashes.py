@@ -1,4 +1,4 @@
-"""Keyed hashes, by which a service recognises somebody who has left without keeping the address."""
+"""Keyed hashes of email addresses, which let a service recognise a former subscriber without the address."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from shared.database.recovery import PRIMARY
 
 
 def hash_key_table(metadata: MetaData) -> Table:
-    """The table with the random key, in hex. A migration makes the key, so every dump has it."""
+    """The table with the random hash key, in hex. A migration creates the key, so every dump has it."""
     purpose = Column("purpose", String(20), primary_key=True)
     return Table("hash_keys", metadata, purpose, Column("secret", String(64), nullable=False), info=PRIMARY)
 
 
 def load_hasher(connection: Connection, keys: Table) -> Callable[[str], str]:
-    """A function that gives the HMAC-SHA256 of an address, whatever its case."""
+    """Returns a function that computes the HMAC-SHA256 of an address, ignoring its case."""
     if (secret := connection.scalar(select(keys.c.secret))) is None:
         insert_missing(connection, keys, [{"purpose": "subscribers", "secret": secrets.token_hex(32)}])
         secret = connection.execute(select(keys.c.secret)).scalar_one()

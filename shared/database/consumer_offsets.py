@@ -1,7 +1,7 @@
-"""Consumer offsets in a service's database: how far it has read each topic.
+"""Stores a service's consumer offsets in its database.
 
-They are stored with what was read, not with the broker. So a database that was restored from a backup reads
-again what it does not know, and nothing is repeated where the broker has forgotten the consumer group.
+The offsets are stored with the consumed data, not on the broker. So a database that was restored from a
+backup rereads the records that it lacks, and nothing is repeated if the broker forgets the consumer group.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from shared.topics import Topic
 
 
 def offsets_table(metadata: MetaData) -> Table:
-    """The table `positions`: the offset of the last record that was read of each partition
+    """Defines the table `positions`, which has the last consumed offset of each partition
     ("sla.credits/0")."""
     return Table(
         "positions",
@@ -34,18 +34,18 @@ def offsets_table(metadata: MetaData) -> Table:
 
 
 def partition_name(topic: str, partition: int) -> str:
-    """The name of a partition in the table; `topic` is the topic's name in the registry."""
+    """A partition's key in the offsets table, such as "sla.credits/0". `topic` is the registry's name."""
     return f"{topic}/{partition}"
 
 
 def read_offsets(connection: Connection, table: Table) -> dict[str, int]:
-    """The offset of the last record that was read, by the partition's name."""
+    """The offset of the last consumed record of each partition, by partition name."""
     rows = connection.execute(select(table.c.partition, table.c.offset))
     return {row.partition: row.offset for row in rows}
 
 
 def advance_offsets(connection: Connection, table: Table, offsets: Mapping[str, int]) -> None:
-    """Stores the offsets of the last records that were read; never a lower one than before."""
+    """Stores the last consumed offset of each partition. A stored offset is never lowered."""
     rows = [{"partition": partition, "offset": offset} for partition, offset in sorted(offsets.items())]
     upsert_all(connection, table, rows, rising="offset")
 
@@ -60,12 +60,12 @@ def consume_topics(
     max_records: int,
     reread: Topic | None = None,
 ) -> Any:
-    """Makes the broker of `connection` call `handle(records, consumer)` with batches of the `topics` once it
-    is started. Returns the subscriber.
+    """Subscribes to `topics` and returns the subscriber. Once the broker of `connection` is started, it calls
+    `handle(records, consumer)` with each batch.
 
-    Reading goes on behind the offsets in `table`, which `handle` advances. Its first exception goes into
-    `connection.failed`, and no batch follows. `busy` is called when a batch begins and ends, for the liveness
-    check. No offsets are stored here for the topic `reread`.
+    Consuming resumes after the offsets in `table`, which `handle` must advance. The first exception from
+    `handle` is set on `connection.failed`, and no further batch is handled. `busy` is called when a batch
+    begins and ends, for the liveness check. This function stores no offsets for the topic `reread`.
     """
     kafka, failed = connection.kafka, connection.failed
 
@@ -74,7 +74,7 @@ def consume_topics(
             failed.set_exception(error)
 
     def pass_holes(read: Mapping[TopicPartition, int]) -> None:
-        """Whoever waits for a partition's end would wait for ever behind the marker of a transaction."""
+        """Stores offsets past transaction markers, so that waiting for a partition's end cannot hang."""
         kept = (one for one in read if reread is None or names[one.topic] != reread.name)
         offsets = {partition_name(names[one.topic], one.partition): read[one] - 1 for one in kept}
         with write_transaction(engine) as transaction:
@@ -113,10 +113,10 @@ def consume_topics(
 
 
 class _SeekStoredOffsets(ConsumerRebalanceListener):  # type: ignore[misc]
-    """Moves the consumer behind the stored offset of each partition that it is assigned.
+    """Makes the consumer resume after the stored offset of each partition that it is assigned.
 
-    `names` are those of the topics in the registry, by their name on the broker. `fail` gets RecordsMissing
-    where the broker no longer has the next record, or never had the last one.
+    `names` maps each topic's name on the broker to its name in the registry. `fail` is called with
+    RecordsMissing if the broker no longer has the next record, or never had the last consumed one.
     """
 
     subscriber: Any = None
@@ -134,11 +134,11 @@ class _SeekStoredOffsets(ConsumerRebalanceListener):  # type: ignore[misc]
         """Does nothing: the offsets are in the database."""
 
     async def on_partitions_assigned(self, assigned: Any) -> None:
-        """Moves the consumer to the first record of each partition that was not read yet."""
+        """Moves the consumer to the first unread record of each assigned partition."""
         consumer = self.subscriber.consumer
         try:
-            # While this runs the client already fetches from the group's offset, which may be too far for a
-            # restored database. Paused, it hands over nothing before it was moved.
+            # Meanwhile the client already fetches from the group's offset, which may be ahead of a restored
+            # database. Pausing keeps it from delivering records before the seek.
             consumer.pause(*assigned)
             offsets = await asyncio.to_thread(self._read)
             next_offsets = {
@@ -149,7 +149,7 @@ class _SeekStoredOffsets(ConsumerRebalanceListener):  # type: ignore[misc]
             for partition, offset in next_offsets.items():
                 consumer.seek(partition, offset)
             consumer.resume(*assigned)
-            # Lag is read from the group's offsets, also where no further record comes.
+            # Commit now: lag is measured from the group's offsets, and no further record may come.
             await commit_offsets(consumer, next_offsets)
         except Exception as error:
             self._fail(error)

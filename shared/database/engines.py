@@ -29,7 +29,7 @@ from shared.database.transactions import (
 from shared.security.private_files import make_private_file, make_private_folder
 
 _BUSY_S = 30
-"""How long SQLite waits for another transaction."""
+"""How many seconds SQLite waits for another transaction's lock."""
 _POSTGRES_TIMEOUTS: Final = {
     "connect_timeout": 10,
     "keepalives_idle": 30,
@@ -37,8 +37,7 @@ _POSTGRES_TIMEOUTS: Final = {
     "keepalives_count": 3,
     "tcp_user_timeout": 30_000,
 }
-"""Without these PostgreSQL's client would wait for minutes, or for ever, for a server whose machine is
-gone."""
+"""Timeouts that keep the PostgreSQL client from waiting for minutes, or for ever, for a dead server."""
 
 
 def open_engine(url: str, config: DatabaseConfig) -> Engine:
@@ -55,9 +54,9 @@ def open_engine(url: str, config: DatabaseConfig) -> Engine:
 
 
 def open_read_only(url: str, config: DatabaseConfig) -> Engine:
-    """Opens the database of a service to read it, whether the service runs or not.
+    """Opens a service's database read-only, whether or not the service is running.
 
-    Raises DatabaseUnusable, also where there is no such database or its schema is of another version.
+    Raises DatabaseUnusable if the database is missing or unreachable, or has another schema version.
     """
     parsed = parsed_url(url, config)
     if (path := file_of(parsed)) is not None and not path.is_file():
@@ -106,15 +105,14 @@ def _postgres_connected(connection: Any, _record: object) -> None:
     if connection.execute("SELECT pg_backend_pid()").fetchone()[0] != connection.info.backend_pid:
         connection.prepare_threshold = None  # see `is_pooled`
     else:
-        # The planner takes tables without statistics for large ones, and compiles queries of milliseconds for
-        # seconds. Behind a pooler, the setting would pass to other programs.
+        # The planner assumes that tables without statistics are large, and spends seconds compiling queries
+        # that take milliseconds. Behind a pooler, this setting would leak to other programs.
         connection.execute("SET jit = off")
     connection.commit()
 
 
 def _make_private(path: Path, config: DatabaseConfig) -> None:
-    """Creates the file, or closes the one that exists to other users. SQLite gives its journals the same
-    mode."""
+    """Creates the SQLite file if needed, and makes it and its journal files private to this user."""
     try:
         make_private_folder(path.parent)
         os.close(os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600))

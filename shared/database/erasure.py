@@ -1,4 +1,4 @@
-"""After erasing a person's addresses, each service looks for what is left, and cleans its file."""
+"""Finds remaining mentions of erased email addresses, and purges deleted data from a SQLite file."""
 
 from __future__ import annotations
 
@@ -19,9 +19,11 @@ _LOCAL = r"[\w!#$%&'*+/=?^`{|}~.-]"
 
 
 def address_pattern(addresses: Iterable[str], *, is_strict: bool = False) -> str:
-    """A regular expression, for Python and PostgreSQL, that finds the addresses in a text in any case.
-    eva@example.com is not found in geneva@example.com, d'eva@example.com or eva@example.com.au. Whatever
-    changes a text must be strict: 'eva@example.com and to=eva@example.com may be other people's addresses."""
+    """A case-insensitive regular expression, for Python and PostgreSQL, that finds the addresses in a text.
+
+    eva@example.com is not found in geneva@example.com, d'eva@example.com or eva@example.com.au. Use
+    `is_strict` when changing a text: 'eva@example.com and to=eva@example.com may be other people's addresses.
+    """
     choices, before = "|".join(map(re.escape, addresses)), _LOCAL if is_strict else r"[\w.+-]"
     return rf"(?i)(?:(?<=\\n)|(?<!{before})(?<!\w'))(?:{choices})(?!\.?[\w-])"  # JSON has \n for a new line
 
@@ -29,7 +31,8 @@ def address_pattern(addresses: Iterable[str], *, is_strict: bool = False) -> str
 def add_tagged_addresses(
     connection: Connection, columns: Iterable[Column[str]], given: Iterable[str], spared: Iterable[str]
 ) -> list[str]:
-    """The `given` addresses and, unless `spared`, their forms with a tag in the columns; in lower case."""
+    """The `given` addresses in lower case, plus their tagged forms (eva+tag@…) found in `columns`. Tagged
+    forms listed in `spared` are left out."""
     addresses = {address.lower() for address in given}
     tagged = {
         found[0]
@@ -48,7 +51,7 @@ def list_addresses(connection: Connection, columns: Iterable[Column[str]]) -> se
 
 
 def count_mentions(engine: Engine, tables: Iterable[Table], addresses: Collection[str]) -> dict[str, int]:
-    """How many rows of each table have one of the addresses in a text; without the tables that have none."""
+    """The number of rows that mention one of the addresses, for each table that has such rows."""
     counts, values = {}, {"pattern": address_pattern(addresses)}
     with read_transaction(engine) as connection:
         for table in tables:
@@ -65,10 +68,10 @@ def _build_count(table: Table) -> Executable | None:
 
 
 def overwrite_free_pages(engine: Engine, *first: str) -> bool:
-    """Whether nothing of what was erased is left in the database's file. SQLite runs the statements `first`.
+    """Purges erased data from a SQLite file, after running the statements `first`. Returns True on success.
 
-    A SQLite file keeps old bytes in free pages and in its write-ahead log: it is rewritten, which needs
-    as much space again and holds up writers meanwhile. PostgreSQL's own vacuum drops old rows.
+    SQLite keeps old bytes in free pages and in its write-ahead log, so the file is rewritten. This needs as
+    much space again and blocks writers. On PostgreSQL, whose own vacuum drops old rows, it just returns True.
     """
     if engine.dialect.name != "sqlite":
         return True
@@ -79,7 +82,7 @@ def overwrite_free_pages(engine: Engine, *first: str) -> bool:
             cursor.execute(statement)
         busy, *_ = cursor.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone() or (1,)
         return not busy
-    except Exception as error:  # busy, or the disk is full: the rows are empty all the same
+    except Exception as error:  # the database is busy or the disk is full; the rows are still erased
         log.warning("database.erased.left_on_disk", kind=type(error).__name__)
         return False
     finally:

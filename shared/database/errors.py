@@ -12,7 +12,7 @@ from sqlalchemy.exc import DBAPIError, OperationalError
 from shared.database.config import DatabaseConfig, DatabaseUnusable, redacted_url
 
 POOL_SIZE = 10
-"""How many transactions at once a pooler must allow on a database: each leader keeps one open."""
+"""The number of concurrent transactions that a pooler must allow per database. Each leader keeps one open."""
 _POOLER_ADVICE: Final = {
     "statement pooling": "Set PgBouncer's pool_mode to transaction or session.",
     "unsupported startup parameter": (
@@ -22,7 +22,7 @@ _POOLER_ADVICE: Final = {
         f"Make sure that PgBouncer reaches the server, and that its pool_size is at least {POOL_SIZE}."
     ),
 }
-"""What to do, by a part of PgBouncer's message."""
+"""Advice for the operator, keyed by a phrase in PgBouncer's error message."""
 
 
 @contextmanager

@@ -1,9 +1,9 @@
 """The event outbox: publishes the events that a service has stored in its database, in order, and marks those
 that the broker has acknowledged.
 
-After a crash between the two the same bytes are published again with the same origin, and readers drop the
-repeat. So every event is published at least once and applied once. On PostgreSQL one instance publishes at a
-time.
+After a crash between publishing and marking, the same bytes are published again with the same origin, and
+consumers drop the duplicate. So every event is published at least once and applied once. On PostgreSQL one
+instance publishes at a time.
 """
 
 from __future__ import annotations
@@ -53,14 +53,14 @@ class PendingEvent(Struct, frozen=True):
     event: Event | BillingEvent
     trace: Trace
     received_at: int
-    """When the service learned what the event says (ms)."""
+    """When the service first received the information in the event (ms)."""
 
 
 class EventOutbox(Struct, frozen=True):
-    """The events that `service` ("billing") publishes on `topic`, from its table `events`.
+    """The outbox through which `service` (such as "billing") publishes its table `events` on `topic`.
 
-    The table `name` beside it says when the broker acknowledged each of them. The origin of a published
-    event is `SERVICE.NAME/0/SEQUENCE/0`. One instance at a time publishes, with the lock for `purpose`.
+    A second table, called `name`, records when the broker acknowledged each event. A published event's origin
+    is `SERVICE.NAME/0/SEQUENCE/0`. Only the instance that holds the lock for `purpose` publishes.
     """
 
     service: str
@@ -77,12 +77,12 @@ class EventOutbox(Struct, frozen=True):
 
     @property
     def outbox_table(self) -> Table:
-        """The table `name`."""
+        """The table that records when the broker acknowledged each event."""
         return self.events.metadata.tables[self.name]
 
     @property
     def counters(self) -> Table:
-        """The table of counters; the one with the topic's name numbers the events."""
+        """The table of counters. The counter named after the topic numbers the events."""
         return self.events.metadata.tables["counters"]
 
     def add(
@@ -94,8 +94,8 @@ class EventOutbox(Struct, frozen=True):
         is_published: bool = False,
         **columns: object,
     ) -> None:
-        """Stores an event, which is then published unless it is already, with its idempotency key and the
-        table's other `columns`."""
+        """Stores an event with its idempotency key and other `columns`. Unless `is_published` is set, the
+        event is also queued for publishing."""
         self.add_all(
             connection, [(event, {"idempotency_key": idempotency_key, **columns})], clock, is_published
         )
@@ -108,10 +108,10 @@ class EventOutbox(Struct, frozen=True):
         is_published: bool = False,
         partitions: int = 1,
     ) -> None:
-        """Like `add` for events in their order, each with its other columns, in three statements.
+        """Like `add` for a list of (event, other columns) pairs, using only three SQL statements.
 
-        Given the topic's number of `partitions`, it groups the events by partition, since only neighbours of
-        one partition are sent together. Events with the same key keep their order.
+        Given the topic's number of `partitions`, it groups the events by partition, since only consecutive
+        events of one partition are sent together. Events with the same key keep their order.
         """
         if not events:
             return
@@ -127,7 +127,7 @@ class EventOutbox(Struct, frozen=True):
             insert_all(connection, self.outbox_table, [{"sequence": number} for number in numbers])
 
     def count_unsent(self, connection: Connection) -> tuple[int, int | None]:
-        """How many events are not published yet, and when the oldest of them was recorded (ms)."""
+        """The number of unpublished events, and when the oldest was recorded (ms; None if there is none)."""
         number, oldest = connection.execute(_count_unsent(self.events, self.outbox_table)).one()
         return number, oldest
 
@@ -160,7 +160,7 @@ class EventOutbox(Struct, frozen=True):
         return PendingEvent(sequence, key_of(event), value, headers, event, trace, received_at)
 
 
-@cache  # this and the next run all day, and building a statement takes longer than running it
+@cache  # these two statements run all day, and building one takes longer than running it
 def _count_unsent(events: Table, outbox: Table) -> Executable:
     return select(func.count(), func.min(events.c.recorded_at)).join(outbox).where(outbox.c.sent_at.is_(None))
 
@@ -185,12 +185,11 @@ async def publish_outbox(
     beat: Callable[[], None],
     wait_for_events: Callable[[], Awaitable[None]] | None = None,
 ) -> None:
-    """Publishes the events in `outbox`, oldest first, and counts them in `published`; runs for ever. What
-    another instance stores is found a second later at most, or else once `wait_for_events` returns, which is
-    awaited whenever nothing is left to publish.
+    """Publishes the events in `outbox` for ever, oldest first, and counts them in `published`.
 
-    `beat` is called in each round, for the liveness check. Raises PermissionMissing, and what the database
-    raises.
+    When the outbox is empty, it awaits `wait_for_events`. By default, events that another instance stores are
+    found within a second. `beat` is called in each round, for the liveness check. Raises PermissionMissing
+    and database errors.
     """
     await connection.connected.wait()
     wait = wait_for_events or partial(WriteWatch(engine).wait, _LOOK_EVERY_S)
@@ -212,10 +211,10 @@ async def publish_outbox(
 async def _publish(
     connection: KafkaConnection, topic: Topic, events: Sequence[PendingEvent], beat: Callable[[], None]
 ) -> None:
-    """Returns once the broker has acknowledged the events.
+    """Sends the events in order, and returns once the broker has acknowledged them.
 
-    Only neighbours that go to the same partition are sent together. So Kafka never has an event without all
-    those before it, which a database that is restored from Kafka relies on.
+    Only consecutive events for the same partition are sent together. So Kafka never has an event without all
+    earlier ones, which restoring a database from Kafka relies on.
     """
     broker, name = connection.broker, connection.kafka.topic(topic)
     retry = partial(_retry, connection, beat)
@@ -230,7 +229,8 @@ async def _publish(
 
 
 def _to_record(event: PendingEvent) -> OutgoingRecord:
-    """With the headers that `shared.kafka.send_record` gives a record, in the same order."""
+    """Converts an event to a record with the same headers, in the same order, as
+    `shared.kafka.send_record`."""
     first = {"content-type": "", "correlation_id": event.headers["ce_id"]}
     return OutgoingRecord(event.value, first | event.headers, event.key)
 
@@ -241,7 +241,7 @@ async def _retry(
     first: PendingEvent,
     ask: Callable[[], Awaitable[T]],
 ) -> T:
-    """Returns the broker's answer to `ask`; tries again for as long as that takes."""
+    """Returns the result of `ask`, retrying on Kafka errors other than permission and sequence errors."""
     while True:
         beat()
         try:
@@ -254,7 +254,7 @@ async def _retry(
 
 
 def _record_published(topic: Topic, event: PendingEvent) -> None:
-    """Records the first span of a trace: from when the service learned of it until the event is on Kafka."""
+    """Logs a published event and records its trace's first span, which lasts from `received_at` until now."""
     spans.record_span(
         f"publish {type(event.event).__name__}",
         event.trace,

@@ -45,8 +45,8 @@ def upsert(
     values: Mapping[str, Any],
     only_if: ColumnElement[bool] | None = None,
 ) -> bool:
-    """Inserts a row, or updates the row that has the same primary key; with `only_if`, only where that
-    condition is true of the row as it was. Returns whether anything was written."""
+    """Inserts a row, or updates the row with the same primary key. With `only_if`, an existing row is updated
+    only if it meets that condition. Returns whether anything was written."""
     key = [column.name for column in table.primary_key.columns]
     statement = (
         _insert(connection.dialect.name, table)
@@ -61,7 +61,7 @@ def upsert(
 
 
 def insert_all(connection: Connection, table: Table, rows: Sequence[Mapping[str, Any]]) -> None:
-    """Inserts `rows` in their order, without waiting for the server after each. All have the same columns."""
+    """Inserts `rows` in order, as one batch. All rows must have the same columns."""
     if rows:
         connection.execute(table.insert(), rows)
 
@@ -69,8 +69,8 @@ def insert_all(connection: Connection, table: Table, rows: Sequence[Mapping[str,
 def upsert_all(
     connection: Connection, table: Table, rows: Sequence[Mapping[str, Any]], rising: str | None = None
 ) -> None:
-    """`upsert` for each of `rows` in their order, without waiting for the server after each. All have the
-    same columns. With `rising`, a row is updated only where the value of that column grows."""
+    """Upserts `rows` in order, as one batch. All rows must have the same columns. If `rising` names a column,
+    an existing row is updated only if the new value of that column is higher."""
     if rows:
         connection.execute(_build_upsert(connection.dialect.name, table, tuple(rows[0]), rising), rows)
 

@@ -1,8 +1,9 @@
-"""Leader election: of several instances of a service, one does what must not be done twice at a time.
+"""Leader election: picks one instance of a service to do work that must not run twice at the same time.
 
-The leader holds a lock of the whole PostgreSQL database for as long as its connection lasts, so a killed
-leader gives it up. Behind a pooler, such as PgBouncer, only an open transaction keeps a connection on one
-session of the server; there the leader holds the lock in a transaction that does nothing else.
+The leader holds a PostgreSQL advisory lock for as long as its connection lasts, so a killed leader releases
+it. Behind a pooler, such as PgBouncer, only an open transaction keeps a connection on one server session.
+There, the leader holds the lock in a transaction that does nothing else.
+
 A SQLite file belongs to one process, which is always the leader.
 """
 
@@ -25,16 +26,16 @@ _CHECK_EVERY_S = 5.0
 
 
 class Leadership:
-    """The connection that holds the leader's lock. What the leader writes goes through `run`: once the lock
-    is lost, it can write nothing."""
+    """The database connection that holds the leader's lock. The leader must do all its writes through `run`,
+    which fails once the lock is lost."""
 
     def __init__(self, connection: Connection) -> None:
         self._connection, self._in_use = connection, asyncio.Lock()
         self._pooled_purpose: int | None = None
 
     async def run(self, step: Callable[..., T], *args: object) -> T:
-        """Calls `step(connection, *args)` in a transaction, in a thread, one at a time. A step is never
-        broken off: a task that is cancelled ends once its step has."""
+        """Calls `step(connection, *args)` in a transaction on a worker thread, one step at a time. A step is
+        never interrupted: a cancelled task waits for its step to finish."""
         return await self._in_thread(self._run_transaction, step, *args)
 
     async def acquire(self, purpose: int) -> bool:
@@ -42,7 +43,7 @@ class Leadership:
         return await self._in_thread(self._acquire, purpose)
 
     async def watch(self) -> None:
-        """Raises what the database raises once the lock is lost."""
+        """Checks the lock periodically, and raises the database's error once the lock is lost."""
         while True:
             await asyncio.sleep(_CHECK_EVERY_S)
             if self._connection.dialect.name == "postgresql":
@@ -50,7 +51,7 @@ class Leadership:
 
     async def _in_thread(self, call: Callable[..., T], *args: object) -> T:
         async with self._in_use:
-            if self._connection.invalidated:  # used again, it would connect anew, without the lock
+            if self._connection.invalidated:  # reusing it would reconnect without the lock
                 raise OperationalError(None, None, ConnectionError("the leader has lost its connection"))
             running = asyncio.ensure_future(asyncio.to_thread(call, *args))
             try:
@@ -78,7 +79,7 @@ class Leadership:
             with self._connection.begin():
                 return step(self._connection, *args)
         with self._connection.engine.begin() as connection:
-            # The lock may be lost during the step. The next leader's first step then waits here for its end.
+            # The lock may be lost during this step. The next leader then waits here until the step ends.
             lock_name(connection, f"\0leader/{self._pooled_purpose}")
             self._check_lock()
             return step(connection, *args)
@@ -90,8 +91,8 @@ async def leadership(
 ) -> AsyncIterator[Leadership]:
     """Enters the block once this instance is the leader for `purpose` (see `shared.database`).
 
-    Tries every `retry_s`, and calls `while_waiting` each time that another instance is the leader. Raises
-    what the database raises; if the lock is lost, that breaks the block off.
+    Retries every `retry_s`, and calls `while_waiting` whenever another instance is the leader. Database
+    errors are raised, and losing the lock interrupts the block.
     """
     connection = await asyncio.to_thread(engine.connect)
     try:
@@ -108,7 +109,7 @@ async def leadership(
 
 @asynccontextmanager
 async def _ended_by(watch: Callable[[], Coroutine[None, None, None]]) -> AsyncIterator[None]:
-    """Runs `watch` beside the block, and raises what ends either of them, not a group of exceptions."""
+    """Runs `watch` alongside the block. Raises the first exception of either, not an ExceptionGroup."""
     failure = None
     try:
         async with asyncio.TaskGroup() as tasks:

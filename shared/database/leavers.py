@@ -1,4 +1,4 @@
-"""The people who have left: who was erased, or wants no more emails. Only keyed hashes of them are kept.
+"""Lists of people who were erased or who unsubscribed ("leavers"). Only keyed hashes of them are stored.
 
 Each service has its own list and key. `shared.restore.watch` keeps a copy of the lists on Kafka.
 """
@@ -17,8 +17,8 @@ from shared.database.recovery import rebuilt_except
 
 
 def leavers_table(metadata: MetaData, name: str = "leavers") -> Table:
-    """The table of a list. `at` (ms) is when the person left or, with `has_returned`, came back; it is 0 if
-    that is unknown. `is_published` says whether Kafka has the row as it is now."""
+    """Defines a table of leavers. `at` is when the person left, or came back if `has_returned` (ms, 0 if
+    unknown). `is_published` says whether Kafka has the row's current version."""
     return Table(
         name,
         metadata,
@@ -32,8 +32,8 @@ def leavers_table(metadata: MetaData, name: str = "leavers") -> Table:
 
 
 class Leavers(Struct, frozen=True):
-    """One list of people who have left, in `table`, hashed with the key in `keys`. A person is named by an
-    email address or an id. Lists that share a table differ in the `prefix` that is hashed with each name."""
+    """A list of erased or unsubscribed people, stored in `table` and hashed with the key in `keys`. A name is
+    an email address or an id. Lists that share a table each hash a different `prefix` with their names."""
 
     table: Table
     keys: Table
@@ -44,14 +44,14 @@ class Leavers(Struct, frozen=True):
         self._write(connection, names, at, has_returned=False)
 
     def cancel(self, connection: Connection, names: Iterable[str], at: int) -> None:
-        """Records that those of these people who had left have come back."""
+        """Records that these people came back at `at` (ms). Names of people who had not left are ignored."""
         self._write(connection, self.find(connection, names), at, has_returned=True)
 
     def find(
         self, connection: Connection, names: Iterable[str], among: Mapping[str, int] | None = None
     ) -> dict[str, int]:
-        """When (ms) each of these people left, without those who have not left or have come back. `among`
-        has times by digest, and is searched instead of the table."""
+        """Maps each name to the time (ms) when that person left, omitting people who never left or came back.
+        If `among` (times by hash) is given, it is searched instead of the table."""
         c, digests = self.table.c, self._hash(connection, names)
         if among is None:
             left = select(c.digest, c.at).where(~c.has_returned)
@@ -63,7 +63,7 @@ class Leavers(Struct, frozen=True):
         return {name: hash_name(self.prefix + name) for name in names}
 
     def _write(self, connection: Connection, names: Iterable[str], at: int, *, has_returned: bool) -> None:
-        # After a restore the later of two versions of a row wins, so its time grows whatever the clock says.
+        # After a restore the later version of a row wins, so `at` must increase even if the clock does not.
         c, digests = self.table.c, sorted(set(self._hash(connection, names).values()))
         before = {row.digest: row.at for row in select_in(connection, select(self.table), c.digest, digests)}
         same = {"has_returned": has_returned, "is_published": False}

@@ -26,15 +26,15 @@ SYNCING_STRIPE = 9
 POLLING_HELP_DESKS = 10
 LOGGING_CHANGES = 11  # taken by the triggers of billing's `change_log`
 TELLING_CUSTOMERS = 12
-"""The purposes of locks on a whole database, see `try_lock`."""
+"""The keys of the database-wide locks, one for each purpose. See `try_lock`."""
 LOCK_NAMESPACE = 0x6761_7261
 """The namespace of our locks in PostgreSQL."""
 _LOCK_KEYS = text("SELECT pg_advisory_xact_lock(key) FROM unnest(CAST(:keys AS bigint[])) AS key")
 
 
 def is_pooled(connection: Connection) -> bool:
-    """Whether a pooler stands before PostgreSQL, in whatever mode. A pooler makes up the process id that it
-    tells a new connection, because no process of the server belongs to that."""
+    """Whether the connection goes through a pooler, in any pool mode. A pooler gives each new connection an
+    invented process id, which differs from the id that the PostgreSQL server reports."""
     if connection.dialect.name != "postgresql":
         return False
     driver: Any = connection.connection.driver_connection
@@ -58,17 +58,16 @@ def lock_name(connection: Connection, name: str) -> None:
 
 
 def lock_names(connection: Connection, names: Iterable[str]) -> None:
-    """`lock_name` for each of `names`, in one statement. They are taken in sorted order, so that two
-    transactions that each want several do not wait for one another."""
+    """Like `lock_name` for several names, in one statement. The locks are taken in sorted order, so that two
+    transactions cannot deadlock on them."""
     if connection.dialect.name == "postgresql" and (ordered := sorted(set(names))):
         keys = [int.from_bytes(sha256(one.encode()).digest()[:8], "big", signed=True) for one in ordered]
         connection.execute(_LOCK_KEYS, {"keys": keys})
 
 
 def try_lock(connection: Connection, purpose: int) -> bool:
-    """Takes the lock of the whole database for `purpose`, unless another connection holds it. Returns whether
-    this connection holds it now; it does so until it is closed, and behind a pooler (see `is_pooled`) only
-    until this transaction ends.
+    """Tries to take the database-wide lock for `purpose`, and returns whether this connection holds it. The
+    lock lasts until the connection closes, or behind a pooler (see `is_pooled`) until the transaction ends.
 
     Always True on SQLite, whose file belongs to one process (see `lock_database_file`).
     """
@@ -80,11 +79,10 @@ def try_lock(connection: Connection, purpose: int) -> bool:
 
 @contextmanager
 def lock_database_file(engine: Engine, config: DatabaseConfig) -> Iterator[None]:
-    """Holds the lock of a SQLite file, which one process may use at a time. The kernel releases it when the
-    process ends, however it ends. PostgreSQL needs no lock.
+    """Locks a SQLite file for the block, since only one process may use it at a time. The kernel releases the
+    lock however the process ends. PostgreSQL needs no lock. Each service starts and runs in this block.
 
-    Raises DatabaseUnusable where another process holds it, and where either kind of database fails inside the
-    block. Each service starts and runs in this block.
+    Raises DatabaseUnusable if another process holds the lock, or if any database fails inside the block.
     """
     if engine.dialect.name != "sqlite" or engine.url.database is None:
         with translate_database_errors(config):

@@ -1,4 +1,4 @@
-"""Statements about long lists: more values than one statement takes, or thousands of rows in one answer."""
+"""Queries with more values than fit into one SQL statement, or with thousands of result rows."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from typing import Any
 from sqlalchemy import ColumnElement, Connection, Row, Select, Text, func, select
 
 MAX_IN_QUERY = 500
-"""How many values one statement may name."""
+"""The maximum number of values in one statement's IN list."""
 
 
 def in_parts(values: Iterable[Any]) -> Iterator[list[Any]]:
-    """The values in order, in lists that are short enough for one statement."""
+    """Sorts the values and splits them into lists that are short enough for one statement."""
     ordered = sorted(values)
     return (ordered[start : start + MAX_IN_QUERY] for start in range(0, len(ordered), MAX_IN_QUERY))
 

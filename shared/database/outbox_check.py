@@ -1,8 +1,7 @@
 """Compares the event outbox with Kafka before a service publishes anything.
 
-A published event carries its number in the outbox as its origin, and readers drop a number that they have
-seen. A database that was lost, or restored from a backup, uses numbers a second time, and readers would
-silently drop what it publishes under them.
+A published event's origin header has its outbox number, and consumers drop numbers that they have seen. A new
+or restored database would reuse numbers, so consumers would silently drop its new events.
 """
 
 from __future__ import annotations
@@ -60,9 +59,9 @@ class PublishedEvent(Struct, frozen=True):
 
 
 def read_published(kafka: KafkaSettings, outbox: EventOutbox, since_ms: int = 0) -> Iterator[PublishedEvent]:
-    """Reads the events of `outbox` from Kafka, in order within each partition, and passes over those of
-    others. Begins with the first record that was appended at `since_ms` or later. Waits for transactions of
-    other producers that are open. Raises like `read_topic`."""
+    """Reads the events that `outbox` published from Kafka, in order within each partition, skipping other
+    producers' records. Starts at the first record appended at or after `since_ms`. Waits for other producers'
+    open transactions. Raises the same errors as `read_topic`."""
     with open_reader(kafka) as reader:
         _wait_for_transactions(kafka, outbox.topic, reader)
         starts = offsets_since(kafka, outbox.topic, since_ms, reader) if since_ms else None
@@ -80,9 +79,9 @@ def read_published(kafka: KafkaSettings, outbox: EventOutbox, since_ms: int = 0)
 
 
 def _wait_for_transactions(kafka: KafkaSettings, topic: Topic, reader: OffsetLookup) -> None:
-    """Returns once all that is on `topic` now can be read. An open transaction hides every later record of
-    its partition, also ours; the broker aborts it after its `transaction.timeout.ms` at the latest. Raises
-    BrokerUnreachable after some seconds, upon which a service that starts tries again."""
+    """Waits for open transactions on `topic`, which hide all later records of their partitions. The broker
+    aborts them after `transaction.timeout.ms` at the latest. Raises BrokerUnreachable after `_WAIT_S`, which
+    makes a starting service try again."""
     if find_open_transactions(kafka, [topic], _WAIT_S, reader):
         log.warning("outbox.waits_for_transaction", topic=topic.name)
         raise BrokerUnreachable(
@@ -92,11 +91,10 @@ def _wait_for_transactions(kafka: KafkaSettings, topic: Topic, reader: OffsetLoo
 
 
 def compare_with_log(kafka: KafkaSettings, engine: Engine, outbox: EventOutbox, clock: Clock) -> None:
-    """Raises DatabaseBehind where Kafka has an event of `outbox` that the database does not know, and
-    DatabaseOutOfSync where it lacks the last one that the database has published.
+    """Checks that the outbox agrees with Kafka. Raises DatabaseBehind if Kafka has an event that the database
+    lacks, and DatabaseOutOfSync if Kafka lacks the last event that the database published.
 
-    Reads only what was appended since that one, or the whole topic where there is none. Other instances may
-    publish meanwhile.
+    Reads from that event on, or the whole topic if there is none. Other instances may publish meanwhile.
     """
     events = outbox.outbox_table.c
     with read_transaction(engine) as connection:
@@ -118,7 +116,7 @@ def compare_with_log(kafka: KafkaSettings, engine: Engine, outbox: EventOutbox, 
         return is_there
 
     since = max(min(clock(), sent_at) - _CLOCKS_DIFFER_BY, 0)
-    # Where a clock was changed by days, times prove nothing, and the whole topic is read.
+    # If a clock was changed by days, timestamps are unreliable, so fall back to reading the whole topic.
     if not has_last(since) and not (since and has_last(0)):
         raise _out_of_sync(
             outbox,

@@ -1,11 +1,11 @@
-"""What every service with an event outbox does after its database, or Kafka, was restored.
+"""Resynchronises a service's event outbox with Kafka after the database or Kafka was restored.
 
-Each published event carries its number in the outbox as its origin. A restored database is older and would
-use such numbers again, for other events, which consumers would drop as duplicates. So it continues after the
-highest number in Kafka. If Kafka was restored, the events that it lacks are published again.
+A published event's origin header has its outbox number. A restored database would reuse numbers for other
+events, which consumers would drop as duplicates. So the outbox continues after the highest number in Kafka.
+If Kafka was restored, the events that it lacks are published again.
 
-A database that has consumed events which Kafka no longer has is refused: other events could get their
-offsets, and the database would never consume those.
+A database that has consumed events which Kafka no longer has is refused: new events could get the same
+offsets, and the database would never consume them.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from shared.settings import KafkaSettings
 
 
 class NotAligned(DatabaseOutOfSync):
-    """Database and Kafka do not belong together; nothing was changed."""
+    """The database and Kafka could not be resynchronised. Nothing was changed."""
 
 
 def check_consumed(kafka: KafkaSettings, connection: Connection, positions: Table, service: str) -> None:
@@ -57,11 +57,10 @@ def check_consumed(kafka: KafkaSettings, connection: Connection, positions: Tabl
 def take_lost_events(
     connection: Connection, outbox: EventOutbox, published: Sequence[PublishedEvent]
 ) -> list[PublishedEvent]:
-    """Returns the events that only Kafka has, each once and in order, and lets the outbox continue after
-    them. Those that both have are not published again. Other instances that restore wait for this
-    transaction.
+    """Returns the events that only Kafka has, in order and without duplicates, and moves the outbox's counter
+    past them. Events that both have are marked as sent. Other restoring instances wait for this transaction.
 
-    Raises NotAligned if Kafka has another event than the database with the same number.
+    Raises NotAligned if Kafka and the database have different events under the same number.
     """
     lock_name(connection, "\0restore")  # no id holds this character
     events, sent = outbox.events.c, outbox.outbox_table.c
@@ -84,15 +83,15 @@ def take_lost_events(
 
 
 def store_event(connection: Connection, outbox: EventOutbox, one: PublishedEvent, **columns: object) -> None:
-    """Stores an event of Kafka under its number, as one that is published."""
+    """Stores an event read from Kafka under its original number, marked as already published."""
     row = {"sequence": one.sequence, "recorded_at": one.recorded_at, "event": one.value.decode()}
     connection.execute(insert(outbox.events).values(**row, **columns))
     connection.execute(insert(outbox.outbox_table).values(sequence=one.sequence, sent_at=one.appended_at))
 
 
 def publish_again(connection: Connection, outbox: EventOutbox, published: Sequence[PublishedEvent]) -> int:
-    """Marks the events that Kafka does not have as unpublished; returns their number. An archive copies one
-    partition after another, so it may lack an event and have a later one."""
+    """Marks the events that Kafka lacks as unpublished, and returns how many there are. An archive copies one
+    partition after another, so a restored Kafka may lack an event and still have a later one."""
     c = outbox.outbox_table.c
     sent = set(connection.execute(select(c.sequence).where(c.sent_at.is_not(None))).scalars())
     lacking = sent - {one.sequence for one in published}
@@ -102,18 +101,18 @@ def publish_again(connection: Connection, outbox: EventOutbox, published: Sequen
 
 
 def read_counter(connection: Connection, counters: Table, name: str) -> int:
-    """The last number of a counter; 0 where it has given none."""
+    """The last number that a counter has issued, or 0 if it has issued none."""
     return connection.execute(select(counters.c.last).where(counters.c.name == name)).scalar() or 0
 
 
 def advance_counter(connection: Connection, counters: Table, name: str, used: Iterable[int]) -> None:
-    """Lets a counter continue after the highest used number."""
+    """Raises a counter to the highest number in `used`. A counter is never lowered."""
     if highest := max(used, default=0):
         upsert(connection, counters, {"name": name, "last": highest}, only_if=counters.c.last < highest)
 
 
 def describe_restored(outbox: EventOutbox, what: str, again: int) -> str:
-    """A line of the report for people."""
+    """A line for the restore report: `what` was restored, and how many events are published `again`."""
     return f"{outbox.topic.name}: {what}, {again} events to be published again"
 
 
@@ -133,7 +132,7 @@ def open_stopped_database(url: str, database: DatabaseConfig) -> Iterator[Engine
                     f"The {database.name} service still uses this database: stop all its instances."
                 )
             if is_pooled(connection):
-                allow_long_transaction(connection)  # there the lock ends with the transaction
+                allow_long_transaction(connection)  # behind a pooler, the lock ends with the transaction
             else:
                 connection.commit()
             yield engine

@@ -20,8 +20,8 @@ _Rest = Callable[[], Awaitable[object]]
 
 
 async def run_queue(work: Callable[[], Awaitable[object]], beat: Callable[[], None], rest: _Rest) -> None:
-    """Calls `work` until it is cancelled: again at once if it returns true, otherwise after `rest`. Each
-    round begins with `beat`, for the liveness check. An error that `work` lets through ends the runner."""
+    """Calls `work` in a loop until the task is cancelled, awaiting `rest` whenever `work` returns false. Each
+    round begins with `beat`, for the liveness check. An exception from `work` ends the loop."""
     while True:
         beat()
         if not await work():
@@ -29,8 +29,8 @@ async def run_queue(work: Callable[[], Awaitable[object]], beat: Callable[[], No
 
 
 def rest_until_work(engine: Engine, every_s: float, attempts: Collection[asyncio.Task[Any]] = ()) -> _Rest:
-    """Returns a `rest` for `run_queue`. It waits until one of the running `attempts` ends or, without any,
-    until this process writes. It waits `every_s` at most, to notice retries and other instances' writes."""
+    """Returns a `rest` function for `run_queue`. It waits until one of the `attempts` ends or, if none runs,
+    until this process writes. It times out after `every_s`, to notice retries and other instances' writes."""
     writes = WriteWatch(engine)
     return lambda: (
         asyncio.wait(attempts, timeout=every_s, return_when=asyncio.FIRST_COMPLETED)
@@ -40,12 +40,12 @@ def rest_until_work(engine: Engine, every_s: float, attempts: Collection[asyncio
 
 
 def take_results(attempts: dict[asyncio.Task[_Result], _Key]) -> list[tuple[_Key, _Result]]:
-    """Removes the attempts that have ended, and returns their results. Raises what an attempt has raised."""
+    """Removes finished tasks from `attempts` and returns (key, result) pairs. Re-raises a task's error."""
     return [(attempts.pop(task), task.result()) for task in list(attempts) if task.done()]
 
 
 def is_due(queue: Table, now: int) -> ColumnElement[bool]:
-    """The SQL condition for the rows whose time has come. A row without a time is never due."""
+    """The SQL condition that a row's `next_attempt_at` has been reached. NULL is never due."""
     return queue.c.next_attempt_at <= now
 
 

@@ -1,8 +1,8 @@
-"""What a table gets back when its database is restored from a dump and Kafka is intact.
+"""Labels that say how a table recovers when its database is restored from a dump and Kafka is intact.
 
-Every table declares one of `REBUILT`, `PARTLY_REBUILT` and `PRIMARY` as its `info`. A new feature gets no
-repair code of its own. It declares its tables, and their primary data is covered by the backups and by the
-one review that follows every restore.
+Every table declares `REBUILT`, `PARTLY_REBUILT` or `PRIMARY` as its `info`. A new feature needs no repair
+code of its own. It only labels its tables: their primary data is covered by the backups and by the review
+that follows every restore.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ from typing import Any
 REBUILT: dict[str, Any] = {"recovery": "rebuilt"}
 """The table gets all its rows back from Kafka. tests/faults/test_restored_databases.py proves that."""
 PARTLY_REBUILT: dict[str, Any] = {"recovery": "partly rebuilt"}
-"""Some rows or columns come back from Kafka, the mailbox or another system. The rest is primary."""
+"""Some rows or columns come back from Kafka, the mailbox or another system. The rest is only in the dump."""
 PRIMARY: dict[str, Any] = {"recovery": "primary"}
 """Only the database has the rows, so what was written since the dump is lost."""
 
 
 def rebuilt_except(*bookkeeping: str) -> dict[str, Any]:
-    """`REBUILT`, except that these columns may differ afterwards, such as the time of booking."""
+    """Like `REBUILT`, but the `bookkeeping` columns, such as a booking time, may differ after a restore."""
     return REBUILT | {"bookkeeping": bookkeeping}

@@ -43,8 +43,7 @@ _LOCK_CONFLICTS = ("55P03", "40P01")
 def migrate(engine: Engine, config: DatabaseConfig, wait_s: float = 0) -> None:
     """Migrates the schema to this version. Instances that start together wait for one another.
 
-    Raises DatabaseUnusable where the database cannot be reached within `wait_s`, and where a newer version
-    has changed it.
+    Raises DatabaseUnusable if the database is unreachable for `wait_s`, or a newer version has migrated it.
     """
     _wait(engine, config, wait_s)
     for attempt in count():
@@ -52,9 +51,9 @@ def migrate(engine: Engine, config: DatabaseConfig, wait_s: float = 0) -> None:
             with engine.begin() as connection:
                 if connection.dialect.name == "postgresql":
                     connection.execute(select(func.pg_advisory_xact_lock(LOCK_NAMESPACE, MIGRATING)))
-                    # Older instances go on working, and lock tables in other orders. So an attempt gives way
-                    # before PostgreSQL would end one of them for a deadlock. Every tenth waits long enough
-                    # for PostgreSQL to cancel an autovacuum.
+                    # Older instances keep running, and lock tables in a different order. So an attempt times
+                    # out before PostgreSQL would abort one of them for a deadlock. Every tenth attempt waits
+                    # long enough for PostgreSQL to cancel an autovacuum.
                     wait = "2s" if attempt % 10 == 9 else "250ms"
                     connection.execute(select(func.set_config("lock_timeout", wait, True)))
                 refuse_newer(connection, config)
@@ -71,13 +70,12 @@ def apply_migrations(connection: Connection, config: DatabaseConfig, revision: s
     """Migrates up to `revision` in the caller's transaction, without the lock and the checks of `migrate`."""
     alembic = Config(attributes={"connection": connection})
     alembic.set_main_option("script_location", str(config.migrations).replace("%", "%%"))
-    with _alembic_in_use:  # it keeps the connection in a global, and services may share a process
+    with _alembic_in_use:  # Alembic keeps the connection in a global, and services may share a process
         command.upgrade(alembic, revision)
 
 
 def _wait(engine: Engine, config: DatabaseConfig, wait_s: float) -> None:
-    """Returns once the database accepts connections, or `wait_s` is over; then the next use of it raises
-    why."""
+    """Waits up to `wait_s` for the database to accept connections. It does not raise on a timeout."""
     deadline, logged = time.monotonic() + wait_s, False
     while time.monotonic() < deadline:
         try:
@@ -95,14 +93,14 @@ def _wait(engine: Engine, config: DatabaseConfig, wait_s: float) -> None:
 
 
 def refuse_unconverted(connection: Connection, config: DatabaseConfig) -> None:
-    """Raises DatabaseUnusable where `garant platform upgrade` has to convert the database first."""
+    """Raises DatabaseUnusable if `garant platform upgrade` has to convert the database first."""
     schema = MigrationContext.configure(connection).get_current_heads()
     if problem := describe_unconverted_database(config.name, schema, inspect(connection).get_table_names()):
         raise DatabaseUnusable(f"The {config.name} database {problem}")
 
 
 def refuse_newer(connection: Connection, config: DatabaseConfig) -> None:
-    """Raises DatabaseUnusable where a newer version has changed the schema, and like `refuse_unconverted`."""
+    """Raises DatabaseUnusable if a newer version has migrated the schema, or it needs converting first."""
     refuse_unconverted(connection, config)
     present = set(MigrationContext.configure(connection).get_current_heads())
     known = {one.revision for one in ScriptDirectory(str(config.migrations)).walk_revisions()}
@@ -116,5 +114,5 @@ def refuse_newer(connection: Connection, config: DatabaseConfig) -> None:
 
 
 def wanted_schema(config: DatabaseConfig) -> set[str]:
-    """The schema that this version of the service needs."""
+    """The Alembic revisions (heads) that this version of the service needs."""
     return set(ScriptDirectory(str(config.migrations)).get_heads())

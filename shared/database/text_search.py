@@ -1,8 +1,8 @@
-"""Searches a database's texts whatever their case and accents, as `words.matches` does in memory.
+"""Searches text columns regardless of case and accents, as `words.matches` does in memory.
 
-Neither SQLite nor PostgreSQL without an extension can take accents off, and a second, folded column would be
-empty in rows that an earlier release writes. So the query becomes a regular expression that both understand,
-in which each letter stands for all its forms.
+Neither SQLite nor plain PostgreSQL can strip accents, and a second, normalised column would be empty in rows
+that an earlier release writes. So the query becomes a regular expression that both databases understand, in
+which each letter matches all its forms.
 """
 
 from __future__ import annotations
@@ -19,17 +19,17 @@ from sqlalchemy.sql.functions import FunctionElement
 from shared.user_input.words import spellings
 
 _LETTERS = (range(0x41, 0x530), range(0x1E00, 0x2000), (0x2018, 0x2019))
-"""Latin, Greek and Cyrillic, and apostrophes."""
+"""The code points of Latin, Greek and Cyrillic letters, and of typographic apostrophes."""
 _ACCENTS = "[\u0300-\u036f]*"
-"""Some systems store an accent as a character of its own, after its letter."""
+"""Matches combining accents: some systems store an accent as a separate character after its letter."""
 _PARTS = re.compile("ae|oe|ue|ss|th|.")
 _LONGEST = 200
-"""A longer query is searched as it is: PostgreSQL refuses an expression that is too complex."""
+"""The longest query that is turned into a regular expression. PostgreSQL refuses overly complex ones."""
 
 
 def is_storable(text: str) -> bool:
-    """False for a text with the character 0 or half a surrogate pair. PostgreSQL cannot store such a text,
-    and fails on a query that looks for it."""
+    """Whether PostgreSQL can store the text. It cannot store a NUL character or a lone surrogate, and a query
+    that searches for one fails."""
     return re.search("[\0\ud800-\udfff]", text) is None
 
 
@@ -51,7 +51,7 @@ def contains_text(query: str, *columns: ColumnElement[str]) -> ColumnElement[boo
 
 
 class _ByDialect(FunctionElement[bool]):
-    """Its first argument on SQLite, and its second on other databases."""
+    """An SQL condition that compiles to its first argument on SQLite, and to its second elsewhere."""
 
     type, inherit_cache = Boolean(), True
 
@@ -68,7 +68,7 @@ def _build_pattern(folded: str) -> str:
 
 
 def _match_part(part: str, is_last: bool) -> str:
-    """The expression for one letter, or for two that may be written as one."""
+    """The regular expression for one letter, or for a pair such as "ae" that may be written as one letter."""
     forms = _forms_by_spelling()
     if part == " ":
         return "(?:[ \t\n\u00a0\u202f]+|-)"  # "saint etienne" finds "Saint-Étienne"
@@ -78,14 +78,14 @@ def _match_part(part: str, is_last: bool) -> str:
         return f"(?:{first}{second}|[{forms[part]}]{umlaut})"
     if part not in forms:
         return re.escape(part)
-    # Somebody who has typed "stras" is on the way to "Straße".
+    # An unfinished query such as "stras" must already find "Straße".
     begun = "".join(forms[one] for one in forms if len(one) == 2 and one[0] == part) if is_last else ""
     return f"[{forms[part]}{begun}]{_ACCENTS}"
 
 
 @cache
 def _forms_by_spelling() -> dict[str, str]:
-    """The characters that are typed as "a", as "ae" and so on."""
+    """Maps each plain spelling, such as "a" or "ae", to all characters that can be typed that way."""
     forms: dict[str, str] = defaultdict(str, {"'": "'"})
     for character in (chr(code) for codes in _LETTERS for code in codes):
         if character.isalpha() or character in "‘’":

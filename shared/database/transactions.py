@@ -32,8 +32,8 @@ def write_transaction(engine: Engine) -> Iterator[Connection]:
 
 
 class WriteWatch:
-    """Wakes a task when this process has written to a database, so that the task need not look all the time.
-    What other instances write can only be found by looking now and then."""
+    """Wakes a task when this process has written to a database, so that the task need not poll constantly.
+    Other instances' writes can only be noticed by polling."""
 
     def __init__(self, engine: Engine) -> None:
         self._loop, self._written = asyncio.get_running_loop(), asyncio.Event()
@@ -41,16 +41,17 @@ class WriteWatch:
         _watches[engine] = [*(one for one in _watches.get(engine, ()) if one()), ref(self)]
 
     def notify(self) -> None:
-        """Ends `wait`. It may be called in any thread."""
+        """Wakes the task that is in `wait`. It is safe to call from any thread."""
         with suppress(RuntimeError):  # the task's event loop has ended
             self._loop.call_soon_threadsafe(self._written.set)
 
     async def wait(self, longest_s: float) -> None:
-        """Returns once a `write_transaction` was committed since the last call, or after `longest_s`. Writes
-        that follow each other closely end it together.
+        """Waits until a `write_transaction` has committed since the last call, or for `longest_s`. Writes in
+        quick succession cause only one wake-up.
 
-        SQLite has no other instance, so without a write only a retry can become due. There the wait grows to
-        a quarter of the time since the last write, and to 30 s at most."""
+        On SQLite no other instance writes, so only retries can become due without a write. The timeout then
+        grows to a quarter of the time since the last write, up to 30 s.
+        """
         if self._is_only_writer:
             longest_s = max(longest_s, min((self._loop.time() - self._written_at) / 4, _LONGEST_REST_S))
         await asyncio.sleep(min(_GATHER_S, longest_s))

@@ -35,10 +35,10 @@ from shared.settings import KafkaSettings
 from shared.topics import MAX_RECORD_BYTES, Topic
 
 _READER_WAIT_MS = 20
-"""How long the broker waits for new records when somebody reads up to the present end. Other requests on the
+"""How long the broker waits for new records before answering a blocking reader's fetch. Other requests on the
 connection wait, too."""
 _GIVE_UP_AFTER_S = 120
-"""How long somebody who reads up to the present end waits for a broker that sends nothing."""
+"""How long a blocking reader waits for a broker that sends nothing."""
 _READ_COMMITTED = 1
 
 
@@ -47,7 +47,7 @@ class BrokerUnreachable(OperatorError):
 
 
 class OffsetLookup(Protocol):
-    """What `open_reader` returns. It finds partitions and offsets; records come through a TopicReader."""
+    """A connection from `open_reader`, which looks up partitions and offsets. A TopicReader reads records."""
 
     def partitions_for_topic(self, topic: str) -> set[int] | None: ...
 
@@ -61,7 +61,7 @@ class OffsetLookup(Protocol):
 
 
 class Record(NamedTuple):
-    """A record that was read; `timestamp_ms` is when the broker appended it, on topics with append time."""
+    """A Kafka record. On topics with LogAppendTime, `timestamp_ms` is when the broker appended it."""
 
     partition: int
     offset: int
@@ -79,10 +79,9 @@ def read_topic(
 ) -> Iterator[Record]:
     """Reads the committed records that are on the topic now, partition by partition, each in order.
 
-    `starts` has the first offset to read for each partition, and leaves out the others; without it the whole
-    topic is read. `reader` is a connection from `open_reader`. Raises RecordsMissing where the broker has
-    deleted the first record asked for although the topic is kept for ever, RecordsUnreadable,
-    PermissionMissing and BrokerUnreachable.
+    `starts` maps the partitions to read to their first offsets. By default the whole topic is read. `reader`
+    is a connection from `open_reader`. Raises RecordsMissing if the first requested record was deleted from a
+    topic that is kept for ever. Also raises RecordsUnreadable, PermissionMissing and BrokerUnreachable.
     """
     with nullcontext(reader) if reader is not None else open_reader(settings) as consumer:
         name = settings.topic(topic)
@@ -114,7 +113,7 @@ def read_partition(settings: KafkaSettings, topic: Topic, partition: int, start:
 
     async def find_range(consumer: AIOKafkaConsumer) -> tuple[int, int]:
         first = start
-        if topic.kept_ms is not None:  # what is older may be gone
+        if topic.kept_ms is not None:  # older records may have expired
             first = max(start, (await consumer.beginning_offsets([place]))[place])
         await check_next_offsets(consumer, {place: first})
         return first, (await consumer.end_offsets([place]))[place]
@@ -127,8 +126,8 @@ def read_partition(settings: KafkaSettings, topic: Topic, partition: int, start:
 def read_ranges(
     settings: KafkaSettings, topic: Topic, ranges: Mapping[int, tuple[int, int]]
 ) -> Iterator[KafkaRecord]:
-    """Reads each partition in `ranges` from its first offset up to the second one, without it. The records
-    are the client's own, with their headers as they were sent. Raises like `read_topic`."""
+    """Reads the offsets (start, exclusive end) that `ranges` gives for each partition. Yields the client
+    library's records, with raw headers. Raises the same errors as `read_topic`."""
     if wanted := {number: (start, end) for number, (start, end) in ranges.items() if start < end}:
         with open_blocking_reader(settings) as (reader, run):
             for number, (start, end) in wanted.items():
@@ -143,7 +142,7 @@ RunCoroutine: TypeAlias = Callable[[Coroutine[Any, Any, Any]], Any]
 def open_blocking_reader(
     settings: KafkaSettings, fetch_bytes: int = MAX_RECORD_BYTES
 ) -> Iterator[tuple[TopicReader, RunCoroutine]]:
-    """A reader, and a function that runs its coroutines to their end."""
+    """Opens a TopicReader for blocking code, with a function that runs its coroutines to completion."""
     runner, stack = asyncio.Runner(loop_factory=asyncio.new_event_loop), AsyncExitStack()
     run = partial(_outside_event_loop, _run_to_end, runner)
     try:
@@ -161,8 +160,8 @@ def open_blocking_reader(
 
 
 def _run_to_end(runner: asyncio.Runner, work: Coroutine[Any, Any, Any]) -> Any:
-    """Returns the result of `work`, which must not be that of the task: when Python 3.11 restores the handler
-    of Ctrl-C, it builds the task's `repr` twice, with every record that was fetched."""
+    """Runs `work` and returns its result, bypassing the task's result. When Python 3.11 restores the Ctrl-C
+    handler, it builds the task's `repr` twice, which would include every fetched record."""
     results = []
 
     async def keep_result() -> None:
@@ -173,7 +172,7 @@ def _run_to_end(runner: asyncio.Runner, work: Coroutine[Any, Any, Any]) -> Any:
 
 
 def _outside_event_loop(work: Callable[..., Any], *arguments: Any) -> Any:
-    """Returns what `work` returns. It runs an event loop, which a thread cannot do inside of another."""
+    """Calls `work`, which starts an event loop. If this thread already runs one, another thread is used."""
     if not _is_in_event_loop():
         return work(*arguments)
     with ThreadPoolExecutor(1) as thread:
@@ -196,8 +195,8 @@ def read_range(
     start: int,
     end: int,
 ) -> Iterator[KafkaRecord]:
-    """Yields the records of `place` from offset `start` up to `end`, without it. `reader` and `run` come from
-    `open_blocking_reader`."""
+    """Yields the records of the partition `place` from offset `start` to `end` (exclusive). `reader` and
+    `run` come from `open_blocking_reader`."""
 
     async def assign() -> None:
         reader.assign({place: start})
@@ -205,7 +204,7 @@ def read_range(
     run(assign())
     empty_fetches = 0
     while reader.positions[place] < end:
-        # The broker sends whole batches, and to decode what lies behind a short range takes long.
+        # The broker sends whole batches, and decoding the records past a short range would be slow.
         batch = run(reader.fetch(timeout_ms=1_000, max_records=end - reader.positions[place]))
         empty_fetches = 0 if batch.next_offsets else empty_fetches + 1
         if empty_fetches > _GIVE_UP_AFTER_S:
@@ -219,9 +218,9 @@ def read_range(
 def partition_offsets(
     settings: KafkaSettings, *topics: Topic, reader: OffsetLookup | None = None
 ) -> dict[Topic, dict[int, tuple[int, int]]]:
-    """For each partition of each of `topics`: the first offset that the broker has, and the one up to which
-    it can be read: that of the next record, or of the first transaction that is open. A topic that does not
-    exist has no partitions. Raises PermissionMissing and BrokerUnreachable."""
+    """The (first, end) offsets of each partition, by topic. The end is the offset of the next record, or of
+    the first open transaction. A topic that does not exist has no partitions. Raises PermissionMissing and
+    BrokerUnreachable."""
     with nullcontext(reader) if reader is not None else open_reader(settings) as consumer:
         partitions = {
             TopicPartition(name, number): topic
@@ -239,8 +238,8 @@ def partition_offsets(
 def offsets_since(
     settings: KafkaSettings, topic: Topic, time_ms: int, reader: OffsetLookup
 ) -> dict[int, int]:
-    """For each partition of `topic` the offset of the first record that was appended at `time_ms` or later;
-    leaves out partitions that have none. The broker has an index for it. Raises PermissionMissing."""
+    """The offset of the first record appended at or after `time_ms`, by partition. Partitions without such a
+    record are left out. The lookup uses the broker's time index. Raises PermissionMissing."""
     name = settings.topic(topic)
     times = {TopicPartition(name, number): time_ms for number in _list_partitions(reader, settings, name)}
     first_records = reader.offsets_for_times(times)
@@ -249,8 +248,7 @@ def offsets_since(
 
 @contextmanager
 def open_reader(settings: KafkaSettings) -> Iterator[OffsetLookup]:
-    """Opens a connection with which the functions above read several topics, one after another. Raises
-    BrokerUnreachable."""
+    """Opens a connection to reuse as the `reader` of this module's functions. Raises BrokerUnreachable."""
     try:
         consumer = KafkaConsumer(
             **blocking_arguments(settings),
@@ -258,7 +256,7 @@ def open_reader(settings: KafkaSettings) -> Iterator[OffsetLookup]:
             auto_offset_reset="none",
             max_partition_fetch_bytes=MAX_RECORD_BYTES,
             fetch_max_wait_ms=_READER_WAIT_MS,
-            retry_backoff_ms=_READER_WAIT_MS,  # the first request to each broker always waits for that
+            retry_backoff_ms=_READER_WAIT_MS,  # the first request to each broker always waits this long
         )
     except KafkaError as error:
         raise BrokerUnreachable(f"No Kafka broker answered at {settings.bootstrap}: {error}") from error
@@ -268,8 +266,8 @@ def open_reader(settings: KafkaSettings) -> Iterator[OffsetLookup]:
 
 
 def _request_committed_offsets(fetcher: Any, broker: int, times: Mapping[TopicPartition, int]) -> Future:
-    """Asks for offsets as a reader of committed records does. kafka-python-ng knows no transactions: the ends
-    that it asks for by itself may lie behind one that is open, and could not be reached."""
+    """Requests offsets with read-committed isolation. kafka-python-ng does not know transactions, so its own
+    end offsets may lie past an open transaction, where a reader could not reach them."""
     by_topic: dict[str, list[tuple[int, int]]] = {}
     for partition, time_ms in times.items():
         by_topic.setdefault(partition.topic, []).append((partition.partition, time_ms))
@@ -288,18 +286,19 @@ def _list_partitions(consumer: OffsetLookup, settings: KafkaSettings, name: str)
 
 
 def to_record(one: KafkaRecord) -> Record:
-    """A record of the client's, with its headers as text."""
+    """Converts the client library's record into a Record, decoding its headers."""
     return Record(one.partition, one.offset, one.timestamp, one.key, one.value, decode_headers(one.headers))
 
 
 class NotUtf8(str):
-    """A header that was not UTF-8, with U+FFFD for its bad bytes. A valid header may have U+FFFD, too."""
+    """A header value that was not valid UTF-8, with U+FFFD for the bad bytes. Valid ones may have U+FFFD
+    too."""
 
     __slots__ = ()
 
 
 def decode_headers(headers: Iterable[tuple[str, bytes | None]]) -> dict[str, str]:
-    """Headers as text. Of two with the same name the last counts."""
+    """Decodes the headers into text. If a name appears twice, the last value wins."""
     texts = {}
     for name, value in headers:
         try:

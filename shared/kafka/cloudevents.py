@@ -16,7 +16,7 @@ from shared.topics import TERMS_EVENTS, UPTIME_CHANGES
 AUTHOR = "author"
 """The header with the staff id of whoever caused the event. Only staff see it."""
 CLAIM_UNTIL = "claim_until"
-"""The header of a credit that a decision of staff has granted, with a renewed last day for its claim."""
+"""The header with a new claim deadline, on a credit that was granted because of a staff decision."""
 PUBLISH_SOURCE = "/garant/publish"
 """The `ce_source` of the events that commands publish."""
 DEAD_LETTER_REASON = "reason"
@@ -24,29 +24,28 @@ DEAD_LETTER_REASON = "reason"
 
 
 def author_of(headers: Iterable[tuple[str, bytes | None]]) -> str | None:
-    """The staff id in a record's headers, if any. Any producer can write it, so it is cut to 200 characters,
-    and those that cannot be printed are replaced."""
+    """The staff id in a record's author header, if any. Any producer can write this header, so the id is cut
+    to 200 characters, and unprintable characters are replaced."""
     text = (dict(headers).get(AUTHOR) or b"")[:800].decode(errors="replace")[:200]
     return "".join(one if one.isprintable() else "\ufffd" for one in text) or None
 
 
 def source_topic_of(headers: Iterable[tuple[str, bytes]]) -> str:
-    """The topic that a journal entry's event came from, by the entry's headers. Raises ValueError and
-    KeyError for the headers of other records."""
+    """Reads from a journal entry's headers which topic its event came from. Raises ValueError or KeyError if
+    the record is not a journal entry."""
     return source_of(headers).stream
 
 
 def source_of(headers: Iterable[tuple[str, bytes]]) -> Origin:
-    """The record that a journal entry's event came from, by the entry's headers. Raises like
-    `source_topic_of`."""
+    """Reads the origin of a journal entry's event from the entry's headers. Raises ValueError or KeyError."""
     return parse_origin(dict(headers)["ce_id"].decode())
 
 
 def origin_scope(topic: str, partition: int, origin: Origin, journal_partition: int = 0) -> str:
-    """What `remember_origin` is given as the topic, for a record in this `partition` of an input topic.
+    """The scope in which a record's origin is checked for duplicates: the `topic` for `remember_origin`.
 
-    Kafka keeps records in order only within a partition, so origins of different ones must not be compared.
-    The partition that our own producers choose has the plain name, under which snapshots know it.
+    Kafka orders records only within a partition, so each partition is its own scope. The partition that our
+    own producers choose keeps the plain topic name, which snapshots use.
     """
     usual = {UPTIME_CHANGES.name: origin.partition, TERMS_EVENTS.name: 0}.get(topic, journal_partition)
     return topic if partition == usual else f"{topic}@{partition}"

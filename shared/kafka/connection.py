@@ -19,14 +19,14 @@ from shared.settings import KafkaSettings
 
 
 class KafkaConnection:
-    """A service's connection to Kafka, which may be away, also when the service starts.
+    """A service's connection to Kafka. The broker may be unreachable at any time, even at startup.
 
-    `was_reached` says whether the broker has answered, and `connected` is set once records are consumed.
+    `was_reached` says whether the broker has answered, and `connected` is set once consuming has started.
     `failed` gets the exception that ended consuming.
     """
 
     def __init__(self, kafka: KafkaSettings, service: str) -> None:
-        # The client logs each failed attempt; we log once that we wait.
+        # The client would log each failed attempt. We log only once that we are waiting.
         logging.getLogger("aiokafka").setLevel(logging.CRITICAL)
         self.kafka, self.service = kafka, service
         self.broker: KafkaBroker = service_broker(kafka, service)
@@ -57,7 +57,7 @@ class KafkaConnection:
             watching.cancel()
 
     def problems(self, subscriber: Any) -> list[str]:
-        """Why `subscriber` consumes nothing; empty where it has partitions."""
+        """The reasons why `subscriber` is not consuming. The list is empty if it has partitions assigned."""
         if self.connected.is_set() and subscriber.consumer and subscriber.consumer.assignment():
             return []
         return ["no partitions yet: Kafka is away or another instance has all"]

@@ -1,9 +1,9 @@
-"""Lets aiokafka's clients stop at any moment, and without swallowing a cancellation.
+"""Patches aiokafka's clients so that they can stop at any moment without swallowing a cancellation.
 
-A client stops by cancelling each of its tasks and awaiting it. Left to itself, it takes a cancellation of the
-caller for that of the task, and returns as if there had been none. A consumer also hangs where it has just
-been assigned partitions. And while it pauses after a failed fetch, as at each end of a session that a broker
-limits, it raises CancelledError and leaves its connections open.
+A client stops by cancelling and awaiting its tasks. Unpatched, it mistakes the caller's cancellation for a
+task's, and returns normally. A consumer also hangs if it was just assigned partitions. And if it is backing
+off after a failed fetch, as when a broker ends a session, it raises CancelledError and leaves connections
+open.
 """
 
 from __future__ import annotations
@@ -19,17 +19,17 @@ from aiokafka.admin import AIOKafkaAdminClient
 from aiokafka.consumer.fetcher import Fetcher
 
 _GRACE_S = 0.5
-"""How long a caller still waits for its client to stop, once it is cancelled during that wait."""
+"""How many more seconds a caller waits for its client to stop after the caller is cancelled."""
 _CANCEL_AGAIN_S = 0.05
 
 _Stop: TypeAlias = Callable[..., Coroutine[Any, Any, None]]
 
 _stopping: set[asyncio.Task[None]] = set()
-"""The event loop refers to its tasks only weakly."""
+"""Strong references to the running stop tasks, since the event loop keeps only weak ones."""
 
 
 def mend_consumer_stop() -> None:
-    """From now on, this process's consumers, producers and admin clients stop cleanly."""
+    """Patches aiokafka so that this process's consumers, producers and admin clients stop cleanly."""
     Fetcher.close = _close_fetcher
     AIOKafkaConsumer.stop = _stop_consumer  # type: ignore[method-assign]
     AIOKafkaProducer.start = _start_producer
@@ -38,9 +38,9 @@ def mend_consumer_stop() -> None:
 
 
 def shield_stop(stop: _Stop) -> _Stop:
-    """Makes `stop` run in a task of its own, which a cancellation of the caller does not reach. Where that
-    task waits for a broker that is away, it goes on without the caller. Raises what `stop` raises, unless the
-    caller is cancelled."""
+    """Wraps `stop` so that it runs in its own task, shielded from the caller's cancellation. If the broker is
+    unreachable, the task may outlive a cancelled caller. Errors from `stop` are raised unless the caller is
+    cancelled."""
 
     @wraps(stop)
     async def stop_shielded(*arguments: Any, **options: Any) -> None:
@@ -53,7 +53,7 @@ def shield_stop(stop: _Stop) -> _Stop:
         except asyncio.CancelledError:
             await asyncio.wait({stopping}, timeout=_GRACE_S)
             raise
-        if not is_cancelled:  # else an error would take the place of the cancellation
+        if not is_cancelled:  # otherwise an error would replace the cancellation
             stopping.result()
 
     return stop_shielded
@@ -62,13 +62,13 @@ def shield_stop(stop: _Stop) -> _Stop:
 def _forget(stopping: asyncio.Task[None]) -> None:
     _stopping.discard(stopping)
     if not stopping.cancelled():
-        stopping.exception()  # or asyncio would log it where the caller has gone
+        stopping.exception()  # retrieve it, or asyncio logs it if the caller is gone
 
 
 async def _start_producer(producer: AIOKafkaProducer) -> None:
     try:
         await _start(producer)
-    except asyncio.CancelledError:  # FastStream would not stop it: it keeps a producer only once that runs
+    except asyncio.CancelledError:  # FastStream would not stop it: it stores only a started producer
         await producer.stop()
         raise
 
@@ -83,7 +83,7 @@ async def _close_fetcher(fetcher: Any) -> None:
     fetcher._pending_tasks.clear()
     try:
         await _close(fetcher)
-    except Exception:  # that of which the fetching task has died: the consumer would leave its client open
+    except Exception:  # the error that killed the fetching task; the consumer would leave its client open
         await fetcher._client.close()
         raise
 

@@ -16,7 +16,7 @@ from shared.topics import DEAD_LETTERS
 from shared.tracing import spans
 from shared.tracing.context import add_trace_header, cause_of
 
-if TYPE_CHECKING:  # half a second, which commands can do without
+if TYPE_CHECKING:  # the import takes half a second, which would slow down commands
     from faststream.kafka import KafkaBroker
 
 log = structlog.get_logger()
@@ -30,8 +30,8 @@ async def send_to_dead_letters(
     reason: str,
     service: str,
 ) -> None:
-    """Publishes a record that cannot be read on dead.letters: its bytes as they are (at most
-    MAX_EVENT_BYTES), where it came from, and the reason."""
+    """Publishes an unreadable record on `dead.letters`, with its original bytes (up to MAX_EVENT_BYTES), its
+    origin and the reason."""
     origin = Origin(source_topic, record.partition, record.offset)
     data = (record.value or b"")[:MAX_EVENT_BYTES]
     headers = cloudevents.event_headers(

@@ -19,8 +19,8 @@ from shared.topics import SUBSCRIPTION_EVENTS
 def read_earlier_events(
     kafka: KafkaSettings, until: Mapping[str, int]
 ) -> Iterator[tuple[Record, SubscriptionEvent]]:
-    """The events of the subscriptions in `until`, each up to and including its timestamp (ms) there,
-    partition by partition. Reads the whole topic unless `until` is empty. Raises like `read_topic`."""
+    """Yields the events of each subscription in `until`, up to and including the timestamp (ms) given there.
+    Scans the whole topic, partition by partition, unless `until` is empty. Raises like `read_topic`."""
     for record in read_topic(kafka, SUBSCRIPTION_EVENTS) if until else ():
         try:
             event = decode_event(record.value or b"")

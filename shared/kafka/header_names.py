@@ -14,8 +14,8 @@ from aiokafka.record.memory_records import _MemoryRecordsPy
 
 
 def tolerate_header_names() -> None:
-    """From now on, this process reads what is wrong in a header's name as U+FFFD, as Kafka's own client does.
-    It is not done from the start, because each record is then decoded twice."""
+    """Patches aiokafka to read invalid bytes in a header's name as U+FFFD, as Kafka's own client does. The
+    patch is applied only when needed, because each record is then decoded twice."""
     fetcher.MemoryRecords = _TolerantRecords
 
 

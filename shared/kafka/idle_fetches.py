@@ -1,8 +1,8 @@
-"""Lets a consumer that has read everything wait at the broker for ten seconds, instead of asking each second.
+"""Lets an idle consumer long-poll the broker for ten seconds, instead of asking every second.
 
-The broker answers as soon as a record comes. But until then it handles nothing else on that connection, and
-the client sends it no other fetch. So a long fetch has a connection of its own, must cover all partitions of
-the consumer, and is cancelled when the consumer is moved.
+The broker answers as soon as a record arrives. Until then it handles nothing else on that connection, and the
+client sends it no other fetch. So a long fetch has its own connection, must cover all partitions of the
+consumer, and is cancelled by a seek.
 """
 
 from __future__ import annotations
@@ -14,16 +14,17 @@ from aiokafka import AIOKafkaConsumer
 from aiokafka.protocol.fetch import FetchRequest
 
 _SHORTEST_MS, LONG_WAIT_MS = 500, 10_000
-"""A consumer with a wait below the shortest reads ranges or a backlog, and is left alone."""
+"""Idle fetches that wait at least `_SHORTEST_MS` are extended to `LONG_WAIT_MS`. A consumer with a shorter
+wait is reading a range or a backlog, and is left alone."""
 _OWN_CONNECTION = 2
-"""The client's connection groups are 0 and 1."""
+"""The connection group for long fetches. aiokafka itself uses groups 0 and 1."""
 
 
 class _BusyBrokers(set[int]):
-    """The brokers for which aiokafka's `fetcher` has a task running. It is woken whenever one becomes free.
+    """The brokers for which aiokafka's `fetcher` has a task running. Removing a broker wakes the fetcher.
 
-    A broker leaves the set a moment after its task has ended. A fetcher that is woken in that moment sends it
-    nothing, and would otherwise sleep until its timeout of ten seconds.
+    A broker leaves the set a moment after its task has ended. A fetcher that wakes in that moment skips the
+    broker, and would otherwise sleep until its timeout of ten seconds.
     """
 
     def __init__(self, fetcher: Any) -> None:
@@ -36,7 +37,7 @@ class _BusyBrokers(set[int]):
 
 
 def lengthen_idle_fetches(consumer: AIOKafkaConsumer) -> None:
-    """From now on, a fetch of the started `consumer` waits long if it only repeats the previous fetch."""
+    """Patches a started `consumer` so that a fetch that repeats the previous one waits for `LONG_WAIT_MS`."""
     client, fetcher = consumer._client, cast("Any", consumer._fetcher)
     send, seek_to = client.send, fetcher.seek_to
     previous: set[object] = set()

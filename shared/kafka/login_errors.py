@@ -1,4 +1,4 @@
-"""Why a client cannot log in to Kafka."""
+"""The errors that are raised when a client cannot log in to Kafka."""
 
 from __future__ import annotations
 
@@ -10,13 +10,12 @@ class SecretUnusable(OperatorError):
 
 
 class BrokerRefused(OperatorError):
-    """The broker refuses our login or our work, or is not the one that we trust."""
+    """The broker refuses our login or an operation, or its certificate is not trusted."""
 
 
 class NoToken(OperatorError, ConnectionError):
-    """There is no token to log in with, for now. To the client libraries it is a connection that failed: they
-    try again."""
+    """No OAuth token is available right now. It is a ConnectionError, so the client libraries retry."""
 
 
 class TokenDenied(BrokerRefused, NoToken):
-    """There will be no token until somebody changes what the message names."""
+    """No OAuth token can be obtained until an operator fixes the problem named in the message."""

@@ -1,8 +1,8 @@
-"""Access tokens for logging in to Kafka with OAUTHBEARER: from a token endpoint, or from a file.
+"""Access tokens for logging in to Kafka with OAUTHBEARER, from a token endpoint or from a file.
 
-A client shows a token when it connects. Where the broker limits sessions (`connections.max.reauth.ms`), it
+A client presents a token when it connects. If the broker limits sessions (`connections.max.reauth.ms`), it
 closes the connection at the first request after the limit, without handling that request. The client then
-connects again, with the token of that moment, and repeats the request.
+reconnects with its current token, and repeats the request.
 """
 
 from __future__ import annotations
@@ -31,17 +31,17 @@ _SETTING_NAMES = {
     f"{_PREFIX}CLIENT_SECRET": "GARANT_KAFKA_PASSWORD_FILE",
     f"{_PREFIX}TENANT or ": "",
 }
-"""The client's id and secret are the user and the password."""
+"""Renames settings in error messages: the OAuth client id and secret are Kafka's user name and password."""
 _PAUSE_S = 2.0
-"""The least time between requests to the endpoint after a failure: clients try again ten times a second."""
+"""The minimum time between token requests after a failure, since clients retry ten times a second."""
 _LONGEST_PAUSE_S = 60.0
 _WAITING = ThreadPoolExecutor(1, "kafka-tokens")
-"""Every connection waits for the same token, and together they would take all threads of the event loop."""
+"""The one thread that waits for tokens, so that connections do not use up the event loop's threads."""
 _FETCHES = logging.getLogger("aiokafka.consumer.fetcher")
 
 
 class _Pause:
-    """A pause that doubles while one follows the other."""
+    """A back-off timer whose length can double with each consecutive pause, up to `_LONGEST_PAUSE_S`."""
 
     _ends_at, _length_s = -inf, 0.0
 
@@ -56,8 +56,8 @@ class _Pause:
 
 
 class PacedTokens(AccessTokens):
-    """Tokens from an endpoint that is spared while it, or the broker, keeps refusing: providers lock such a
-    client out, or charge for each token."""
+    """Fetches tokens from an endpoint, backing off while the endpoint or the broker keeps refusing. Providers
+    lock out a client that retries too often, or charge for each token."""
 
     def __init__(self, grant: ClientCredentials, prefix: str, *, ca_file: str | None = None) -> None:
         super().__init__(grant, prefix, ca_file=ca_file)
@@ -81,13 +81,13 @@ class PacedTokens(AccessTokens):
 
 
 class TokenFile:
-    """A token that something else renews."""
+    """A token in a file that another program keeps up to date."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
 
     def get(self) -> AccessToken:
-        """What the file has now. Raises TokenRefused."""
+        """Reads the current token from the file. Raises TokenRefused."""
         try:
             token = self._path.read_bytes().strip()
         except OSError as error:
@@ -103,7 +103,7 @@ class TokenFile:
 
 
 class BlockingTokens:
-    """What kafka-python-ng asks for a token. Raises KafkaConnectionError where there is none at first."""
+    """The token provider for kafka-python-ng. Raises KafkaConnectionError if it cannot get a first token."""
 
     def __init__(self, tokens: KafkaTokens) -> None:
         self._tokens = tokens
@@ -114,20 +114,21 @@ class BlockingTokens:
             raise KafkaConnectionError(str(error)) from None
 
     def token(self) -> str:
-        """Never raises: the library would drop the error and wait for an answer to what it has not sent."""
+        """The current token, or the previous one if that fails. It must not raise: the library would swallow
+        the error and wait for an answer to a request that it never sent."""
         with suppress(NoToken):
             self._last = self._tokens.get().value
         return self._last
 
 
 class KafkaTokens(AbstractTokenProvider):  # type: ignore[misc]
-    """What aiokafka asks for a token."""
+    """The token provider for aiokafka."""
 
     def __init__(self, source: AccessTokens | TokenFile, extensions: dict[str, str]) -> None:
         self.source, self._extensions = source, extensions
 
     def get(self) -> AccessToken:
-        """A token; it may block. Raises NoToken."""
+        """Returns a token, blocking if one has to be fetched. Raises NoToken."""
         try:
             return self.source.get()
         except TokenError as error:
@@ -138,20 +139,20 @@ class KafkaTokens(AbstractTokenProvider):  # type: ignore[misc]
             raise kind(f"There is no token for Kafka: {text}.") from None
 
     async def token(self) -> str:
-        """A token, for which only a thread waits. Raises NoToken."""
+        """Returns a token without blocking the event loop. Raises NoToken."""
         return (await asyncio.get_running_loop().run_in_executor(_WAITING, self.get)).value
 
     def extensions(self) -> dict[str, str]:
-        """What the broker gets beside the token."""
+        """The SASL extensions that are sent to the broker with the token."""
         return self._extensions
 
     def blocking(self) -> BlockingTokens:
-        """The same for kafka-python-ng. Raises KafkaConnectionError."""
+        """Returns a provider of the same tokens for kafka-python-ng. Raises KafkaConnectionError."""
         return BlockingTokens(self)
 
 
 def kafka_tokens(settings: KafkaSettings, client_secret: str) -> KafkaTokens:
-    """The tokens for these settings. All clients of a process share them."""
+    """The token provider for these settings. All clients of a process share the same tokens."""
     conn.OAuthAuthenticator = _Authenticator
     _FETCHES.addFilter(_lower_end_of_session)
     if settings.oauth_token_file is not None:
@@ -163,7 +164,7 @@ def kafka_tokens(settings: KafkaSettings, client_secret: str) -> KafkaTokens:
 
 
 def _lower_end_of_session(record: logging.LogRecord) -> bool:
-    """A connection that the broker closes is routine. If no new one can be opened, that is still an error."""
+    """A log filter that lowers routine closed connections to INFO. A failed reconnect stays an error."""
     causes = record.args if isinstance(record.args, tuple) else ()
     if any(isinstance(one, errors.KafkaConnectionError) for one in causes):
         record.levelno, record.levelname = logging.INFO, "INFO"
@@ -176,8 +177,8 @@ def _shared_tokens(grant: ClientCredentials, ca_file: Path | None) -> AccessToke
 
 
 class _Authenticator(conn.OAuthAuthenticator):  # type: ignore[misc]
-    """Notices that the broker refuses a token. It does so with a challenge (RFC 7628 section 3.2.2), which
-    aiokafka's own class takes for success; the next request then fails in a way that is not retried."""
+    """Detects that the broker refused a token. The refusal is a challenge (RFC 7628 section 3.2.2), which
+    aiokafka's own class mistakes for success. The next request would then fail without being retried."""
 
     _sent = ""
 

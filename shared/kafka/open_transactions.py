@@ -20,8 +20,8 @@ _ASK_AGAIN_S = 0.2
 def find_open_transactions(
     kafka: KafkaSettings, topics: Sequence[Topic], wait_s: float, reader: OffsetLookup | None = None
 ) -> dict[tuple[Topic, int], int]:
-    """Waits until all that is on `topics` now can be read, for `wait_s` at most. Returns the partitions for
-    which that was too short, each with the offset at which reading ends. Raises like `partition_offsets`."""
+    """Waits up to `wait_s` for open transactions on `topics` to end. Returns the partitions that are still
+    blocked, each with the offset at which reading stops. Raises like `partition_offsets`."""
     readable = partition_offsets(kafka, *topics, reader=reader)
     places = {
         TopicPartition(kafka.topic(topic), number): (topic, number)
@@ -29,7 +29,7 @@ def find_open_transactions(
         for number in partitions
     }
     try:
-        with closing(KafkaConsumer(**blocking_arguments(kafka))) as consumer:  # it sees beyond transactions
+        with closing(KafkaConsumer(**blocking_arguments(kafka))) as consumer:  # sees past open transactions
             ends = {places[one]: end for one, end in consumer.end_offsets(list(places)).items()}
     except KafkaError as error:
         raise BrokerUnreachable(f"No Kafka broker answered at {kafka.bootstrap}: {error}") from error

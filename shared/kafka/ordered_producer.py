@@ -1,8 +1,8 @@
-"""Publishes records strictly in order: where one fails, no later one is published.
+"""Publishes records strictly in order: if one fails, no later one is published.
 
-Readers remember the highest origin of a stream and drop what is not beyond it. So a record that fails while a
-later one succeeds would be lost for good, which can happen with a producer's own batches. Here each batch
-must be acknowledged before the next one is sent.
+Consumers remember the highest origin of a stream, and drop any record that is not higher. So a record that
+fails while a later one succeeds would be lost for good, which can happen with a producer's own batches. Here
+each batch must be acknowledged before the next one is sent.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ ManyTargets: TypeAlias = ProbeResults | TargetsObserved
 
 
 class OutgoingRecord(Struct, frozen=True):
-    """A record to publish. On a compacted topic, one without a value deletes its key."""
+    """A record to publish. On a compacted topic, a record without a value deletes its key."""
 
     value: bytes | None
     headers: dict[str, str]
@@ -36,14 +36,13 @@ class OutgoingRecord(Struct, frozen=True):
 
 @lru_cache(maxsize=200_000)
 def partition_of(key: bytes, partitions: int) -> int:
-    """The partition of the records with this key, on a topic with so many: the one that Kafka's own clients
-    choose."""
+    """The partition that Kafka's own clients choose for `key`, on a topic with this many `partitions`."""
     return int(murmur2(key) & 0x7FFF_FFFF) % partitions
 
 
 def split_by_partition(event: ManyTargets, partitions: int) -> Iterator[tuple[int, ManyTargets]]:
-    """Divides an event, so that each part has targets of one partition only, and MAX_RESULTS at most. Returns
-    the parts with their partitions."""
+    """Splits an event about many targets into (partition, event) pairs. Each part has at most MAX_RESULTS
+    entries, all for targets of that partition."""
     field = "results" if isinstance(event, ProbeResults) else "targets"
     by_partition: dict[int, list[Any]] = defaultdict(list)
     for one in getattr(event, field):
@@ -55,17 +54,17 @@ def split_by_partition(event: ManyTargets, partitions: int) -> Iterator[tuple[in
 
 
 async def count_partitions(broker: KafkaBroker, topic: str) -> int:
-    """How many partitions the topic has. Raises what the client raises."""
+    """The number of partitions of the topic. Errors of the Kafka client are not caught."""
     return len(await _producer(broker).partitions_for(topic))
 
 
 async def append_records(
     broker: KafkaBroker, topic: str, partition: int, records: Sequence[OutgoingRecord]
 ) -> int:
-    """Appends `records` to a partition in order. Returns the offset of the last one, and -1 for no records.
+    """Appends `records` to a partition in order. Returns the last record's offset, or -1 if there are none.
 
-    Raises what the client raises; then only the first records may have been appended. Two calls for the same
-    partition must not overlap.
+    If the Kafka client raises an error, a leading part of the records may have been appended. Two calls for
+    the same partition must not overlap.
     """
     producer = _producer(broker)
     last, at = -1, 0
@@ -98,7 +97,7 @@ async def append_by_key(broker: KafkaBroker, topic: str, records: Iterable[Outgo
 async def append_to_partitions(
     broker: KafkaBroker, topic: str, by_partition: dict[int, list[OutgoingRecord]]
 ) -> dict[int, int]:
-    """Appends the records of several partitions at the same time. Returns the offset of the last one of each.
+    """Appends records to several partitions concurrently. Returns the last offset written to each partition.
     Raises like `append_by_key`."""
     appending = [asyncio.ensure_future(append_records(broker, topic, *one)) for one in by_partition.items()]
     try:
@@ -114,6 +113,6 @@ def _fits(batch: Any, record: OutgoingRecord) -> bool:
 
 
 def _producer(broker: KafkaBroker) -> Any:
-    # The framework publishes one record at a time or a batch whose records share their headers; ours differ.
+    # FastStream publishes single records, or batches that share their headers. Our records' headers differ.
     framework: Any = broker.config.producer
     return framework._producer.producer

@@ -1,7 +1,7 @@
-"""Who may do what in Kafka: one user for each service, with the least permissions that work.
+"""Kafka permissions: one user for each service, with the least permissions that work.
 
-The ACLs (`garant platform permissions`) and the users for Strimzi are made from this table. Below it, a
-refusal of the broker becomes one line that says what to run.
+The ACLs (`garant platform permissions`) and the Strimzi users are generated from this table. The module also
+turns the broker's authorization errors into a message that says which command to run.
 """
 
 from __future__ import annotations
@@ -44,12 +44,14 @@ Operation = Literal["Read", "Write", "Create", "Describe", "DescribeConfigs"]
 
 
 class Access(Struct, frozen=True):
-    """What one service, or person, does in Kafka. `groups` are names for `KafkaSettings.group`.
+    """The Kafka access that one service or person needs. `groups` are names for `KafkaSettings.group`.
 
-    The permission to read or write a topic or a group includes the one to describe it. An idempotent producer
-    needs no more than to write (Kafka 3.0 and later). It may also read the topics that it `watches`, but
-    outside its groups, and it starts and does its other work without them. It also starts without the
-    topics that it `can_lack`, which only one of its features writes."""
+    `watches` are topics that it reads outside its consumer groups, and can start and work without. `can_lack`
+    are topics that only one feature writes, which it can also start without.
+
+    Permission to read or write includes permission to describe. An idempotent producer needs only write
+    permission (Kafka 3.0 and later).
+    """
 
     service: str
     what: str
@@ -62,7 +64,7 @@ class Access(Struct, frozen=True):
 
     @property
     def topics(self) -> tuple[Topic, ...]:
-        """Every topic that it needs to read, write or create, in the registry's order."""
+        """The topics that the service must be able to read, write or create, in the registry's order."""
         mine = {
             topic.name for topic in (*self.reads, *self.writes, *self.creates) if topic not in self.can_lack
         }
@@ -206,18 +208,19 @@ PERMISSION_ERRORS = (
     kafka_errors.GroupAuthorizationFailedError,
     kafka_errors.TopicAuthorizationFailedError,
 )
-"""What the client libraries raise at the first use of something that the broker does not allow.
+"""The client libraries' authorization errors, raised at the first use of a forbidden resource.
 
-A consumer does not recover from it, and a producer's next record is out of sequence: the process must start
-afresh."""
+A consumer does not recover from them, and a producer's next record is out of sequence, so the process must
+restart.
+"""
 
 
 class PermissionMissing(BrokerRefused):
-    """The broker knows us, and does not let us do our work."""
+    """The broker accepts our login, but denies a permission that we need."""
 
 
 def permission_missing(settings: KafkaSettings, what: str) -> PermissionMissing:
-    """The error that we may not do `what` ("read sla.journal"), with how to get the permission."""
+    """Builds the error for a denied action (`what`, such as "read sla.journal"), saying how to grant it."""
     ours = settings.username in ("", *(user(settings, service) for service in ACCESS))
     naming = "" if ours else ", with --principal for each user that has another name than Garant's"
     return PermissionMissing(
@@ -228,8 +231,8 @@ def permission_missing(settings: KafkaSettings, what: str) -> PermissionMissing:
 
 
 def explain_error(settings: KafkaSettings, error: Exception) -> Exception:
-    """A client library's refusal as PermissionMissing, which names the topic or group; any other error as it
-    is."""
+    """Turns an authorization error into a PermissionMissing that names the topic or group. Any other error is
+    returned unchanged."""
     if not isinstance(error, PERMISSION_ERRORS):
         return error
     kind = type(error).__name__.removesuffix("AuthorizationFailedError").lower()

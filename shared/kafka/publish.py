@@ -27,17 +27,17 @@ from shared.kafka.security import (
 from shared.settings import KafkaSettings
 from shared.topics import MAX_RECORD_BYTES, TOPIC_OF, key_of
 
-if TYPE_CHECKING:  # half a second, which commands can do without
+if TYPE_CHECKING:  # the import takes half a second, which would slow down commands
     from faststream.kafka import KafkaBroker
 
 
 MAX_EVENT_BYTES = MAX_RECORD_BYTES - 1024 * 1024
-"""The longest event that fits into an entry of the journal, which also says where the event came from."""
+"""The maximum size of an event. It leaves room for the source details that a journal entry adds."""
 _BATCH_BYTES = 256 * 1024
-"""How much a producer sends at once. A longer record is sent alone."""
+"""The maximum size of a producer's batch. A larger record is sent alone."""
 _GZIP_LEVEL = 6
-"""The default of Kafka's own clients. aiokafka has no setting for it, and its 9 takes twice the time for
-batches that are 3 % smaller."""
+"""The gzip level that Kafka's own clients use. aiokafka has no setting for it and uses level 9, which takes
+twice as long for batches that are only 3 % smaller."""
 _MAX_UNACKNOWLEDGED = 2_000
 Publishable = Event | TargetConfigured | LocationEvent
 
@@ -65,7 +65,7 @@ def service_broker(
         apply_types=False,
         logger=None,
     )
-    # It stops one client after the other, and a cancellation would leave the later ones open.
+    # FastStream stops its clients one by one, and a cancellation would leave the later ones open.
     cast("Any", broker).stop = shield_stop(broker.stop)
     return broker
 

@@ -1,4 +1,4 @@
-"""The loop around everything that follows a topic: Kafka may be away at any time, and comes back."""
+"""The retry loop for code that follows a topic, since Kafka may become unreachable at any time."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ T = TypeVar("T")
 
 
 class Reconnector:
-    """`problem` says why the last attempt failed. `warn` hears each problem once, however often it recurs,
-    until the follower calls `recovered`."""
+    """Retries a task that follows a topic. `problem` says why the last attempt failed. `warn` is called only
+    once for a recurring problem, until the task calls `recovered`."""
 
     def __init__(
         self, kafka: KafkaSettings, retry_s: float, warn: Callable[[str], object] = lambda _: None

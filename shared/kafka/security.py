@@ -1,6 +1,6 @@
-"""How clients log in to the broker, and check that it is the right one.
+"""Authentication and TLS for Kafka clients.
 
-Each client library gets the same settings. Where the broker refuses a login, one line says why.
+Each client library gets the same settings. If the broker refuses a login, a one-line error says why.
 """
 
 from __future__ import annotations
@@ -35,17 +35,17 @@ if TYPE_CHECKING:
 log = structlog.get_logger()
 
 UNREACHABLE = (OSError, TimeoutError, KafkaError)
-"""What the client raises when a broker is away, or not up yet."""
+"""The errors that the client raises when a broker is unreachable or not up yet."""
 SECURITY_GUIDE = "docs/operations/kafka.md says how"
 TOKEN_PROVIDER = "sasl_oauth_token_provider"  # noqa: S105
-"""The argument that both client libraries have for OAUTHBEARER."""
+"""The name of the token provider argument for OAUTHBEARER, in both client libraries."""
 _ANSWER_MS = 5_000
 _OTHER_NAME = (62, 64)
-"""OpenSSL's codes: the certificate names another host, another address."""
+"""OpenSSL's error codes for a certificate that names another host (62) or another IP address (64)."""
 
 
 def identity(settings: KafkaSettings) -> str:
-    """Who we are to the broker, for an error message: "user garant-billing"."""
+    """Describes our Kafka login for an error message, such as "user garant-billing"."""
     if settings.oauth_token_file is not None:
         return f"the owner of {settings.oauth_token_file}"
     if settings.username:
@@ -87,13 +87,13 @@ def aiokafka_arguments(settings: KafkaSettings) -> dict[str, Any]:
 
 
 def _matters_on_loopback(record: logging.LogRecord) -> bool:
-    """The clients warn at each login without TLS, even if it never leaves the machine."""
+    """A log filter that drops the clients' clear-text password warning, which is needless on loopback."""
     return "password in the clear" not in str(record.msg)
 
 
 def faststream_security(settings: KafkaSettings) -> BaseSecurity | None:
-    """The `security` of FastStream's KafkaBroker. Raises SecretUnusable."""
-    from faststream import security  # half a second, which commands can do without
+    """The `security` argument for FastStream's KafkaBroker, if one is needed. Raises SecretUnusable."""
+    from faststream import security  # takes half a second, which would slow down commands
 
     if not settings.secured:
         return None
@@ -101,7 +101,7 @@ def faststream_security(settings: KafkaSettings) -> BaseSecurity | None:
     context = arguments["ssl_context"]
     if "sasl_mechanism" not in arguments:
         return security.BaseSecurity(ssl_context=context, use_ssl=True)
-    if TOKEN_PROVIDER in arguments:  # the broker takes that as an argument of its own
+    if TOKEN_PROVIDER in arguments:  # KafkaBroker takes the token provider as a separate argument
         return security.SASLOAuthBearer(ssl_context=context)
     login = {
         "PLAIN": security.SASLPlaintext,
@@ -112,8 +112,8 @@ def faststream_security(settings: KafkaSettings) -> BaseSecurity | None:
 
 
 def blocking_arguments(settings: KafkaSettings) -> dict[str, Any]:
-    """Keyword arguments for kafka-python-ng's clients, with the address. Raises SecretUnusable, and that
-    library's KafkaError where there is no token, which it may wait for."""
+    """Keyword arguments for kafka-python-ng's clients, including the address. May block for an OAuth token.
+    Raises SecretUnusable, and that library's KafkaError if there is no token."""
     arguments = {"bootstrap_servers": settings.bootstrap, **aiokafka_arguments(settings)}
     if TOKEN_PROVIDER in arguments:
         arguments[TOKEN_PROVIDER] = arguments[TOKEN_PROVIDER].blocking()
@@ -131,35 +131,33 @@ def _password(settings: KafkaSettings) -> str:
 
 
 class _TlsContext(ssl.SSLContext):
-    """Reads the authorities and our certificate again for each connection, because they are renewed while
-    services run. Earlier authorities stay trusted: brokers change to a new one only as they restart."""
+    """A TLS context that reloads the CAs and our certificate for each connection, since they are renewed
+    while services run. Earlier CAs stay trusted, because brokers switch to a new CA only on restart."""
 
     certificate: tuple[Path, Path | None] | None = None
-    """Its file, and that of its key."""
+    """The paths of our certificate and of its key."""
     ca_file: Path | None = None
     authorities = ""
     """The text of `ca_file` when it was last loaded."""
 
     def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
-        """Begins a connection of asyncio's."""
+        """Reloads the certificate files, then starts an asyncio TLS connection."""
         self._read_files()
         return super().wrap_bio(*arguments, **options)
 
     def wrap_socket(self, *arguments: Any, **options: Any) -> ssl.SSLSocket:
-        """Begins a blocking connection."""
+        """Reloads the certificate files, then starts a blocking TLS connection."""
         self._read_files()
         return super().wrap_socket(*arguments, **options)
 
     def _read_files(self) -> None:
         if self.ca_file is not None:
-            with suppress(
-                OSError, UnicodeError
-            ):  # it is being replaced: the known authorities serve meanwhile
+            with suppress(OSError, UnicodeError):  # the file is being replaced; keep using the loaded CAs
                 if (text := self.ca_file.read_text("utf-8")) != self.authorities:
                     self.load_verify_locations(self.ca_file)
                     self.authorities = text
         if self.certificate is not None:
-            with suppress(OSError):  # half of it is new: the broker refuses it, and the client tries again
+            with suppress(OSError):  # if only one file is new yet, the broker refuses and the client retries
                 self.load_cert_chain(*self.certificate, password="")
 
 
@@ -205,15 +203,15 @@ def _read(path: Path, setting: str) -> str:
 
 
 async def check_connection(settings: KafkaSettings) -> None:
-    """Returns once we could log in to a broker. Raises BrokerRefused, or one of `UNREACHABLE`."""
+    """Checks that we can log in to a broker. Raises BrokerRefused, or one of `UNREACHABLE`."""
     with closing(await connect(settings)) as connection:
         if not settings.secured:  # a broker that wants a login hangs up only at the first real request
             await connection.send(MetadataRequest([]))
 
 
 async def watch_connection(settings: KafkaSettings) -> None:
-    """Logs when the broker begins to refuse our login, and when that ends: the clients retry silently. Runs
-    until it is cancelled. Does nothing without security."""
+    """Periodically tests our login, and logs when the broker starts or stops refusing it, since the clients
+    retry silently. Runs until the task is cancelled. Does nothing if Kafka has no security."""
     logged = ""
     arguments = aiokafka_arguments(settings)  # like the clients, which do not read a password again
     while settings.secured:
@@ -224,7 +222,7 @@ async def watch_connection(settings: KafkaSettings) -> None:
         except (BrokerRefused, NoToken) as error:
             refusal = str(error)
         except UNREACHABLE:
-            continue  # others log that the broker is away
+            continue  # an unreachable broker is logged elsewhere
         if refusal and refusal != logged:
             log.error("kafka.refused", error=refusal, what="waiting; nothing is lost")
         elif logged and not refusal:
@@ -233,10 +231,10 @@ async def watch_connection(settings: KafkaSettings) -> None:
 
 
 async def connect(settings: KafkaSettings, arguments: Mapping[str, Any] | None = None) -> Any:
-    """Connects to the first of the named brokers that accepts our login. `arguments` are earlier ones of
-    `aiokafka_arguments`, if files are not to be read again.
+    """Connects to the first bootstrap broker that accepts our login. Pass an earlier result of
+    `aiokafka_arguments` as `arguments` to avoid reading the secret files again.
 
-    Raises BrokerRefused if a broker refuses us, else the error of the last one.
+    Raises BrokerRefused if any broker refused us, and otherwise the last broker's error.
     """
     refused: BrokerRefused | None = None
     failed: BaseException = OSError("no broker is named")
@@ -257,7 +255,7 @@ async def connect(settings: KafkaSettings, arguments: Mapping[str, Any] | None =
 
 
 def _explain_refusal(settings: KafkaSettings, error: BaseException) -> str | None:
-    """What is wrong and what to set, as the end of a sentence; None where the broker is only away."""
+    """Completes "The broker at … " with why it refused us and what to set. None if it is only unreachable."""
     match error:
         case ssl.SSLCertVerificationError(verify_code=code) if code in _OTHER_NAME:
             return (

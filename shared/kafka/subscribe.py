@@ -17,7 +17,7 @@ from shared.kafka.permissions import PERMISSION_ERRORS
 from shared.kafka.topic_reader import READER_OPTIONS, Batch, TopicReader
 from shared.settings import KafkaSettings
 
-if TYPE_CHECKING:  # half a second, which commands can do without
+if TYPE_CHECKING:  # the import takes half a second, which would slow down commands
     from faststream.kafka import KafkaBroker
     from faststream.kafka.message import KafkaAckableMessage
 
@@ -25,12 +25,11 @@ log = structlog.get_logger()
 
 
 _FETCH_WAIT_MS, _IDLE_FETCH_WAIT_MS = 100, 500
-"""How long the broker waits for a record before it answers a fetch with none: at first or in a backlog,
-and once none comes. Until then, other requests of the same consumer wait, too, such as those with which a
-service starts."""
+"""How long the broker waits for a record before it returns an empty fetch: the first value at startup or in a
+backlog, the second when idle. The consumer's other requests, such as those at startup, wait just as long."""
 _FETCHER_TIMEOUT_MS = LONG_WAIT_MS
-"""How often the client's fetching task wakes without a cause. An answer, a seek or a rebalance wakes it at
-once. With the default, these wake-ups are the most frequent ones of an idle service."""
+"""How often the client's fetching task wakes when nothing happens. An answer, a seek or a rebalance wakes it
+at once. With aiokafka's default, these would be an idle service's most frequent wake-ups."""
 
 BatchHandler: TypeAlias = "Callable[[Batch, AIOKafkaConsumer], Awaitable[None]]"
 
@@ -46,13 +45,15 @@ def subscribe_batches(
     idle_wait_ms: int = _IDLE_FETCH_WAIT_MS,
     **options: Any,
 ) -> Any:
-    """Makes `broker` call `handle(records, consumer)` with batches of raw records; returns the subscriber.
+    """Makes `broker` call `handle(records, consumer)` with batches of raw records. Returns the subscriber.
 
-    `handle` commits the offsets itself, after it has stored the results. It must not raise, since the
-    framework would drop the exception. A batch may be empty: see `next_offsets_of`. Nothing is read of a
-    partition before the caller has moved the consumer there. `on_refusal` gets the error once the broker no
-    longer allows us to read, or records are gone or unreadable; no batch follows. `reader_type` makes the
-    batches. While no records come, the consumer's other requests may have to wait for `idle_wait_ms`.
+    `handle` must commit the offsets itself, after storing its results. It must not raise, since FastStream
+    would drop the exception. A batch may be empty (see `next_offsets_of`). A partition is not read until the
+    caller seeks in it.
+
+    `on_refusal` gets the error if reading is forbidden, or records are missing or unreadable. No batch
+    follows. `reader_type` builds the batches. An idle consumer's other requests may have to wait for
+    `idle_wait_ms`.
     """
     from faststream import AckPolicy
     from faststream.kafka.message import KafkaAckableMessage
@@ -97,8 +98,8 @@ def subscribe_batches(
     is_idle = False
 
     async def fetch_or_report(consumer: AIOKafkaConsumer) -> list[Batch]:
-        """The batch is in a list until it is handled. If the framework fails before that, which it does in
-        silence, the same batch is given to it again."""
+        """Fetches the next batch into a list, where it stays until it is handled. If FastStream silently
+        fails before that, it is given the same batch again."""
         nonlocal reader, is_idle
         if reader is None or reader.consumer is not consumer:
             lengthen_idle_fetches(consumer)
@@ -109,33 +110,34 @@ def subscribe_batches(
             await asyncio.sleep(1)
             return fetched
         had_partitions = bool(consumer.assignment())
-        try:  # the framework sleeps where it gets nothing, and would be late for the next record
+        try:  # FastStream sleeps after an empty result, and would be late for the next record
             batch = await reader.fetch(LONG_WAIT_MS if is_idle else 1_000, subscriber.max_records)
         except (OperatorError, *PERMISSION_ERRORS) as error:
             on_refusal(error)
             raise ConsumerStoppedError from error
-        except ClientError as error:  # the framework tries again, and says nothing
+        except ClientError as error:  # FastStream retries without logging anything
             log.warning("kafka.group.error", error=repr(error), next="tries again")
             raise
         is_idle = had_partitions and not batch.next_offsets
         if batch.next_offsets:
             fetched.append(batch)
-            if len(batch) == subscriber.max_records:  # a backlog: its handler may ask the broker each time
+            if len(batch) == subscriber.max_records:  # a backlog: each batch may query the broker
                 reader.set_fetch_wait(_FETCH_WAIT_MS)
         elif is_idle:
             reader.set_fetch_wait(idle_wait_ms)
         return fetched
 
     cast("Any", subscriber).get_msg = fetch_or_report
-    cast("Any", subscriber).get_log_context = lambda _: {}  # it looks at a first record, and logs nothing
+    # the default needs a first record, and is never logged
+    cast("Any", subscriber).get_log_context = lambda _: {}
     return subscriber
 
 
 async def commit_offsets(consumer: AIOKafkaConsumer, next_offsets: dict[TopicPartition, int]) -> None:
-    """Commits the offsets of the records that are to be read next, so that the lag can be seen.
+    """Commits the next offsets to read, so that consumer lag can be monitored.
 
-    The broker refuses that where the partitions have gone to another instance. That is no loss, because the
-    offsets that count are stored with the results.
+    The broker refuses the commit if the partitions have moved to another instance. That is harmless, because
+    the authoritative offsets are stored with the results.
     """
     try:
         if next_offsets:

@@ -30,16 +30,16 @@ from shared.settings import KafkaSettings
 from shared.topics import MAX_RECORD_BYTES, TOPICS, Topic
 
 SEGMENT_BYTES = 50 * 1024 * 1024
-"""Kafka never compacts the segment that it writes to, which by default grows to 1 GiB or for a week. This is
-the smallest size that Confluent Cloud accepts."""
+"""The segment size of compacted topics: the smallest that Confluent Cloud accepts. Kafka never compacts the
+active segment, which by default grows to 1 GiB or for a week."""
 _KNOWN_S = 10.0
-"""How long a broker may take to know a topic that was just created (s)."""
+"""How many seconds it may take until every broker knows a newly created topic."""
 _SET_ON_TOPIC = 1
 """The protocol's number for a setting that is the topic's own, not a default of the broker."""
 
 
 class TopicMismatch(OperatorError):
-    """A topic exists with another number of partitions, or another format, than the registry asks for."""
+    """A topic exists, but its number of partitions or its format differs from the registry's."""
 
 
 class TopicsMissing(OperatorError):
@@ -47,18 +47,18 @@ class TopicsMissing(OperatorError):
 
 
 class TooFewBrokers(OperatorError):
-    """Topics are to have more replicas than there are brokers."""
+    """The configured replication factor is higher than the number of brokers."""
 
 
 class TopicLayout(Struct, frozen=True):
-    """A topic as the broker has it. `replication` counts the replicas of the partition with the fewest."""
+    """A topic's layout on the broker. `replication` is the lowest replica count among its partitions."""
 
     partitions: int
     replication: int
 
 
 class BrokerLayout(Struct, frozen=True):
-    """How many `brokers` there are, and the existing topics that we may describe, by their names there."""
+    """The number of `brokers`, and the existing topics that we may describe, by their names on the broker."""
 
     brokers: int
     topics: dict[str, TopicLayout]
@@ -89,7 +89,7 @@ def topic_config(topic: Topic, replication: int = 1) -> dict[str, str]:
 
 
 def new_topic(settings: KafkaSettings, topic: Topic) -> Any:
-    """The request to create `topic` as the registry and the settings want it."""
+    """Builds the request to create `topic` with the configured partitions, replicas and topic settings."""
     return NewTopic(
         settings.topic(topic),
         settings.partitions(topic),
@@ -100,14 +100,14 @@ def new_topic(settings: KafkaSettings, topic: Topic) -> Any:
 
 @contextmanager
 def open_admin(settings: KafkaSettings) -> Iterator[Any]:
-    """A client that looks after topics and permissions. Raises KafkaError."""
+    """Opens a Kafka admin client, for managing topics and permissions. Raises KafkaError."""
     with closing(KafkaAdminClient(**blocking_arguments(settings))) as admin:
         yield admin
 
 
 def create_topics(settings: KafkaSettings, topics: Sequence[Topic], *, only_check: bool = False) -> None:
-    """Creates `topics`, without settings that the broker refuses and that Garant can do without. Raises
-    TopicsRefused before any is created, and KafkaError."""
+    """Creates `topics`, leaving out optional settings that the broker refuses. With `only_check`, it only
+    validates them. Raises TopicsRefused before any topic is created, and KafkaError."""
     with open_admin(settings) as admin:
         requests = fit_to_policy(admin, [new_topic(settings, topic) for topic in topics])
         if not only_check:
@@ -115,12 +115,12 @@ def create_topics(settings: KafkaSettings, topics: Sequence[Topic], *, only_chec
 
 
 def ensure_topics(settings: KafkaSettings, access: Access | None = None) -> list[str]:
-    """Creates the registry's topics that are missing, and returns their names. On a broker with security, a
-    service looks only at the topics that its `access` names: it may not describe the others.
+    """Creates the registry's missing topics, and returns their names. On a secured broker, a service checks
+    only the topics in its `access`, because it may not describe the others.
 
-    Raises TopicMismatch where a topic has another number of partitions, as keys would move to other
-    partitions; TopicsMissing where we may not create them; TooFewBrokers for the replicas that are set; and
-    TopicsRefused for the broker's policy. Then none is created.
+    Creates nothing if it raises: TopicMismatch if a topic has a different partition count (keys would move),
+    TopicsMissing if we may not create topics, TooFewBrokers if the replicas outnumber the brokers, or
+    TopicsRefused if the broker's policy refuses them.
     """
     wanted = access.topics if access is not None and settings.secured else TOPICS
     layout = describe_layout(settings, wanted)
@@ -171,8 +171,8 @@ def describe_layout(settings: KafkaSettings, topics: Sequence[Topic] = TOPICS) -
 def layout_problems(
     settings: KafkaSettings, layout: BrokerLayout, topics: Sequence[Topic] = TOPICS
 ) -> list[str]:
-    """What an operator must fix before the topics are as the settings ask, a line each: other numbers of
-    partitions, too few replicas, too few brokers."""
+    """Lists the differences between the topics and the settings, a line each: wrong partition counts, too few
+    replicas, or too few brokers."""
     short_of_replicas = [
         topic
         for topic in topics
@@ -197,7 +197,7 @@ def layout_problems(
 
 
 def too_few_brokers(settings: KafkaSettings, brokers: int) -> TooFewBrokers:
-    """The error that `brokers` are too few, with what to do."""
+    """Builds the error for having fewer `brokers` than replicas, with advice on how to fix it."""
     return TooFewBrokers(
         f"GARANT_KAFKA_REPLICATION is {settings.replication}, but the Kafka at {settings.bootstrap} has "
         f"{brokers} {plural(brokers, 'broker')}. Start more brokers, or set "
@@ -206,7 +206,7 @@ def too_few_brokers(settings: KafkaSettings, brokers: int) -> TooFewBrokers:
 
 
 def may_not_create(settings: KafkaSettings, missing: Sequence[Topic]) -> TopicsMissing:
-    """The error that somebody else has to create the `missing` topics, with how."""
+    """Builds the error for `missing` topics that we may not create, with the command that creates them."""
     return TopicsMissing(
         f"Topics are missing, and {identity(settings)} may not create them: "
         f"{', '.join(settings.topic(topic) for topic in missing)}. Run `garant platform topics apply` "
@@ -224,8 +224,8 @@ def _other_partitions(settings: KafkaSettings, topic: Topic, count: int) -> str:
 
 
 def change_topic_settings(settings: KafkaSettings, wanted: Mapping[str, Mapping[str, str]]) -> None:
-    """Gives topics, by their names, exactly these settings of their own: the broker resets the others. Raises
-    the client library's error with the broker's reason."""
+    """Replaces the settings of each topic in `wanted`. The broker resets any setting that is left out to its
+    default. Raises the client library's error with the broker's reason."""
     with open_admin(settings) as admin:
         answer = admin.alter_configs(
             [ConfigResource(ConfigResourceType.TOPIC, name, dict(own)) for name, own in wanted.items()]
@@ -238,11 +238,11 @@ def change_topic_settings(settings: KafkaSettings, wanted: Mapping[str, Mapping[
 def describe_topic_settings(
     settings: KafkaSettings, names: Sequence[str], *, only_own: bool = False
 ) -> dict[str, dict[str, str]]:
-    """The settings of the topics with these `names`, as the broker has them; with `only_own` without those
-    that come from the broker's defaults.
+    """The broker's settings for each topic in `names`. With `only_own`, settings that come from the broker's
+    defaults are left out.
 
     Waits for a topic that was just created, as not every broker knows it at once. Raises the client library's
-    error where the broker does not answer for a topic.
+    error if the broker cannot describe a topic.
     """
     if not names:
         return {}

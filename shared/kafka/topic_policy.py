@@ -13,9 +13,9 @@ from garant.errors import OperatorError
 
 MANAGED_GUIDE = "docs/operations/kafka.md says what providers allow"
 POLICY_ERRORS = (PolicyViolationError, InvalidConfigurationError, InvalidRequestError)
-"""How brokers refuse a setting or its value."""
+"""The errors with which brokers refuse a topic setting or its value."""
 COMPACTION_SETTINGS = ("min.cleanable.dirty.ratio", "segment.bytes", "segment.ms")
-"""They make compaction begin sooner. Without them snapshots take more disk, and nothing is lost."""
+"""Optional settings that make compaction start sooner. Without them, snapshots only take more disk space."""
 _LEFT_TO_PROVIDER = (*COMPACTION_SETTINGS, "min.insync.replicas")
 _NEEDED_FOR = {
     "cleanup.policy": "snapshots are compacted, and history is not",
@@ -32,9 +32,9 @@ class TopicsRefused(OperatorError):
 
 
 def fit_to_policy(admin: Any, requests: Sequence[Any]) -> list[Any]:
-    """The `requests` for new topics, without settings that the broker refuses and that Garant can do without.
+    """Returns the `requests` for new topics without the optional settings that the broker refuses.
 
-    Creates nothing. Raises TopicsRefused where it refuses others, and the client library's errors.
+    Creates nothing. Raises TopicsRefused if anything else is refused, and the client library's errors.
     """
     if not _refusal(admin, requests):
         return list(requests)

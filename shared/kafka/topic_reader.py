@@ -1,11 +1,11 @@
-"""The one way to read records from Kafka: committed ones only, in order, and never past one that is unread.
+"""Reads committed records from Kafka in order, never skipping one. All reading goes through this module.
 
-Left to itself the client loses records. Where it cannot decode one, it drops what it had read from the other
-partitions and goes on behind that; where an offset is gone, it jumps to another one. Here a partition's
-position moves only together with the records that are handed out, and every error is raised.
+On its own, aiokafka can lose records. If it cannot decode a record, it drops what it had read from the other
+partitions and continues past it. If an offset is gone, it jumps to another one. Here a partition's position
+moves only with the records that are returned, and every error is raised.
 
-Offsets have holes: the markers of transactions, and the records of aborted ones. So how far a partition was
-read is known from the reader's positions, and not from the last record.
+Offsets have gaps: transaction markers, and the records of aborted transactions. So use the reader's
+positions, not the last record's offset, to tell how far a partition was read.
 """
 
 from __future__ import annotations
@@ -28,14 +28,14 @@ from shared.settings import KafkaSettings
 from shared.topics import MAX_RECORD_BYTES
 
 FOLLOWER_WAIT_MS = 1_000
-"""How long the broker waits for a record before it answers a fetch with none (`fetch_max_wait_ms`), for a
-consumer that follows a topic and rarely asks for anything else."""
+"""The `fetch_max_wait_ms` for a consumer that follows a topic and rarely sends other requests: how long the
+broker waits for a record before it returns an empty fetch."""
 READER_OPTIONS: Mapping[str, Any] = {
     "isolation_level": "read_committed",
     "auto_offset_reset": "none",
     "max_partition_fetch_bytes": MAX_RECORD_BYTES,
 }
-"""What the consumer of a TopicReader is opened with."""
+"""The options that a TopicReader's consumer must be opened with."""
 _NO_PARTITION = TopicPartition("", -1)
 
 KafkaRecord: TypeAlias = ConsumerRecord[bytes, bytes]
@@ -51,22 +51,21 @@ class RecordsUnreadable(OperatorError):
 
 
 class FetchedBatch(tuple[KafkaRecord, ...]):
-    """Records, and in `next_offsets` the new position of each partition that has moved. There may be no
-    record where one has moved past a hole."""
+    """A tuple of records, with the new position of each partition that advanced in `next_offsets`. A
+    partition can advance without any record, such as past a transaction marker."""
 
     next_offsets: dict[TopicPartition, int]
 
 
 def next_offsets_of(batch: Batch) -> dict[TopicPartition, int]:
-    """Where reading goes on after `batch`, for each partition that it has moved; nothing for records that no
-    reader has fetched."""
+    """The next offset to read for each partition that `batch` advanced. Empty unless it is a FetchedBatch."""
     return batch.next_offsets if isinstance(batch, FetchedBatch) else {}
 
 
 class TopicReader:
-    """Reads the partitions of `consumer`, which was opened with READER_OPTIONS, from where it was moved to.
+    """Reads a consumer's partitions from their current positions. The consumer must have READER_OPTIONS.
 
-    `positions` has the next offset of each partition that was read, or assigned here.
+    `positions` has the next offset of each partition that was read, or that was passed to `assign`.
     """
 
     def __init__(self, consumer: AIOKafkaConsumer) -> None:
@@ -77,7 +76,7 @@ class TopicReader:
     def assign(self, starts: Mapping[TopicPartition, int]) -> None:
         """Reads these partitions from now on, each from the given offset, and no others."""
         self.consumer.assign(list(starts))
-        self._fetcher._records.clear()  # the client would drop those of other partitions too late
+        self._fetcher._records.clear()  # the client would drop other partitions' buffered records too late
         for partition, start in starts.items():
             self.consumer.seek(partition, start)
         self.positions = dict(starts)
@@ -87,10 +86,10 @@ class TopicReader:
         return dict(await self.consumer.end_offsets(list(self.consumer.assignment())))
 
     async def fetch(self, timeout_ms: int = 1_000, max_records: int | None = None) -> FetchedBatch:
-        """Returns the next records; waits for `timeout_ms` at most while there are none.
+        """Returns the next records, waiting up to `timeout_ms` if there are none.
 
-        Raises RecordsUnreadable, RecordsMissing and the client's PERMISSION_ERRORS, and from then on raises
-        them again. After the client's other errors, which are about the consumer group, reading can go on.
+        RecordsUnreadable, RecordsMissing and PERMISSION_ERRORS are permanent: every later call raises them
+        again. The client's other errors concern the consumer group, and reading can continue after them.
         """
         if self._error is not None:
             raise self._error
@@ -115,7 +114,7 @@ class TopicReader:
         return batch
 
     async def read_range(self, partition: TopicPartition, start: int, end: int) -> AsyncIterator[KafkaRecord]:
-        """Yields the records of one partition from offset `start` up to `end`, without it."""
+        """Yields the records of one partition from offset `start` to `end` (exclusive)."""
         self.assign({partition: start})
         while self.positions[partition] < end:
             for record in await self.fetch():
@@ -131,12 +130,12 @@ class TopicReader:
         return self.consumer._fetcher
 
     def _room(self, read: Sequence[Any], max_records: int | None) -> int | None:
-        """How many more records a batch takes that has `read` so far; None for any number."""
+        """How many more records fit into a batch that already holds `read`, or None if there is no limit."""
         return None if max_records is None else max_records - len(read)
 
     async def _fetched_partitions(self) -> list[TopicPartition]:
         """The partitions for which the broker has answered with records or with an error."""
-        # This reads nothing. It waits while partitions change hands, and raises the errors of the group.
+        # This reads nothing. It waits during a rebalance, and raises the consumer group's errors.
         await self.consumer.getmany(_NO_PARTITION)
         if not (fetched := self._fetcher._records):
             return []
@@ -168,7 +167,7 @@ class TopicReader:
         try:
             return list((await self.consumer.getmany(partition, max_records=most)).get(partition, ()))
         except NoOffsetForPartitionError:
-            pass  # its owner has not moved the consumer yet
+            pass  # the caller has not set the partition's position yet
         except UnicodeDecodeError:
             tolerate_header_names()
             self.consumer.seek(partition, position)
@@ -197,9 +196,9 @@ def _explain(error: Exception, partition: TopicPartition, position: int | None) 
 async def open_consumer(
     settings: KafkaSettings, *topics: str, **options: Any
 ) -> AsyncIterator[AIOKafkaConsumer]:
-    """Opens a consumer that reads for this process alone: without a group, and without committing offsets.
+    """Opens a standalone consumer, which has no consumer group and commits no offsets.
 
-    `options` are those of AIOKafkaConsumer. Raises what the client raises.
+    `options` are passed to AIOKafkaConsumer, whose errors are not caught.
     """
     consumer = AIOKafkaConsumer(
         *topics,
@@ -224,8 +223,8 @@ async def follow_partitions(
     fetch_max_wait_ms: int = FOLLOWER_WAIT_MS,
     fetch_bytes: int = MAX_RECORD_BYTES,
 ) -> AsyncIterator[TopicReader]:
-    """Opens a reader for this process alone. It reads the partitions in `starts`, each from that offset on;
-    without them, those that it is assigned later. Raises what the client raises."""
+    """Opens a TopicReader without a consumer group. It reads each partition in `starts` from the given
+    offset. Without `starts`, call `assign` later. Errors of the Kafka client are not caught."""
     options = {**READER_OPTIONS, "client_id": client_id, "fetch_max_wait_ms": fetch_max_wait_ms}
     options["max_partition_fetch_bytes"] = fetch_bytes
     if fetch_max_wait_ms >= FOLLOWER_WAIT_MS:  # else the client wakes five times a second while it waits
@@ -249,12 +248,12 @@ async def list_partitions(consumer: AIOKafkaConsumer, topics: Iterable[str]) -> 
 
 
 async def check_next_offsets(consumer: AIOKafkaConsumer, next_offsets: Mapping[TopicPartition, int]) -> None:
-    """Raises RecordsMissing unless each partition still has the record at its offset, or ends there.
+    """Raises RecordsMissing unless each partition can be read from its offset in `next_offsets`.
 
-    A gap would change the results. On a topic that was created again, new records would be taken for known
-    ones until they reach the offset.
+    Deleted records would change the results. And on a recreated topic, new records below the offset would be
+    skipped as already read.
     """
-    # In two requests for all of them: behind a fetch, the broker may take 100 ms to answer each.
+    # Ask about all partitions in two requests: after a fetch, the broker may take 100 ms to answer each.
     starts, ends = await consumer.beginning_offsets(next_offsets), await consumer.end_offsets(next_offsets)
     for partition, offset in next_offsets.items():
         name, start, end = f"{partition.topic}/{partition.partition}", starts[partition], ends[partition]

@@ -17,14 +17,13 @@ log = structlog.get_logger()
 
 
 def wait_for_broker(settings: KafkaSettings, *, report: Callable[[str], None] | None = None) -> None:
-    """Returns once the broker answers and accepts our credentials. Where it has to wait, it says so once: to
-    people with `report`, else in the log. Raises BrokerUnreachable after `wait_s`, and BrokerRefused at
-    once."""
+    """Blocks until the broker answers and accepts our credentials. A wait is announced once, through `report`
+    or else in the log. Raises BrokerUnreachable after `settings.wait_s`, and BrokerRefused at once."""
     asyncio.run(reach_broker(settings, report=report))
 
 
 async def reach_broker(settings: KafkaSettings, *, report: Callable[[str], None] | None = None) -> None:
-    """`wait_for_broker` for a task. Unlike a thread, it ends when it is cancelled."""
+    """The async version of `wait_for_broker`. Unlike a thread, it can be cancelled."""
     deadline = time.monotonic() + settings.wait_s
     reported = False
     while True:

@@ -15,8 +15,8 @@ from shared.topics import Topic
 async def follow_whole_topic(
     kafka: KafkaSettings, topic: Topic, client_id: str
 ) -> AsyncGenerator[list[KafkaRecord], None]:
-    """Yields all the records that the topic has, at once, and then later ones as they come. Use it with
-    `aclosing`. Raises what `Reconnector` expects."""
+    """Yields all of the topic's existing records as one list, then new records as they arrive. Use it with
+    `aclosing`. It raises only errors that `Reconnector` retries."""
     name = kafka.topic(topic)
     partition = TopicPartition(name, 0)
     async with follow_partitions(kafka, client_id) as reader:
