@@ -1,4 +1,4 @@
-"""Reads the files `conditions.toml`, in which services declare their conditions."""
+"""Reads the `conditions.toml` files, in which services declare their conditions (operational problems)."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from garant.client.answer import ConfigDict
 from garant.client.conditions import ActiveCondition, ConditionCase, ConditionKind
 
 Finding = tuple[str, ConditionCase]
-"""The name of a condition, and one of its cases."""
+"""The name of a condition, and one occurrence (case) of that condition."""
 
 
 class MetricLimit(BaseModel, extra="forbid"):
-    """The limits on a metric, beyond which a condition holds. Each further limit is a further stage."""
+    """The thresholds on a metric that trigger a condition. Each threshold crossed raises the case's stage."""
 
     metric: str
     labels: dict[str, str] = {}
@@ -26,36 +26,36 @@ class MetricLimit(BaseModel, extra="forbid"):
     unless: dict[str, str] = {}
     """Series with one of these labels do not count."""
     each: str = ""
-    """The label that names the subject of a case. Every series also has the label `service`."""
+    """The label that names what a case is about, such as a target. Every series also has `service`."""
     measure: Literal["value", "seconds since", "seconds left", "seconds since growth"] = "value"
     above: list[float] = []
     below: list[float] = []
 
     def count_passed(self, measured: float) -> int:
-        """How many of the limits `measured` is beyond."""
+        """The number of thresholds that `measured` has crossed."""
         return sum(measured > one for one in self.above) + sum(measured < one for one in self.below)
 
 
 class Declaration(ConditionKind):
-    """An entry of `conditions.toml`. Without `when`, the service's own code finds the cases."""
+    """An entry of `conditions.toml`. If it has no `when`, the service's own code detects the condition."""
 
     model_config = ConfigDict(extra="forbid")
 
     when: MetricLimit | None = None
     for_minutes: int = 0
-    """How long a case must last before it needs a person."""
+    """How many minutes a case must last before staff are alerted."""
 
 
 @cache
 def read_declarations(package: str = "shared.conditions") -> Mapping[str, Declaration]:
-    """The conditions of a package, by name. The default has those that any service can have."""
+    """The conditions that `package` declares, by name. The default package's are common to all services."""
     entries = tomllib.loads(files(package).joinpath("conditions.toml").read_text(encoding="utf-8"))
     return {name: Declaration(name=name, **entry) for name, entry in entries.items()}
 
 
 def group_findings(kinds: Mapping[str, ConditionKind], findings: Iterable[Finding]) -> list[ActiveCondition]:
-    """The conditions of these cases, the urgent ones first. A case that several services report, such as a
-    disk that they share, appears once, with the worst of their values."""
+    """Groups the findings by condition, urgent conditions first. A case that several services report, such as
+    a shared disk that is full, appears once, with the values of the worst report."""
     cases: dict[str, dict[str, ConditionCase]] = {}
     for name, case in findings:
         other = cases.setdefault(name, {}).get(case.subject, case)

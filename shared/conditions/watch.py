@@ -1,4 +1,4 @@
-"""Finds the conditions of one service, whenever somebody asks for them."""
+"""Finds the current conditions (operational problems) of one service, on request."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ log = structlog.get_logger()
 _ALERTED_CASES_MOST = 100
 """The most cases listed for a condition that has its own alert. A wide outage would have thousands."""
 _CERTIFICATE_STAGES_MS = (7 * DAY, DAY, 0)
-"""How long before a certificate's expiry staff are told again."""
+"""The times before a certificate's expiry at which staff are alerted again."""
 
 
 class ConditionWatch:
-    """The conditions that `services/<service>/conditions.toml` declares, and those that any service can have.
+    """Checks the conditions in `services/<service>/conditions.toml`, and those common to all services.
 
-    `ready` returns why the service is not ready. `find` returns the cases that no metric shows; it runs
-    first, so it can also bring the metrics in `registry` up to date.
+    `ready` returns the reasons why the service is not ready. `find` returns the cases that no metric shows.
+    It runs before the metrics are read, so it can also update the metrics in `registry`.
     """
 
     def __init__(
@@ -48,15 +48,15 @@ class ConditionWatch:
         """The conditions of other processes that this service reports with its own."""
 
     async def respond(self, request: Request) -> Response:
-        """What needs a person, as far as this service knows."""
+        """Responds with the service's current conditions as JSON. Requests from the public are refused."""
         return refuse_public(request.scope) or JSONResponse([one.model_dump() for one in await self.read()])
 
     async def read(self) -> list[ActiveCondition]:
-        """The conditions that hold now. A service that cannot find them all counts as not ready."""
+        """The service's current conditions. If `find` fails, the service is reported as not ready."""
         problems, now, findings = [*self._ready()], self._clock(), list[Finding]()
         try:
             findings += await self._find()
-        except Exception as error:  # as when the database is away: the metrics can still be read
+        except Exception as error:  # such as an unreachable database; the metrics can still be read
             log.warning("conditions.unknown", kind=type(error).__name__)
             problems.append(f"it cannot look for problems ({type(error).__name__})")
         if problems:
@@ -95,12 +95,12 @@ class ConditionWatch:
 
 
 def find_expiring_certificates(now: int) -> Iterator[Finding]:
-    """The certificates that this process depends on, and that should have been renewed by `now` (ms)."""
+    """Yields a finding for each of this process's certificates that is near or past expiry at `now` (ms)."""
     for one in list_expiring():
         yield "certificate_expiring", describe_certificate(one.name, one.at, now)
 
 
 def describe_certificate(subject: str, expires_at: int, now: int) -> ConditionCase:
-    """The case of a certificate that expires soon, or has expired. Times are in ms."""
+    """Builds the condition case for a certificate that expires soon or has expired. Times are in ms."""
     stage = sum(expires_at - now <= left for left in _CERTIFICATE_STAGES_MS)
     return ConditionCase(subject=subject, value=expires_at / SECOND, stage=stage)

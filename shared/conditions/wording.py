@@ -1,4 +1,4 @@
-"""A condition in words, the same on screens, in emails and chats, and on the command line."""
+"""Describes operational problems in the same words for screens, emails, chats and commands."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def link_case(kind: ConditionKind, case: ConditionCase) -> str:
 
 
 def word_advice(kind: ConditionKind, locale: Locale) -> str:
-    """What to do about a condition. Commands and settings stand between backticks."""
+    """The translated advice on how to fix a condition. Commands and settings are enclosed in backticks."""
     return _translate(kind.advice, locale)
 
 

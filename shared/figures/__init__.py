@@ -1,1 +1,1 @@
-"""What several services derive from customers' figures: monitoring gaps, list rows and the report as CSV."""
+"""Views of customers' figures that several services share: monitoring gaps, list rows and CSV reports."""

@@ -21,8 +21,8 @@ from shared.user_input.words import fold_text
 
 
 class Price(Struct, frozen=True, gc=False):
-    """A customer's total in one currency. `annual` is in hundredths, and `term` is the longest billing period
-    of its subscriptions, for which the total is exact."""
+    """A customer's total price in one currency. `annual` is the yearly amount in hundredths. `term` is the
+    longest billing period among the subscriptions, so the price for that period needs no rounding."""
 
     currency: str
     annual: int
@@ -38,7 +38,8 @@ class Price(Struct, frozen=True, gc=False):
 
 
 class CustomerRow(Struct, gc=False):
-    """`starts_on` or `ended_on` is set only while no subscription runs. The plan "" is the base terms."""
+    """A row of the customer list. `starts_on` and `ended_on` are None while a subscription is running. The
+    plan "" means the base terms."""
 
     account: str
     name: str
@@ -68,14 +69,14 @@ def build_rows(
 
 
 def find_worst_uptimes(uptimes: Iterable[CurrentUptime]) -> dict[str, CurrentUptime]:
-    """Each account's worst uptime. A broken promise must not hide behind a lower figure that keeps a weaker
-    one."""
+    """Each account's worst uptime. A missed target is worse than a lower figure that meets its target."""
     best_first = sorted(uptimes, key=lambda one: (one.is_missed, one.is_below, -Decimal(one.uptime_percent)))
     return {account: one for one in best_first for account in one.accounts}
 
 
 def _add_subscriptions(row: CustomerRow, sold: list[SubscriptionSummary], today: date) -> None:
-    """Counts the running subscriptions, or else the next to start: a successor must not double the price."""
+    """Fills in the row's plans, prices and dates from the running subscriptions, or else from the next to
+    start. This keeps a successor subscription from doubling the price."""
     remaining = [one for one in sold if (one.ends_on or date.max) > max(today, one.starts_on)]
     if not remaining:
         row.ended_on = max(
@@ -105,8 +106,8 @@ SORT_KEYS: dict[str, Callable[[CustomerRow], list[Any]]] = {
 def sort_accounts(
     names: Mapping[str, str], rows: Mapping[str, CustomerRow], column: str, is_descending: bool
 ) -> list[str]:
-    """Sorts the accounts in `names`, which needs no `rows` for the column `name`. In both directions, ties go
-    by name, accounts without a value come last, and prices stay grouped by their first currency."""
+    """Sorts the accounts in `names` by `column`. Sorting by "name" needs no `rows`. In both directions, ties
+    are sorted by name, accounts without a value come last, and prices are grouped by their first currency."""
     is_backwards = is_descending and column == "name"
     by_name = sorted(sorted(names), key=lambda one: fold_text(names[one]), reverse=is_backwards)
     keys = {one: key for one in by_name if one in rows and (key := SORT_KEYS[column](rows[one]))}

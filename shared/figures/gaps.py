@@ -1,6 +1,6 @@
-"""Whether an uptime credit rests on gaps in the monitoring.
+"""Determines whether an uptime credit was only earned because of gaps in the monitoring.
 
-Uptime is a share of the measured time, so two minutes of downtime are 0 % if nothing else was measured.
+Uptime is a share of the measured time, so two minutes of downtime give 0 % if nothing else was measured.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from shared.terms.rules import exceeds_allowance, pays_even_if_met, reaches_upti
 
 
 class UptimeBasis(Struct, frozen=True):
-    """The part of a credit's calculation that decides whether it is earned, in which tier, and for how
-    much downtime beyond the allowance. Up time changes the amount in no other way."""
+    """The figures that decide whether an uptime credit is earned, in which tier, and for how much downtime
+    beyond the allowance. The time that a target was up affects the amount only through these figures."""
 
     measured_ms: int
     down_ms: int
@@ -28,10 +28,10 @@ class UptimeBasis(Struct, frozen=True):
     in_longer_cuts_ms: int = 0
     below_percent: Decimal | None = None
     beyond_allowance_ms: int = 0
-    """The downtime above what the target allows that the credit's blocks need."""
+    """The downtime beyond the allowance that is needed to earn a credit paid per block of downtime."""
 
     def is_earned_by(self, down_ms: int, of_ms: int) -> bool:
-        """Whether `down_ms` of downtime in `of_ms` miss the commitment and reach the tier or the blocks."""
+        """Whether `down_ms` of downtime out of `of_ms` measured would still earn this credit in full."""
         tier, counted_ms = self.below_percent, down_ms - self.in_longer_cuts_ms
         is_in_tier = tier is None or not reaches_uptime(of_ms, counted_ms, tier)
         has_blocks = exceeds_allowance(of_ms, down_ms, self.target_percent, self.beyond_allowance_ms)
@@ -39,8 +39,8 @@ class UptimeBasis(Struct, frozen=True):
 
 
 def read_basis(credit: Credit, terms: Terms | None = None) -> UptimeBasis | None:
-    """The basis of an uptime credit under the `terms` of its plan; None for a credit that does not depend on
-    the uptime, and for a withdrawn one."""
+    """Extracts the UptimeBasis from a credit, given the `terms` of its plan. Returns None if the credit does
+    not depend on the uptime, or was withdrawn."""
     rule = terms and terms.uptime and terms.uptime.credit
     if credit.cause != "uptime" or not credit.total or (terms and pays_even_if_met(terms.uptime)):
         return None
@@ -60,8 +60,8 @@ def read_basis(credit: Credit, terms: Terms | None = None) -> UptimeBasis | None
 
 
 def _highest_with_same_total(credit: Credit, rule: Tiers, threshold: Decimal, minimum: Decimal) -> Decimal:
-    """Up to which threshold every tier reaches the cap of a capped credit. The calculation has the rate of
-    one kind of share only, so a tier of the other kind is taken to pay less."""
+    """The highest tier threshold up to which a capped credit stays at its cap. The calculation has the rate
+    for only one unit (hours or percent of the fee), so a tier in the other unit is assumed to pay less."""
     kind = "hours_of_fee" if "hours_of_fee" in credit.calculation else "percent_of_fee"
     rate = Fraction(credit.calculation["exact"]) * 100 / Fraction(credit.calculation[kind])
     for tier in tiers_above(rule, threshold):

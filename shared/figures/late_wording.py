@@ -1,4 +1,4 @@
-"""Late facts in words, the same in commands, console, portal and statements."""
+"""Describes late facts (events that changed a past result) for commands, console, portal and statements."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _CLAIM_LIMITS = ("claim_within_days", "claim_within_months")
 
 
 class WordedFact(NamedTuple):
-    """What was recorded, which month or ticket it is about, and what it did."""
+    """A late fact as text: `what` was recorded, which month or ticket it is `about`, and its `effect`."""
 
     what: str
     about: str
@@ -26,7 +26,7 @@ class WordedFact(NamedTuple):
 
 @cache
 def late_locale(language: Language) -> Locale:
-    """Also has the title and the explanation of a list of late facts."""
+    """The Locale with this package's texts, including the title and explanation of a late facts list."""
     return Locale(language, read_translations("shared.figures", "translations", language))
 
 
@@ -51,7 +51,7 @@ def _is_gain(change: FieldChange) -> bool:
 
 
 def word_late_fact(fact: LateFact, language: Language, zone: str) -> WordedFact:
-    """The fact in a language, without what only staff may see."""
+    """Describes a late fact in `language`, leaving out the details that only staff may see."""
     locale, effects = late_locale(language), []
     if fact.down_before_ms != fact.down_after_ms:
         old, new = (nowrap(format_duration(ms)) for ms in (fact.down_before_ms, fact.down_after_ms))
@@ -74,7 +74,7 @@ def word_late_fact(fact: LateFact, language: Language, zone: str) -> WordedFact:
         effects.append(locale.text("credit" if old != new else "credit_replaced", old=old, new=new))
     changes = (one for one in fact.changes if not _is_implied(one, fact.changes))
     effects += dict.fromkeys(_word_change(one, locale) for one in changes)
-    if any(one.credit and one.after is not None for one in fact.changes):  # billing sees to that
+    if any(one.credit and one.after is not None for one in fact.changes):  # billing enforces this
         effects.append(locale.text("keeps_conditions"))
     about = locale.month(date.fromisoformat(f"{fact.month}-01"))
     if len(fact.credits) == 1 and (credit := split_credit_id(fact.credits[0]))[1] == "response":
@@ -98,7 +98,7 @@ def _is_implied(change: FieldChange, changes: tuple[FieldChange, ...]) -> bool:
 
 
 def _word_change(change: FieldChange, locale: Locale) -> str:
-    """A result that has no words yet is shown by the name of its field, so that it is never left out."""
+    """Describes one changed field. A field without a translation is shown by its name, never left out."""
     key = f"{change.field}_{'off' if change.after is None else 'on'}"
     old, new = (_word_value(change.field, one, locale) for one in (change.before, change.after))
     return locale.text(key if key in locale.translations else "field", field=change.field, old=old, new=new)

@@ -27,7 +27,7 @@ def name_period(period: str, locale: Locale) -> str:
 
 
 def word_termination(right: TerminationRight, language: Language) -> str:
-    """Why the customer may terminate, and the reserve if that is under review."""
+    """Explains why the customer may terminate, with a caveat if that right is under review."""
     locale = late_locale(language)
     periods = locale.listing([name_period(each, locale) for each in right.periods])
     key = "below_target" if right.below_percent is None else "below_percent"
@@ -41,8 +41,8 @@ def word_termination(right: TerminationRight, language: Language) -> str:
 def word_ticket_changes(
     changes: TicketChanges | None, language: Language, zone: str, own_names: Mapping[str, str] | None = None
 ) -> list[str]:
-    """A line for each first deadline, then one for each change of severity. `own_names` are the vendor's
-    names for the severities."""
+    """Describes a ticket's history: a line for each original deadline, then one for each change of severity.
+    `own_names` are the vendor's names for the severities."""
     if changes is None:
         return []
     locale, firsts = late_locale(language), sorted(changes.first_deadlines.items(), reverse=True)
@@ -60,7 +60,7 @@ def _word_severity_change(change: SeverityChange, locale: Locale, zone: str, nam
 
 
 def word_zero_credit(credit: ZeroCredit, language: Language, zone: str) -> str:
-    """What earned nothing, and why."""
+    """A sentence that says which period, outage or ticket earned no credit, and why."""
     locale, name = late_locale(language), credit.name
     if credit.cause != "response":
         name = (
@@ -72,7 +72,7 @@ def word_zero_credit(credit: ZeroCredit, language: Language, zone: str) -> str:
 
 
 def word_exclusion_cost(month: SubscriptionMonth, language: Language) -> str:
-    """The credit with and without the exclusions; empty for a month that has none."""
+    """A sentence comparing the credit with and without excluded downtime, or "" if none is excluded."""
     if (cost := month.exclusion_cost) is None:
         return ""
     locale, judged = late_locale(language), month.year or month.quarter or month.uptime
@@ -84,7 +84,7 @@ def word_exclusion_cost(month: SubscriptionMonth, language: Language) -> str:
 
 
 def word_deciding_target(month: SubscriptionMonth, names: Mapping[str, str], language: Language) -> str:
-    """Says that the targets are judged alone, and which of them decides if any had downtime."""
+    """Explains that each target is judged separately, and names the deciding target if any had downtime."""
     locale, target = late_locale(language), month.deciding_target or ""
     if not any(one.down_ms for one in month.by_target.values()):
         return locale.text("each_alone")
@@ -112,8 +112,8 @@ def word_early_claim(
     today: date,
     language: Language,
 ) -> ClaimNote | None:
-    """The deadline of a period that has no credit yet, or the receipt for its claim. None if there is nothing
-    to claim, or if the period's credit is among the ids in `granted` and so states its own deadline."""
+    """A note on claiming a credit that is not granted yet: the deadline, or that the claim was recorded. None
+    if there is nothing to claim, or if the credit is in `granted` and so shows its own deadline."""
     if month.claim is None or (credit := f"{month.subscription}/uptime/{month.claim.period}") in granted:
         return None
     locale, until = late_locale(language), month.claim.until or date.max

@@ -14,7 +14,7 @@ from garant.client.status.report import Report
 from shared.user_input.sheets.spreadsheet_output import as_text_cell
 
 CSV_FORMATS = {"comma": (",", "."), "semicolon": (";", "."), "decimal-comma": (";", ",")}
-"""What stands between cells, and before decimals. A spreadsheet expects those of its computer's region."""
+"""The (cell delimiter, decimal mark) of each format. A spreadsheet expects those of its computer's region."""
 SEVERITIES: tuple[Severity, ...] = get_args(Severity)
 _UPTIME_COLUMNS = (
     *("uptime_percent", "promised_percent", "lowest_percent"),
@@ -28,8 +28,8 @@ _Json = Mapping[str, Any]
 def write_report_csv(
     report: Report, by: str, names: Mapping[str, str], csv_format: str, goodwill: GoodwillSums | None = None
 ) -> bytes:
-    """A row for each month, or `by` customer, of an answer of `GET /report`. Each currency has columns of its
-    own, and there is no row of totals, so the sum of any column of amounts is right."""
+    """Writes the response of `GET /report` as CSV, with a row for each month or customer, as `by` says. Each
+    currency has its own columns, and there is no totals row, so any column of amounts can be summed."""
     delimiter, decimal_mark = CSV_FORMATS[csv_format]
     text = io.StringIO()
     writer = csv.writer(text, delimiter=delimiter)
@@ -56,7 +56,7 @@ def write_report_csv(
         write(*head, [*_figures(row, data["total"]).values()])
     for account in sorted(given):  # former customers can get goodwill, but have no other figures
         write(account, names.get(account, ""), [None] * len(columns))
-    return text.getvalue().encode("utf-8-sig")  # without the mark, Excel garbles accents
+    return text.getvalue().encode("utf-8-sig")  # without a byte order mark, Excel garbles accents
 
 
 def _figures(row: _Json, total: _Json) -> dict[str, str | int | None]:
@@ -77,7 +77,7 @@ def _figures(row: _Json, total: _Json) -> dict[str, str | int | None]:
         _add_outcomes(columns, f"responses_{severity}", row["responses_by_severity"].get(severity))
     for name in ("used_minutes", "included_minutes", "years_exceeded"):
         columns[f"quota_{name}"] = quota[name]
-    # All or none of these, so that each keeps its place.
+    # Add all of these columns or none, so that each keeps its position.
     has_late_credits = any(one.get("late_credits") for one in total["credits"])
     if total.get("resolutions") or total["uptime"].get("termination_rights") or has_late_credits:
         columns["termination_rights"] = uptime.get("termination_rights", 0)

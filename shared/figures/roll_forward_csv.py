@@ -13,9 +13,11 @@ _TEXTS = ("figure", "account", "name", "subscription", "credit", "document", "cu
 
 
 def write_roll_forward_csv(report: RollForward, csv_format: str, figure: str | None = None) -> bytes:
-    """Returns a line for each currency, or for each row if the report lists those of a `figure` or of "all".
-    Every line has the range and with what makes it uncertain, because a file has no other place for
-    that. A range without credits therefore has a line too."""
+    """Writes the roll-forward as CSV: a line per currency or, if `figure` is a figure or "all", per row.
+
+    Every line repeats the date range and the reasons why it may be uncertain, because a CSV file has no other
+    place for them. A range without credits therefore still gets one line.
+    """
     delimiter, decimal_mark = CSV_FORMATS[csv_format]
 
     def as_number(amount: str | None) -> str:
@@ -48,4 +50,4 @@ def write_roll_forward_csv(report: RollForward, csv_format: str, figure: str | N
     writer = csv.DictWriter(text, [*columns, *scope, *added], extrasaction="ignore", delimiter=delimiter)
     writer.writeheader()
     writer.writerows({**line, **scope} for line in lines or [nothing])
-    return text.getvalue().encode("utf-8-sig")  # without the mark, Excel garbles accents
+    return text.getvalue().encode("utf-8-sig")  # without a byte order mark, Excel garbles accents

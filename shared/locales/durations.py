@@ -1,5 +1,5 @@
-"""Durations in "h", "min" and "s", which are the same in all four languages. `Locale` has those that need a
-language's words. Commands import this module, so it loads neither translations nor Babel."""
+"""Formats durations in "h", "min" and "s", which are the same in all four languages. `Locale` has the formats
+that need translated words. Commands import this module, so it loads neither translations nor Babel."""
 
 from __future__ import annotations
 
@@ -47,8 +47,7 @@ def format_minutes_nowrap(minutes: int) -> str:
 
 
 def format_distance(seconds: float) -> str:
-    """Writes how far an instant is from now: "in 2 h 10 min" for one that lies `seconds` ahead, "2 days ago"
-    for one in the past (below zero)."""
+    """Writes a relative time: "in 2 h 10 min" if `seconds` is positive, or "2 days ago" if it is negative."""
     span = abs(seconds)
     if span >= 2 * _DAY:
         words = f"{span // _DAY:.0f} days"
@@ -60,7 +59,7 @@ def format_distance(seconds: float) -> str:
 
 
 def format_downtime(ms: int) -> str:
-    """Writes downtime, rounded down so that no more seems left than there is: "3 h 36 min", "42 s"."""
+    """Writes downtime as "3 h 36 min" or "42 s". It rounds down, so as not to overstate a budget."""
     seconds = ms // 1_000
     return f"{seconds} s" if ms and seconds < _MINUTE else format_minutes(seconds // _MINUTE)
 

@@ -1,8 +1,8 @@
-"""A language of pages: its translations, and how it writes dates, times, durations, percentages and money.
+"""The Locale class: a language's translations and its formats for dates, durations, numbers and money.
 
 Babel supplies the plural rules and the names of months, weekdays and quarters. It is loaded on first use,
-since commands import this module. The `*.toml` files beside it have the other words that all pages share, and
-the forms in which we differ from Babel. A space at which no line may break is U+00A0.
+since commands import this module. The `*.toml` files in this folder have the other words that all pages
+share, and the formats in which we differ from Babel. No-break spaces are U+00A0.
 """
 
 from __future__ import annotations
@@ -31,28 +31,28 @@ _HARD_BLANK = "\u00a0"
 _ITALIAN_ARTICLE = re.compile(
     r"\b(?:([Ii])l|([Dd]al|[Aa]l|[Dd]el|[Nn]el|[Ss]ul)) (?=(?:1|11|8\d{0,2})(?:[.,]\d+)?\u00a0)"
 )
-"""Before a day or a percentage that is spoken with a vowel first: uno, undici, otto, ottanta, ottocento."""
+"""Matches an article before a day or percentage that starts with a vowel when spoken: 1, 11, 8, 80, 800."""
 
 _SHARP_S = re.compile(
     r"(?<![{_])(grü|mä|lie|gro|grö|versto|stra|ma(?=ssg)|au(?=sser)|hei|wei(?=ss\b))ss", re.IGNORECASE
 )
-"""Our German is spelled as in Switzerland. Elsewhere these stems have ß."""
+"""Matches the German stems that our texts spell with the Swiss "ss", and other countries with "ß"."""
 _AMERICAN = {"Colour": "Color", "Postcode": "ZIP code", "Town": "City", "ancelled": "anceled"}
 _AMERICAN |= {"rganisation": "rganization", "uthorised": "uthorized", "ustomised": "ustomized"}
 _BRITISH = re.compile(rf"(?:{'|'.join(_AMERICAN)})(?!\w*}})")
-"""Our English is British. Stems without their first letter fit either case, and a {placeholder} stays."""
+"""Matches British spellings outside {placeholders}. Stems omit their first letter to match either case."""
 
 _vendor_country = ""
 
 
 def format_for_country(country: str) -> None:
-    """Makes this process write numbers and dates for a vendor in `country`. Without one they are Swiss."""
+    """Makes this process format numbers and dates for a vendor in `country`. The default is Switzerland."""
     global _vendor_country
     _vendor_country = country
 
 
 def elide_articles(text: str, language: Language) -> str:
-    """Italian "dall’8 marzo" for "dal 8 marzo", which no translation can foresee."""
+    """Elides Italian articles before numbers that were filled into a text: "dal 8" becomes "dall’8"."""
     if language != "it":
         return text
     return _ITALIAN_ARTICLE.sub(lambda found: f"{found[2] or ''}{'L' if found[1] == 'I' else 'l'}’", text)
@@ -65,7 +65,7 @@ def read_translations(package: str, folder: str, language: Language) -> dict[str
 
 @lru_cache(maxsize=1_024)
 def preferred_language(accepted: str) -> Language | None:
-    """The first choice of an Accept-Language header among ours; None where it names none of them."""
+    """The supported language that an Accept-Language header ranks highest, or None if it names none."""
     best: Language | None = None
     highest = 0.0
     for choice in accepted[:200].lower().replace(" ", "").split(","):
@@ -79,7 +79,7 @@ def preferred_language(accepted: str) -> Language | None:
 
 @lru_cache(maxsize=1_024)
 def plural_form(n: Decimal | int, language: Language) -> Literal["one", "many"]:
-    """The ending of the translation key that goes with `n`. French has the singular for 0 and 1.5, too."""
+    """The translation key's suffix for the number `n`. French also uses the singular for 0 and 1.5."""
     import babel
 
     # We write 1.0 as "1", while Babel would choose the plural of "1.0 hours".
@@ -111,10 +111,12 @@ class _Translations(dict[str, Any]):
 
 
 class Locale:
-    """`translations` are the pages' own. Raises KeyError for a key that has no translation.
+    """Translates texts and formats values in one language. `translations` are added to the shared ones, and
+    an unknown key raises KeyError.
 
-    Numbers and dates follow the vendor's country, unless `is_swiss` and `is_american` fix their format, as
-    an issued document must."""
+    Numbers and dates follow the vendor's country, unless `is_swiss` and `is_american` fix their format, as is
+    needed for issued documents.
+    """
 
     def __init__(
         self,
@@ -141,7 +143,7 @@ class Locale:
         return self.text("tag") if self.is_swiss else self.language
 
     def spell(self, translation: str) -> str:
-        """One of our own texts, as it is spelled in the vendor's country."""
+        """Adapts a translation's spelling to the vendor's country, such as "Color" in the US."""
         if self._is_american:
             return _BRITISH.sub(lambda found: _AMERICAN[found[0]], translation)
         if self.language != "de" or self.is_swiss:
@@ -154,30 +156,30 @@ class Locale:
         return elide_articles(text.format(**values), self.language) if values else text
 
     def markup(self, key: str, **values: object) -> Markup:
-        """The same as markup, where `values` may be markup themselves."""
+        """Like `text`, but returns escaped HTML. Any `values` that are Markup are not escaped."""
         markup = Markup("{}").format(self.text(key)).format(**values)
         return Markup(elide_articles(markup, self.language))  # noqa: S704 - it is escaped already
 
     def count(self, key: str, n: int) -> str:
-        """ "1 day", "3 days": the translation of `key_one` or `key_many`."""
+        """A number with its noun, such as "3 days", from the translation `key_one` or `key_many`."""
         return self.text(f"{key}_{plural_form(n, self.language)}", n=n).replace(f"{n} ", f"{n}{_HARD_BLANK}")
 
     def day(self, value: date) -> str:
-        """ "1er décembre 2026", or "December 1, 2026" in the United States."""
+        """A full date, such as "1er décembre 2026", or "December 1, 2026" in the United States."""
         return self._day(value, "months")
 
     def short_day(self, value: date) -> str:
-        """ "28 nov. 2026"."""
+        """A date with an abbreviated month, such as "28 nov. 2026"."""
         return self._day(value, "months_short")
 
     def day_of_year(self, value: date, *, is_short: bool = False) -> str:
-        """ "1er décembre"."""
+        """A date without its year, such as "1er décembre"."""
         return (
             self._day(value, "months_short" if is_short else "months").rpartition(_HARD_BLANK)[0].rstrip(",")
         )
 
     def clock(self, time: str) -> str:
-        """The time of day "14:05" or "14:05:10" as it is, or "2:05 PM" in the United States."""
+        """Converts a time such as "14:05" to "2:05 PM" for US English. Other locales keep it unchanged."""
         if not self._is_american:
             return time
         hour = int(time[:2])
@@ -192,16 +194,16 @@ class Locale:
         return get_timezone_name(zone(zone_name), locale=self.language) if has_place else zone_name
 
     def weekday_and_day(self, value: date) -> str:
-        """ "lundi 30 novembre 2026"."""
+        """A full date with its weekday, such as "lundi 30 novembre 2026"."""
         weekday = self.translations["weekdays"][value.weekday()]
         return self.text("weekday_day", weekday=weekday, day=self.day(value))
 
     def month(self, value: date) -> str:
-        """ "novembre 2026"."""
+        """A month with its year, such as "novembre 2026"."""
         return f"{self.translations['months'][value.month - 1]}{_HARD_BLANK}{value.year}"
 
     def quarter(self, value: date) -> str:
-        """ "4e trimestre 2026"."""
+        """A quarter with its year, such as "4e trimestre 2026"."""
         return f"{self.translations['quarters'][(value.month - 1) // 3]}{_HARD_BLANK}{value.year}"
 
     def calendar_period(self, day: date, length: PeriodLength) -> str:
@@ -211,12 +213,12 @@ class Locale:
         return self.quarter(day) if length == "quarter" else self.month(day)
 
     def instant(self, ms: int, zone_name: str) -> str:
-        """An instant to the second: "28 nov. 2026, 14:05:10", or "28 nov. 2026, 14:05" at a full minute. Of
-        the hour that autumn has twice it says which."""
+        """A local date and time, such as "28 nov. 2026, 14:05:10". Zero seconds are left out. The UTC offset
+        is added in the hour that repeats when daylight saving time ends."""
         return _instant(self, ms // 1_000, zone_name, _vendor_country)
 
     def recent(self, ms: int, now: int, zone_name: str) -> str:
-        """An instant to the minute, as short as it can be understood at `now`: "14:05", "yesterday, 14:05",
+        """A time to the minute, in the shortest form that is clear at `now`: "14:05", "yesterday, 14:05" or
         "28 Nov 2026, 14:05"."""
         day, time, offset = _local_time(ms // 1_000, zone_name)
         distance = (day - local_date(now, zone_name)).days
@@ -240,24 +242,24 @@ class Locale:
         return nowrap(text)
 
     def number(self, value: Decimal | int) -> str:
-        """A number without zeros at its end: "1’000", "99,5"."""
+        """Formats a number without trailing zeros in its decimals, such as "1’000" or "99,5"."""
         whole, _, fraction = f"{Decimal(value):,f}".partition(".")
         decimals = fraction.rstrip("0")
         thousands = self.text("thousands" if self.is_swiss else "thousands_abroad")
         return whole.replace(",", thousands) + (decimals and self.text("decimal_mark") + decimals)
 
     def decimal(self, value: object) -> str:
-        """ "1’099.950", with all its digits. In Switzerland, money and percentages keep the point."""
+        """Formats a number with all its digits: "1’099.950". In Switzerland, it keeps the point."""
         text = str(value).replace(".", "." if self.is_swiss else self.text("decimal_mark"))
         return re.sub(r"^\d{4,}", lambda whole: self.number(int(whole[0])), text)
 
     def percent(self, value: str | None) -> str:
-        """ "99.950 %", with the digits that were given; a dash for None."""
+        """Formats a percentage with all its digits, such as "99.950 %". None gives a dash."""
         return "–" if value is None else nowrap(self.text("percent").format(self.decimal(value)))
 
     def money(self, amount: str, currency: str) -> str:
-        """ "CHF 1’234.50", "1.234,50 EUR" or "$1,234.50" for our APIs' "1234.50". Whole yen have no
-        decimals."""
+        """Formats an API amount such as "1234.50" as "CHF 1’234.50", "1.234,50 EUR" or "$1,234.50". Whole
+        amounts in yen have no decimals."""
         whole, _, hundredths = amount.removeprefix("-").partition(".")
         minus = "−" if amount.startswith("-") else ""
         cents = f".{hundredths or '00'}".removesuffix("" if has_minor_unit(currency) else ".00")
@@ -268,8 +270,8 @@ class Locale:
         return _HARD_BLANK.join(parts if self.is_swiss or self.language == "en" else parts[::-1])
 
     def duration(self, ms: int) -> str:
-        """A duration in its three greatest units, rounded down to the second, but at least "1 s"; a dash for
-        none."""
+        """Formats a duration in its three largest units, rounded down to the second but at least "1 s". A
+        zero or negative duration gives a dash."""
         if ms <= 0:
             return "–"
         days, rest = divmod(max(ms - ms % SECOND, SECOND), DAY)
@@ -279,7 +281,7 @@ class Locale:
         return nowrap(" ".join(filter(None, parts)))
 
     def rough_duration(self, ms: int) -> str:
-        """A duration for people who look in passing: "25 min", "1 h 10 min", "14 h", "3 days"."""
+        """An approximate duration, such as "25 min", "1 h 10 min", "14 h" or "3 days"."""
         if ms >= 2 * DAY:
             return self.count("days", ms // DAY)
         if ms >= DAY:
@@ -288,7 +290,7 @@ class Locale:
         return self.duration(max(ms - ms % step, MINUTE))
 
     def listing(self, parts: Sequence[str]) -> str:
-        """ "a, b and c"."""
+        """Joins the parts as in "a, b and c"."""
         if len(parts) < 2:
             return "".join(parts)
         return f"{', '.join(parts[:-1])} {self.text('listing_and')} {parts[-1]}"
@@ -303,7 +305,7 @@ class Locale:
 
 @lru_cache(maxsize=16_384)
 def _instant(locale: Locale, second: int, zone_name: str, _country: str) -> str:
-    """The vendor's country is part of the cache's key, because it can change while the process runs."""
+    """Caches `Locale.instant`. `_country` is in the cache key because it can change at run time."""
     day, time, offset = _local_time(second, zone_name)
     return nowrap(f"{locale.short_day(day)}, {locale.clock(time.removesuffix(':00'))}{offset}")
 
@@ -315,7 +317,7 @@ def format_offset(local: datetime) -> str:
 
 
 def _local_time(second: int, zone_name: str) -> tuple[date, str, str]:
-    """Local date and time, and the offset from UTC in the hour that autumn has twice."""
+    """The local date, the time, and a UTC offset label that is empty unless the hour repeats in autumn."""
     local = datetime.fromtimestamp(second, tz=UTC).astimezone(zone(zone_name))
     offset = ""
     if local.replace(fold=0).utcoffset() != local.replace(fold=1).utcoffset():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 
 def plural(number: int, one: str, many: str = "") -> str:
-    """The word that goes with `number`: `one`, or else `many`, which defaults to `one` with an "s"."""
+    """Returns `one` if `number` is 1, and otherwise `many`, which defaults to `one` plus "s"."""
     return one if number == 1 else many or f"{one}s"
 
 

@@ -17,14 +17,14 @@ _PATTERNS = {
 }
 _NUMBER_FIRST = ("US", "AU", "CA", "FR", "GB", "HK", "IE", "IN", "NZ", "PR", "ZA")
 _US_LETTER = ("BZ", "CA", "CL", "CO", "CR", "GT", "MX", "NI", "PA", "PH", "PR", "SV", "US", "VE")
-"""From `paperSize` in the supplemental data of Unicode's CLDR."""
+"""The countries that use US Letter paper, from `paperSize` in Unicode's CLDR."""
 _WINDOW_ON_THE_RIGHT = ("BE", "CH", "ES", "FR", "IT", "LI", "LU", "MC", "PT")
 
 
 def format_address(address: Mapping[str, str], *, as_first_issued: bool = False) -> list[str]:
-    """The lines above the country, such as "Austin, TX 78701". The state may be missing, or be typed into
-    the town. `as_first_issued` is for invoices up to version 3, which must print as they did: without a
-    state they have the Swiss order in every country."""
+    """The lines of an address, without the country, such as "Austin, TX 78701". The state may be missing, or
+    be part of the town. `as_first_issued` keeps invoices up to version 3 as they were printed: an address
+    without a state has the Swiss order in every country."""
     country, state = address["country"], address.get("state", "")
     if as_first_issued:
         country = country if state and country != "PR" else ""

@@ -1,5 +1,5 @@
-"""The formats in which other monitors call the receiver, in one table. `formats.toml` has the texts that
-staff paste into each monitor."""
+"""Parses the webhook calls that third-party monitors send to the receiver. `formats.toml` has the setup texts
+that staff paste into each monitor."""
 
 from __future__ import annotations
 
@@ -21,15 +21,17 @@ from shared.locations.monitors import MAX_ALERTS, Firing, Report, ReportedState
 
 _MAX_FIRING = 1_000
 _YEAR_2000 = 946_684_800_000
-"""An earlier time is a field that was never set, or a number that is no Unix time."""
+"""The earliest accepted time (ms). An earlier value is an unset field, or is not a Unix time."""
 _NAME = re.compile(r"[^\x00-\x1f\x7f-\x9f\u2028\u2029]{1,200}")
 
 
 class MonitorFormat(NamedTuple):
-    """How one kind of monitor calls. `product` is its name, as staff and customers read it. `setup` is what
-    staff paste into it, and `sign_of_life` what makes it call regularly; in both, `{address}` is the URL.
-    `repeats_every_minutes` is how often `setup` makes it repeat an outage; None if it does not.
-    `how_to_test` says how to fire an alert that tests a target without counting as its outage."""
+    """The webhook format and setup texts of one monitoring product, whose display name is `product`.
+
+    Staff paste `setup` into the monitor, and `sign_of_life` makes it send heartbeats. In both, `{address}` is
+    the URL. `repeats_every_minutes` is how often `setup` makes it repeat an ongoing outage, or None for
+    never. `how_to_test` says how to fire a test alert that does not count as an outage.
+    """
 
     product: str
     read: Callable[[Any], Iterable[Report]]
@@ -44,7 +46,7 @@ def _excerpt(value: object) -> str:
 
 
 def _read_time(value: str | float) -> int:
-    """The instant (ms) of a time in ISO 8601 with a zone, or in Unix seconds or milliseconds."""
+    """Parses an ISO 8601 time with a zone, or Unix seconds or milliseconds, into Unix milliseconds."""
     with suppress(ValueError, TypeError):  # a time without a zone cannot be subtracted from one with a zone
         if re.fullmatch(r"[0-9]{1,14}(\.[0-9]+)?", text := str(value)):
             ms = round(float(text) * (1 if float(text) >= _YEAR_2000 else SECOND))
@@ -60,7 +62,7 @@ def _read_time(value: str | float) -> int:
 
 
 def _with_start(report: Report, since: int | None) -> Iterator[Report]:
-    """The report, preceded by the start of the outage that it ends, whose own call may have been lost."""
+    """Yields the report. An "up" is preceded by a "down" at `since`, in case that earlier call was lost."""
     # Grafana 12 can overwrite the start with the end.
     if report.state == "up" and since is not None and since != report.at:
         if report.at is not None and report.at < since:
@@ -126,8 +128,8 @@ class _KumaCall(Struct):
 
 
 def _read_kuma_time(text: str) -> int:
-    """Uptime Kuma writes UTC without saying so. Its database may drop the milliseconds of `lastDownTime`, so
-    they are always dropped: one start must not look like two."""
+    """Parses Uptime Kuma's time, which is UTC without a zone. Milliseconds are always dropped, because its
+    database may drop them from `lastDownTime`, and one outage start must not look like two."""
     return _read_time(text.removesuffix("Z") + "Z") // SECOND * SECOND
 
 
@@ -205,7 +207,7 @@ _TELLING_FIELDS = {"alerts": "Alertmanager or Grafana", "heartbeat": "Uptime Kum
 
 
 def read_call(monitor: str, body: bytes) -> list[Report]:
-    """The reports in a call from a monitor of this format; none in a test or a sign of life. Raises
+    """Parses a webhook call in the format `monitor` into reports. A test call or a heartbeat has none. Raises
     InvalidRequest, which says what is wrong."""
     if (known := FORMATS.get(monitor)) is None:
         raise InvalidRequest(f"this receiver does not know the format {_excerpt(monitor)}; upgrade it")

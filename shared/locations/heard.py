@@ -1,4 +1,4 @@
-"""Keeps in memory what the receiver has heard from each location, as `probe.locations` has it."""
+"""An in-memory copy of the topic `probe.locations`: the calls and alerts received from each location."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ _RETRY_S = 2.0
 
 
 class HeardLocations:
-    """Each location's last call and each monitor's alerts, without those of an earlier location of the same
-    name. `is_read` says whether the topic has been read to its end, and `problem` why it cannot be read."""
+    """Each location's last call and each monitor's alerts, ignoring earlier locations that had the same name.
+    `is_read` says whether the topic has been read to its end, and `problem` why it cannot be read."""
 
     def __init__(self, kafka: KafkaSettings, client_id: str) -> None:
         self._kafka, self._client_id = kafka, client_id
@@ -43,7 +43,7 @@ class HeardLocations:
     def alerts(self, location: LocationConfigured) -> dict[str, MonitorReported]:
         """A monitor's alerts, by their ids."""
         known, added = self.known_alerts(location.location).items(), location.added_at
-        # The first condition only saves time: the receiver asks with every call.
+        # The first condition is only a shortcut: the receiver runs this for every call.
         return {id: one for id, one in known if one.changes[0].received_at >= added or _time_of(one) >= added}
 
     def known_alerts(self, name: str) -> Mapping[str, MonitorReported]:
@@ -51,8 +51,8 @@ class HeardLocations:
         return self._alerts.get(name, {})
 
     def apply(self, event: LocationEvent) -> None:
-        """Keeps an event, unless a later one is known: the receiver applies its own before it reads them. A
-        call that seems far later was heard before the clock was set back."""
+        """Stores an event unless a later one is known, as the receiver applies its own events before reading
+        them back. A stored call that is a minute or more ahead is replaced: the clock was set back."""
         if isinstance(event, LocationHeard):
             if not 0 < _time_of(self._calls.get(event.location, event)) - _time_of(event) < MINUTE:
                 self._calls[event.location] = event
@@ -65,7 +65,7 @@ class HeardLocations:
         self._alerts.get(location, {}).pop(alert, None)
 
     async def run(self) -> None:
-        """Follows the topic until it is cancelled. While Kafka is away, everything stays as it is."""
+        """Follows the topic until the task is cancelled. The data is kept while Kafka is unreachable."""
         await self._reconnector.run(self._follow)
 
     async def _follow(self) -> None:

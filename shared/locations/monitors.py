@@ -1,5 +1,5 @@
-"""The rules for what another monitor reports: which state holds, which target it is about, how the monitor
-votes, and which of its reports came too late for a vote. Times are in ms."""
+"""The rules for a third-party monitor's reports: which state is current, which target a report is about, how
+the monitor votes, and which reports came too late for a vote. Times are in ms."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ from garant.events import (
 from garant.time import HOUR, MINUTE, SECOND, Instant
 
 MONITOR_CHECK = "monitor"
-"""The only check of a target that has none of Garant's own. No agent runs it."""
+"""The placeholder check of a target that only third-party monitors watch. No agent runs it."""
 REPORTED_BY = "reported by "
-"""The error of a monitor's vote for down begins with this, and ends with the monitor's product name."""
+"""The prefix of the error text in a monitor's "down" vote. The monitor's product name follows."""
 NEVER_CALLED, NO_SIGN_OF_LIFE = "monitor: has not called yet", "monitor: no sign of life"
 NO_OUTAGE_REPORTED, REPEATS_STOPPED = "monitor: reports no outage", "monitor: stopped repeating its outage"
-"""The errors of a monitor's unknown votes."""
+"""The error texts that explain why a monitor votes "unknown"."""
 LATE_MS = MINUTE
-"""A report that arrives this long after its change is worth a correction."""
+"""The delay after which a report counts as late, so that a correction of the history is suggested."""
 _REPEATED_WITHIN_MS = 10 * MINUTE
 _MISSED_REPEATS = 3
 MAX_ALERTS = 5_000
@@ -41,9 +41,9 @@ ReportedState = Literal["up", "down"]
 
 
 class Report(NamedTuple):
-    """One change in a monitor's call. `at` is None where the call has no time. `alert` tells apart several
-    alerts about one name. A reminder repeats a state instead of announcing a change. An "up" without a time
-    may say in `since` when the outage began that it ends."""
+    """One state change in a monitor's call. `at` is None if the call has no time. `alert` distinguishes
+    alerts with the same `name`. A reminder repeats a state instead of announcing a change. For an "up"
+    without a time, `since` may give the start of the outage that it ends."""
 
     name: str
     state: ReportedState
@@ -54,19 +54,20 @@ class Report(NamedTuple):
 
     @property
     def alert_id(self) -> str:
-        """The `alert` of its `MonitorReported`."""
+        """A hash of `name` and `alert`, which becomes the `alert` id of the `MonitorReported` event."""
         return sha256(f"{self.name}\n{self.alert}".encode()).hexdigest()[:24]
 
 
 class Firing(Report):
-    """A "down" which also says that the outage still lasts at the time of the call."""
+    """A "down" report that also confirms that the outage is still going on at the time of the call."""
 
 
 def add_report(
     before: MonitorReported | None, location: LocationConfigured, report: Report, now: int
 ) -> MonitorReported:
-    """The alert after a report that arrived `now`; `before` itself if there is nothing to remember. Changes
-    are ordered by their own time, so an older one overrides a newer one only if an alert fires again."""
+    """Applies a report that arrived `now` to the alert `before`, which is returned if nothing changes.
+    Changes are ordered by their own time: an older one overrides a newer one only if the alert fires
+    again."""
     known, at, since = before.changes if before else (), report.at, None
     if before is not None:
         last, is_open = known[-1], is_down(before, location)
@@ -94,14 +95,14 @@ def _is_known(alert: MonitorReported, location: LocationConfigured, report: Repo
         return True
     if any(one.at == report.since and one.received_at < now for one in known[:-1]):
         return True  # it ends an outage that a later change has already ended
-    # Once staff have cleared an outage, any other word that it lasts is news.
+    # Once staff have cleared an outage, even a reminder of it counts as a new change.
     is_cleared = known[-1].state == "down" and not is_down(alert, location)
     return not is_cleared and _is_reminder(known, report, now)
 
 
 def _is_reminder(changes: tuple[ReportedChange, ...], report: Report, now: int) -> bool:
-    """Whether a report only restates the state before it. Monitors remind only of outages, so a second "up"
-    without a time is news if it comes much later: the "down" between the two was lost."""
+    """Whether a report only repeats the previous state. Monitors repeat only outages, so a second "up"
+    without a time counts as a change if it comes much later: the "down" between the two was lost."""
     earlier = [one for one in changes if report.at is None or one.at <= report.at]
     if not earlier or earlier[-1].state != report.state:
         return False
@@ -110,28 +111,28 @@ def _is_reminder(changes: tuple[ReportedChange, ...], report: Report, now: int) 
 
 
 def is_down(alert: MonitorReported, location: LocationConfigured) -> bool:
-    """Whether the alert's last change is an outage that staff have not declared to be over since."""
+    """Whether the alert's last change is "down", and staff have not cleared that outage since."""
     last = alert.changes[-1]
     return last.state == "down" and last.received_at > location.cleared.get(alert.name, 0)
 
 
 def has_expired(alert: MonitorReported, location: LocationConfigured, now: int) -> bool:
-    """Whether the monitor has stopped repeating an outage that `is_down`, so that its state is unknown."""
+    """Whether the monitor has missed three repeats of an ongoing outage, which makes its state unknown."""
     heard_at = alert.repeated_at or alert.changes[-1].received_at
     return 0 < _MISSED_REPEATS * _repeats_every_ms(alert, location) < now - heard_at
 
 
 def _repeats_every_ms(alert: MonitorReported, location: LocationConfigured) -> int:
-    """How often an outage must be repeated; 0 for never. An alert that fired again may be a stray copy, so
-    it needs an hourly repeat even if the location names no interval. The setup texts of 0.4.0 send one."""
+    """How often the monitor must repeat an outage, or 0 for never. An alert that fired again may be a stray
+    copy, so it must repeat hourly even if the location has no interval. Monitors set up with 0.4.0 do so."""
     return (location.repeats_every_s or 0) * SECOND or (HOUR if alert.changes[-1].since else 0)
 
 
 def match_names(
     names: Iterable[str], location: LocationConfigured, targets: Mapping[str, TargetConfigured]
 ) -> dict[str, str]:
-    """The target of each name that has one: the one that staff chose, or else the one with that id or name,
-    whatever the case. `targets` are those that are assigned to the location, by id."""
+    """Maps a monitor's alert names to target ids: by staff's choice, or else by a target's id or name in any
+    case. Unmatched names are left out. `targets` are the location's assigned targets, by id."""
     known = {one.name.casefold(): target for target, one in targets.items()}
     known |= {target.casefold(): target for target in targets}
     chosen = {name: target for name, target in location.names.items() if target in targets}
@@ -161,7 +162,7 @@ def find_latest_alerts(
 def choose_alerts_to_forget(
     alerts: Collection[MonitorReported], location: LocationConfigured, targets: Mapping[str, TargetConfigured]
 ) -> list[MonitorReported]:
-    """The oldest ended alerts beyond MAX_ALERTS. Each target keeps one, or it would look untested again."""
+    """The oldest ended alerts beyond MAX_ALERTS. Each target keeps its latest, or it would look untested."""
     if len(alerts) <= MAX_ALERTS:
         return []
     kept = {one.alert for one in find_latest_alerts(alerts, location, targets).values()}
@@ -170,15 +171,15 @@ def choose_alerts_to_forget(
 
 
 def without_monitors(added: Mapping[str, LocationConfigured], locations: Iterable[str]) -> tuple[str, ...]:
-    """Those of `locations` that run Garant's checks. `added` has the locations that staff have added."""
+    """The `locations` that are not third-party monitors. `added` has the locations that staff have added."""
     return tuple(one for one in locations if not (one in added and added[one].monitor))
 
 
 def explain_silence(location: LocationConfigured, heard: LocationHeard | None, now: int) -> str | None:
-    """Why a monitor's votes are unknown; None while it counts as alive."""
+    """The reason why a silent monitor votes "unknown", or None if the monitor counts as alive."""
     if heard is None or heard.at is None:
         return NEVER_CALLED
-    # A call from far in the future was heard before the clock was set back.
+    # A call time far in the future means that the clock was set back since.
     limit_s, age = location.silent_after_s, now - heard.at
     return None if limit_s is None or -10 * MINUTE < age <= limit_s * SECOND else NO_SIGN_OF_LIFE
 
@@ -186,8 +187,8 @@ def explain_silence(location: LocationConfigured, heard: LocationHeard | None, n
 def vote(
     location: LocationConfigured, product: str, silence: str | None, *, has_outage: bool, has_agents: bool
 ) -> tuple[ProbeOutcome, str | None]:
-    """A monitor's vote on a target, and its error. Without a sign of life nobody can tell a quiet monitor
-    from a dead one, so its "up" must not outvote agents."""
+    """A monitor's vote on a target, as (outcome, error text). A monitor without heartbeats could be dead
+    rather than quiet, so it votes "unknown" instead of "up" if agents also probe the target."""
     if silence is not None:
         return "unknown", silence
     if has_outage:
@@ -196,14 +197,14 @@ def vote(
 
 
 def find_lone_monitors(because: Sequence[Evidence]) -> tuple[str, ...]:
-    """The locations of the votes behind a change to down, if all of them are monitors; else nothing."""
+    """The locations whose votes confirmed an outage, or () unless all are third-party monitors."""
     is_reported = all((one.error or "").startswith(REPORTED_BY) for one in because)
     return tuple(sorted({one.location for one in because})) if is_reported else ()
 
 
 class MissedSpan(NamedTuple):
-    """A time in which a monitor saw `state`, but did not vote so. `starts_at` is None where the call about
-    its beginning was lost. `id` stays the same while later reports shorten the span."""
+    """An interval in which a monitor saw `state` but did not vote for it. `starts_at` is None if the call
+    about its start was lost. `id` stays the same when later reports shorten the interval."""
 
     id: str
     state: ReportedState
@@ -212,8 +213,8 @@ class MissedSpan(NamedTuple):
 
 
 def find_missed_spans(alert: MonitorReported, added_at: int, interval_ms: int) -> Iterator[MissedSpan]:
-    """The spans that calls came too late for, and those that lost calls were about. `added_at` is when the
-    location was added, and `interval_ms` the target's interval."""
+    """Yields the intervals that the monitor's votes missed because its calls were late or lost. `added_at` is
+    when the location was added, and `interval_ms` is the target's probe interval."""
     for number, change in enumerate(alert.changes):
         before, after = alert.changes[:number][-1:], alert.changes[number + 1 : number + 2]
         if before and after and after[0].at == change.at:

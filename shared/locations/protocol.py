@@ -1,4 +1,4 @@
-"""The receiver's addresses and tokens, and what agents exchange with it."""
+"""The receiver's URL paths and tokens, and the messages that agents exchange with the receiver."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from garant.events import AgentCondition, CheckOutcome, TargetConfigured
 from garant.time import Instant
 
 PATH_PREFIX = "/receiver"
-"""Every public route of the receiver begins with it, so the receiver can share the status page's host name.
-The receiver's URL ends with it, and the paths below follow that URL."""
+"""The prefix of all public routes of the receiver, which lets it share the status page's host name. The
+receiver's URL ends with this prefix, and the paths below are appended to that URL."""
 CHECK_IN_PATH, RESULTS_PATH, MONITOR_PATH = "/agent/check-in", "/agent/results", "/monitor"
 INSTALL_PATH = "/agent/install"
 MAX_RESULTS_AT_ONCE = 1_000
@@ -26,7 +26,7 @@ def new_token(location: str) -> str:
 
 
 def location_of_token(token: str) -> str:
-    """The name in a token, whether the token is valid or not; empty if it has none."""
+    """The location name in a token, valid or not. It is empty if the token contains no name."""
     return token.rpartition("_")[0]
 
 
@@ -36,8 +36,8 @@ def digest_token(token: str) -> str:
 
 
 class CheckIn(Struct, frozen=True):
-    """An agent asks for its targets. `version` is that of the last answer that it got since it started, and
-    `clock` its own time. Once a minute it sends its `conditions`."""
+    """An agent's request for its targets. `version` comes from the last answer since the agent started, and
+    `clock` is the agent's own time. `conditions` are sent once a minute."""
 
     clock: Instant
     version: int | None = None
@@ -45,8 +45,8 @@ class CheckIn(Struct, frozen=True):
 
 
 class Assignment(Struct, frozen=True):
-    """The answer to a check-in. `targets` is None while the agent has the present `version`. `trials` are to
-    be probed once, now, and reported under the id that they have here."""
+    """The answer to an agent's check-in. `targets` is None if the agent already has the current `version`.
+    The agent probes each of the `trials` once, immediately, and reports it under the id given here."""
 
     version: int
     targets: tuple[TargetConfigured, ...] | None = None

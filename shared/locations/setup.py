@@ -1,4 +1,4 @@
-"""What connects a location: the command that installs an agent, or what to paste into a monitor."""
+"""The setup instructions for a location: an agent's install command, or the text to paste into a monitor."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from shared.locations.protocol import INSTALL_PATH, MONITOR_PATH
 
 
 def install_command(receiver_url: str, token: str) -> str:
-    """The one line that staff paste into a shell on the agent's machine.
+    """The command that staff paste into a shell on the agent's machine.
 
-    The script asks `sudo` for root itself, so the token is in no program's arguments, where every user of the
-    machine could read it, and not in the log of `sudo`.
+    The script calls `sudo` itself. This keeps the token out of the log of `sudo`, and out of program
+    arguments, which every user of the machine can read.
     """
     url = receiver_url.rstrip("/")
     settings = f"GARANT_AGENT_URL={quote(url)} GARANT_AGENT_TOKEN={quote(token)}"
@@ -23,7 +23,7 @@ def install_command(receiver_url: str, token: str) -> str:
 def describe_setup(
     monitor: str | None, receiver_url: str, token: str, repeats_every_minutes: int | None = None
 ) -> tuple[str, str | None]:
-    """What staff paste to connect a location, and what makes a monitor send its sign of life."""
+    """Returns a monitor's setup text and heartbeat setup text, or an agent's install command and None."""
     if monitor is None:
         return install_command(receiver_url, token), None
     texts, address = FORMATS[monitor], f"{receiver_url.rstrip('/')}{MONITOR_PATH}/{token}"

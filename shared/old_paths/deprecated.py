@@ -23,15 +23,15 @@ SEVERITY_SYNONYMS = dict.fromkeys(field_at("support.always_open").choices, ())
 
 
 class YamlMapping(Struct, frozen=True):
-    """The mapping in a file: its values, and YAML's own nodes, which know their lines."""
+    """A parsed YAML mapping: its values, and the YAML nodes, which have the line numbers."""
 
     data: dict[str, Any]
     root: yaml.Node
 
 
 def parse_mapping(text: str, name: str, expected: str) -> YamlMapping:
-    """Parses `text`, the content of the file `name`, which must be a mapping with `expected` ("targets and
-    locations"). Its values have the types that YAML guesses. Raises ConfigurationInvalid."""
+    """Parses `text`, the content of the file `name`, as a YAML mapping. `expected` describes its content
+    ("targets and locations"). Values have the types that YAML guesses. Raises ConfigurationInvalid."""
     document = parse_document(text, name, expected)
     document.check()
     return YamlMapping(read_untyped(document), document.root)
@@ -42,11 +42,11 @@ def is_quarter(period: str) -> bool:
 
 
 def terms_of_quarter(terms_on: TermsOn, month: date, starts_on: date) -> TermsVersion | None:
-    """The terms of the month's quarter if that is judged as a whole; else None."""
+    """The terms of the quarter that contains `month`, or None if uptime is not judged by quarter."""
     period = judged_period(terms_on, month, starts_on)
     return terms_on(max(period.first, starts_on)) if period.length == "quarter" else None
 
 
 def quarter_name(month: date) -> str:
-    """How the quarter that contains `month` is written: "2026-Q4"."""
+    """The name of the quarter that contains `month`, such as "2026-Q4"."""
     return period_containing(month, "quarter").name

@@ -16,7 +16,8 @@ _IN_MOVED_PACKAGES = {
     for package, _, name in (old.rpartition(".") for old in (*MODULES, *NAMES))
     if package in MODULES and MODULES.get(f"{package}.{name}") != f"{MODULES[package]}.{name}"
 }
-"""Python looks for `from old_package import module` under the package's new name."""
+"""Maps "new_package.old_module" to its old path: Python resolves `from old_package import module` under the
+package's new name."""
 
 
 def install() -> None:
@@ -45,7 +46,7 @@ class _Alias(SourceFileLoader):
 
 
 class _WithOldNames(SourceFileLoader):
-    """Loads a module that names or methods have left. Without a path, nothing else is left of it."""
+    """Loads a module and re-adds the names and methods that have moved out. Its file may no longer exist."""
 
     def exec_module(self, module: ModuleType) -> None:
         if self.path:
@@ -76,7 +77,7 @@ def _was_model(module: ModuleType, value: object) -> bool:
 
 
 def _as_released(module: ModuleType, value: Any) -> Any:
-    """An `Answer` was a `BaseModel` at its old path, and FastAPI takes only those as bodies."""
+    """Turns an `Answer` class at its old path into the `BaseModel` it was, which FastAPI needs for bodies."""
     return _load("garant.client.answer:pydantic_model")(value) if _was_model(module, value) else value
 
 
@@ -89,7 +90,7 @@ class _OldMethod:
 
 
 def _old_names(module: str) -> dict[str, str]:
-    """Each name that has left `module`, with today's "module:name"."""
+    """Maps each name that has moved out of `module` to its current location, as "module:name"."""
     return {
         name.partition("=")[0]: f"{home}:{name.rpartition('=')[2]}"
         for home, names in NAMES.get(module, {}).items()

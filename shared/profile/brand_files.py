@@ -12,11 +12,11 @@ from garant.client.support.profile import Brand
 from shared.profile.colours import readable_shade
 
 _LIGHT, _DARK = "#eceff3", "#222b37"
-"""Of the backgrounds of links in each scheme, these give the least contrast."""
+"""The link backgrounds with the least contrast, in the light and the dark colour scheme."""
 
 
 class BrandFile(NamedTuple):
-    """Its name changes with its content, so browsers may keep it for ever."""
+    """A stylesheet or logo file. Its name changes with its content, so browsers may cache it for ever."""
 
     name: str
     media_type: str

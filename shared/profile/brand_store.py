@@ -1,5 +1,5 @@
-"""A service's own copy of the vendor's brand, so that even a new pod has it while support is away. Every
-version is kept, because an invoice keeps the look that it was issued with."""
+"""A service's own copy of the vendor's brand, so that even a new pod has it while support is unreachable.
+Every version is kept, because an invoice keeps the look that it was issued with."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class BrandStore:
         return connection.scalar(select(func.max(self._version))) or 0
 
     def read(self, connection: Connection, version: int | None = None) -> Brand:
-        """A version of the brand, by default the current one, whose country sets the format of numbers."""
+        """Reads a brand version, by default the current one, which also sets this process's number format."""
         query = self._newest if version is None else self._newest.where(self._version == version)
         brand = json.decode(connection.scalar(query) or "{}", type=Brand)
         if version is None:
@@ -52,7 +52,7 @@ class BrandStore:
             self.save(engine, support.get(GET_BRAND, 3.0).plain())
 
     async def follow(self, engine: Engine, support: SupportClient, beat: Callable[[], None]) -> None:
-        """Copies the brand from support until it is cancelled."""
+        """Periodically copies the brand from the support service, until the task is cancelled."""
         while True:
             await asyncio.to_thread(self.copy, engine, support)
             beat()

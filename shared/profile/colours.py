@@ -7,7 +7,7 @@ import re
 from shared.user_input.errors import UnreadableValue
 
 MIN_CONTRAST = 4.5
-"""What WCAG 2 level AA asks of text."""
+"""The minimum contrast ratio for text under WCAG 2 level AA."""
 
 
 def read_colour(text: str) -> str:

@@ -1,5 +1,5 @@
-"""The rule for what screens show: a feature is in use if the terms or the setup call for it, or if it has
-data. A feature that is not in use is only left out of sight, and works all the same."""
+"""Decides which features the screens show. A feature is in use if the terms or the setup need it, or if it
+has data. An unused feature is only hidden, and still works."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ Feature = Literal[
     "connector",
     "batches",
 ]
-"""`invoicing` means that Garant issues the invoices now, and `invoices` that there are or will be any.
-With a `connector`, another billing system reports its deductions itself."""
+"""A feature that screens can hide. `invoicing` means that Garant currently issues the invoices, `invoices`
+that any exist or will exist, and `connector` that another billing system reports its deductions itself."""
 
 
 def list_features(terms: Iterable[Terms], **reasons: object) -> list[str]:

@@ -18,20 +18,21 @@ _TIMEOUT_S = 3.0
 
 
 class KnownProfile:
-    """Keeps support's last answer, also while support is away. `ask` is `SUPPORT.call` in the console and in
-    commands, and `SupportClient.get` in a service. `last` is None until support has answered."""
+    """Caches the vendor's profile, even while the support service is unreachable. `ask` is `SUPPORT.call` in
+    the console and commands, and `SupportClient.get` in a service. `last` is None until support has
+    answered."""
 
     def __init__(self, ask: Callable[..., Any], clock: Clock = wall_clock) -> None:
         self._ask, self._clock, self._ask_at = ask, clock, 0
         self.last: Profile | None = None
 
     def keep(self, profile: Profile) -> None:
-        """Notes an answer of support, and writes numbers for its country from now on."""
+        """Caches the profile, and makes this process format numbers and dates for its country."""
         self.last = profile
         format_for_country(profile.country)
 
     def read(self) -> Profile:
-        """The profile, which is empty until support has answered. Now and then it waits for support."""
+        """The profile, empty until support has answered. Blocks to refresh it at most every `ASK_EVERY_S`."""
         if self._clock() >= self._ask_at:
             self._ask_at = self._clock() + ASK_EVERY_S * 1_000
             with suppress(RequestRefused, SupportAway, TokenMissing):

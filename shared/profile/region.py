@@ -1,4 +1,4 @@
-"""What follows from the vendor's country."""
+"""Suggests settings, such as currency and time zone, from the vendor's country."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def list_country_zones(country: str) -> list[str]:
 
 
 def suggest_settings(country: str) -> dict[str, str]:
-    """A country's usual currency, zone and language. No zone is suggested where its clocks differ."""
+    """A country's usual currency, time zone and language. The zone is "" if it has several UTC offsets."""
     from babel.languages import get_official_languages
     from babel.numbers import get_territory_currencies
 

@@ -10,7 +10,7 @@ from shared.requests.request_body import RequestBody
 
 
 class PersonQuery(RequestBody):
-    """Give one of the two."""
+    """Identifies a person by either a `contact` id or an email `address`. Give exactly one."""
 
     contact: Id | None = None
     address: EmailAddress | None = None

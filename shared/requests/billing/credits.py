@@ -22,7 +22,7 @@ NewConditions = tuple[SignedMoney, bool, date | None, bool]
 
 
 class CreditQuery(PageByNumber):
-    """The credits to list: those that meet all conditions."""
+    """Filters for the list of credits. A credit must match all of them."""
 
     after: int = Field(default=0, ge=0, lt=2**63, description="Only credits with lower numbers than this")
     status: CreditStatus | None = None
@@ -33,8 +33,8 @@ class CreditQuery(PageByNumber):
 
 
 class SettleCredit(RequestBody):
-    """`amount` was paid out (above zero) or is waived (below). `settlement` is an id that the caller chooses,
-    so that a repeated request settles nothing twice. Either a `reason` or a `document` is needed."""
+    """Settles a credit: a positive `amount` was paid out, and a negative one is waived. Either a `reason` or
+    a `document` is needed. `settlement` is an idempotency key that the caller chooses."""
 
     settlement: Annotated[Text, StringConstraints(min_length=1, max_length=600)]
     credit: AnyId
@@ -61,7 +61,7 @@ class SettleCredit(RequestBody):
 
 
 class MarkAsPaid(RequestBody):
-    """`settlement` is an id that the caller chooses, so that a repeated request settles nothing twice."""
+    """Marks credits as paid before Garant was used. `settlement` is the caller's idempotency key."""
 
     settlement: Line
     credits: dict[AnyId, Money] = Field(max_length=MAX_CREDITS_AT_ONCE, description="What is unpaid, by id")
@@ -75,10 +75,10 @@ class UndoSettlement(RequestBody):
 
 
 class ReleaseCredit(RequestBody):
-    """Releases a held credit: who decided that (`author`), and why.
+    """Releases a held credit, recording who decided that (`author`) and why.
 
-    `release` is an id that the caller chooses, so that a repeated request releases nothing twice. If another
-    `amount` than the one given is held by now, nothing is released.
+    `release` is an idempotency key that the caller chooses. If `amount` is given and differs from the amount
+    that is currently held, nothing is released.
     """
 
     release: Id
@@ -89,9 +89,9 @@ class ReleaseCredit(RequestBody):
 
 
 class ReleaseCredits(RequestBody):
-    """Releases several held credits: who decided that (`author`), and why.
+    """Releases several held credits, recording who decided that (`author`) and why.
 
-    `release` is an id that the caller chooses; the same id releases a credit once.
+    `release` is an idempotency key that the caller chooses.
     """
 
     release: Id
@@ -104,7 +104,7 @@ class ReleaseCredits(RequestBody):
 
 
 class ResolveQuarantined(RequestBody):
-    """What was decided on a credit in quarantine."""
+    """Records the decision on a quarantined credit."""
 
     resolution: Reason
     book: bool = Field(default=False, description="Book the total of a credit that was restated")
@@ -127,8 +127,8 @@ class _GoodwillDecision(RequestBody):
 
 
 class GiveGoodwill(_GoodwillDecision):
-    """Gives an `amount`, or a `percent` of the monthly fee, to each of the `subscriptions` or to all that
-    used `target`. `goodwill` is a key that the caller chooses, so that a repeated request gives once."""
+    """Gives a goodwill credit of an `amount`, or of a `percent` of the monthly fee, to each of the
+    `subscriptions` or to all that used `target`. `goodwill` is an idempotency key that the caller chooses."""
 
     goodwill: Line
     subscriptions: list[AnyId] = Field(default=[], max_length=MAX_CREDITS_AT_ONCE)
@@ -150,9 +150,9 @@ class WithdrawGoodwill(_GoodwillDecision):
 
 
 class ClaimCredit(RequestBody):
-    """The customer has asked for a credit; `author` is who records that.
+    """Records that the customer has asked for a credit. `author` is the person who records the claim.
 
-    `claim` is an id that the caller chooses, so that a repeated request records nothing twice.
+    `claim` is an idempotency key that the caller chooses.
     """
 
     claim: Id
@@ -191,6 +191,6 @@ class TransferQuery(PageByNumber):
 
 
 class RetryTransfers(RequestBody):
-    """Without a `credit`, all that have a problem."""
+    """Retries the transfer of one `credit`, or by default all transfers that have a problem."""
 
     credit: AnyId | None = None

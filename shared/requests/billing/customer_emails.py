@@ -10,7 +10,7 @@ from shared.web.api import AnyId
 
 
 class SwitchCustomerEmails(RequestBody):
-    """What is left out stays as it is."""
+    """Turns emails to customers about statements and credits on or off. Omitted fields are unchanged."""
 
     statements: bool | None = None
     credits: bool | None = None

@@ -35,7 +35,7 @@ class CustomerSearch(RequestBody):
 
 
 class PutCustomer(Customer):
-    """Billing details to store. Those that were stored earlier may have any two letters as their country."""
+    """Billing details to store. The country must exist, although older details may have any two letters."""
 
     @field_validator("country")
     @classmethod

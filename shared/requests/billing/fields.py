@@ -1,4 +1,4 @@
-"""The kinds of fields that several requests to billing have."""
+"""Field types that several requests to billing share."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ Targets = Annotated[list[Id], Field(max_length=MAX_TARGETS), AfterValidator(_che
 Money = Annotated[str, StringConstraints(pattern=r"^[0-9]{1,12}(\.[0-9]{1,2})?$")]
 SignedMoney = Annotated[str, StringConstraints(pattern=r"^-?[0-9]{1,12}(\.[0-9]{1,2})?$")]
 PlanName = Annotated[Text, StringConstraints(max_length=MAX_PLAN)]
-"""The name of a plan in the terms; empty for their base."""
+"""The name of a plan in the terms, or "" for the base terms."""
 Reason = Annotated[Text, StringConstraints(strip_whitespace=True, min_length=3)]
 Line = Annotated[Text, StringConstraints(strip_whitespace=True, min_length=1, max_length=200)]
 ProductName = Annotated[

@@ -24,7 +24,7 @@ class ImportedContact(RequestBody):
 
 
 class ImportRow(RequestBody):
-    """A subscription as it should be. What is left out stays as it is, or gets its default."""
+    """The desired state of one subscription. An omitted field keeps its value, or gets its default."""
 
     subscription: Id
     account: Id | None = None
@@ -65,7 +65,7 @@ class ImportRow(RequestBody):
 
 
 class ImportRows(RequestBody):
-    """Rows of an import, each for another subscription. Those of one account belong in one request."""
+    """Rows of an import, one per subscription. Send all rows of an account in the same request."""
 
     rows: list[ImportRow] = Field(max_length=_MAX_ROWS)
 
@@ -77,7 +77,8 @@ class ImportRows(RequestBody):
 
 
 class PutColumnMapping(RequestBody):
-    """The field of some of a sheet's `headers`, or "" to ignore one. The others are guessed."""
+    """Saves how to read sheets with these `headers`. `columns` maps a header to a field, or to "" to ignore
+    it. The other headers are guessed."""
 
     headers: list[str] = Field(min_length=1, max_length=256)
     columns: dict[str, str]
@@ -100,7 +101,7 @@ class WaitingQuery(PageById):
 
 
 class DecideWaiting(RequestBody):
-    """The waiting terms of one `subscription`, or `all` of them."""
+    """Selects the billing periods that await a decision: those of one `subscription`, or `all` of them."""
 
     subscription: Id | None = None
     all: bool = False

@@ -16,7 +16,7 @@ Number = Annotated[str, StringConstraints(pattern=r"^[A-Z0-9-]{0,8}[0-9]{4}-[0-9
 
 
 class InvoiceQuery(PageById):
-    """The invoices to list: those that meet all conditions. Both dates are included."""
+    """Filters for the list of invoices. An invoice must match all of them. Both dates are inclusive."""
 
     account: AnyId | None = None
     subscription: AnyId | None = None
@@ -39,7 +39,7 @@ class ExportQuery(RequestBody):
 
 
 class DraftQuery(PageById):
-    """The drafts to list: of all terms that begin by the local date `through`, by default today."""
+    """Lists draft invoices for billing periods that begin by the local date `through`, by default today."""
 
     through: Day | None = None
     account: AnyId | None = None
@@ -54,24 +54,24 @@ class CreditNoteQuery(PageById):
 
 
 class IssueInvoices(RequestBody):
-    """Issues the invoices of all terms that begin by the local date `through`, which may be two years ahead.
-    With a `subscription`, issues only that subscription's invoices, even if more than two terms are due.
-    Final invoices are issued if the time to waive them is over by that date."""
+    """Issues the invoices of all billing periods that begin by the local date `through`, up to two years
+    ahead. With a `subscription`, issues only that subscription's invoices, even if more than two periods are
+    due. Final invoices are issued if the time to waive them is over by that date."""
 
     through: Day
     subscription: Id | None = None
 
 
 class VoidInvoice(RequestBody):
-    """Why the invoice is voided. With `replace` its term is invoiced again at once."""
+    """Voids an invoice for a `reason`. With `replace`, its billing period is invoiced again at once."""
 
     reason: Reason
     replace: bool = False
 
 
 class WaiveRise(RequestBody):
-    """Who decided (`author`) that no final invoice is issued, and why. If the price rises come to another
-    `amount` by now (without VAT, before credits), nothing is waived."""
+    """Waives a final invoice for price rises, recording who decided that (`author`) and why. If `amount` is
+    given and differs from the rises' current total (without VAT, before credits), nothing is waived."""
 
     author: Line
     reason: Reason
@@ -79,7 +79,7 @@ class WaiveRise(RequestBody):
 
 
 class EnterLostInvoice(RequestBody):
-    """An invoice as the customer has it. What it deducted of credits is left out: billing works that out."""
+    """Re-enters an invoice that a restore lost, from the customer's copy. Billing works out its credits."""
 
     number: Number
     subscription: AnyId
@@ -96,7 +96,7 @@ class EnterLostInvoice(RequestBody):
 
 
 class EnterLostVoid(RequestBody):
-    """An invoice that was voided after the dump."""
+    """Re-enters the voiding of an invoice that happened after the restored database dump was made."""
 
     number: Number
     voided_at: AwareDatetime

@@ -11,7 +11,7 @@ from shared.requests.request_body import RequestBody
 
 
 class SetProductSla(RequestBody):
-    """What the product's subscribers get. A subscription's metadata overrides it."""
+    """The SLA for subscribers of a Stripe product. A subscription's metadata overrides it."""
 
     has_sla: bool
     plan: PlanName = ""

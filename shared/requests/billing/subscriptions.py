@@ -28,7 +28,7 @@ LastEvent = Annotated[
 
 
 class StartSubscription(RequestBody):
-    """A subscription as it was sold. `price` is that of a term, for example "1200.00"."""
+    """Starts a subscription. `price` is the price of one billing period, for example "1200.00"."""
 
     account: Id
     subscription: Id
@@ -54,7 +54,7 @@ class StartSubscription(RequestBody):
 
 
 class ChangeSubscription(RequestBody):
-    """What changes on the local date `effective_on`."""
+    """Changes a subscription from the local date `effective_on`. Omitted fields are unchanged."""
 
     effective_on: Day
     price: Money | None = None
@@ -89,7 +89,7 @@ class CancelSubscription(RequestBody):
 
 
 class SetInvoiceFrom(RequestBody):
-    """Terms that start on or after the local date `invoice_from` are invoiced here."""
+    """Makes Garant invoice the billing periods that start on or after the local date `invoice_from`."""
 
     invoice_from: Day
 
@@ -126,14 +126,14 @@ class SubscriptionQuery(PageById):
 
 
 class SubscriptionEventQuery(PageByNumber):
-    """The events to list: of all subscriptions of an account, or of one."""
+    """Lists the events of all subscriptions of an `account`, or of one `subscription`."""
 
     account: AnyId
     subscription: AnyId | None = None
 
 
 class PricedSubscription(BaseModel):
-    """What decides a subscription's support hours."""
+    """The details of a subscription that determine its included support hours."""
 
     price: Money
     currency: str = Field(pattern=r"^[A-Z]{3}$")

@@ -1,6 +1,7 @@
-"""The checks of a target and their options, as requests give them.
+"""A target's checks and their options, as they appear in requests.
 
-What agents would refuse is refused here, where somebody sees it. No message shows a header's value.
+Anything that agents would refuse is refused here, where the user sees the error. No error message shows a
+header's value.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ class ProbeHeader(Answer):
 
 
 class ProbeOptions(Answer):
-    """As in the agents' file. A ping and a port have only `timeout_s` and `query`."""
+    """A check's options, as in the agents' file. Ping and port checks take only `timeout_s` and `query`."""
 
     model_config = ConfigDict(extra="forbid")
     host: HostText | None = Field(None, exclude_if=is_unset, description="In place of the target's")
@@ -78,7 +79,7 @@ class ProbeOptions(Answer):
 
 
 class ProbeCheck(Answer):
-    """One probe of a target. Checks that are not required only inform."""
+    """One probe of a target. A check that is not `required` is informational only."""
 
     model_config = ConfigDict(extra="forbid")
     check: Annotated[str, AfterValidator(_whole_name)] = Field(

@@ -1,4 +1,4 @@
-"""The kinds of fields that requests about several subjects have."""
+"""Field types that several requests to the status service share."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def _check_instant(value: Any) -> int:
 
 
 def _is_plain(character: str) -> bool:
-    """No-break spaces, soft hyphens and the joiners of emoji count too: people paste them unawares."""
+    """Whether the character is printable, or an often pasted no-break space, soft hyphen or emoji joiner."""
     return (
         character.isprintable() or unicodedata.category(character) == "Zs" or character in "\xad\u200c\u200d"
     )

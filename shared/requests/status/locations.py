@@ -14,7 +14,7 @@ _SilentAfter = Annotated[
     int | None,
     Field(ge=0, le=10_080, description="For a monitor that sends a sign of life; 0 or null: it sends none"),
 ]
-"""It takes 0 because `garant.client` leaves out the fields of a body that are None."""
+"""Minutes until a monitor counts as silent. 0 means never, as `garant.client` omits fields that are None."""
 _RepeatsEvery = Annotated[
     int | None,
     Field(ge=0, le=1_440, description="How often a monitor repeats an ongoing outage; 0 or null: never"),

@@ -13,10 +13,11 @@ from shared.requests.status.fields import Components, InstantText, Texts, Title
 
 
 class Post(RequestBody):
-    """Whom a post on the status page is sent to.
+    """The base of status page posts, which says who is notified.
 
-    A field that has its default is left out of the request's digest, so that a request which was first sent
-    to an earlier release can be repeated."""
+    Fields with default values are left out of the request's digest, so that a request that was first sent to
+    an earlier release can be repeated.
+    """
 
     notify_subscribers: bool = Field(
         default=True,
@@ -62,7 +63,7 @@ class NewIncident(Post):
 
 
 class NewUpdate(Post):
-    """What is left out stays as it is."""
+    """An update to an incident. Omitted fields keep the incident's current values."""
 
     text: Texts
     status: Status | None = None
@@ -87,7 +88,7 @@ class NewPostMortem(Post):
 
 
 class MaintenancePlan(Post):
-    """What is done, and when."""
+    """The description and the times of a planned maintenance."""
 
     title: Title
     text: Texts = Field(description="What is done, and what visitors will notice of it")

@@ -21,7 +21,7 @@ def _one_line(text: str) -> str:
 
 
 class Trial(BaseModel):
-    """What to probe. Only addresses that the agents' own files allow are probed."""
+    """A target to probe as a trial. Agents probe only addresses that their own configuration files allow."""
 
     model_config = ConfigDict(extra="forbid")
     name: Annotated[str, AfterValidator(_one_line)] = Field(
@@ -54,7 +54,7 @@ class NewTarget(TargetSettings):
 
 
 class TargetPage(PageByNumber):
-    """Which targets a list has."""
+    """Filters and paging for the list of targets."""
 
     q: str = Field(default="", max_length=200, description="A part of the name, id or host")
     state: Condition | None = None
@@ -62,7 +62,7 @@ class TargetPage(PageByNumber):
 
 
 class NewCorrection(BaseModel):
-    """How the target was from `starts_at` until `ends_at`, whatever was measured."""
+    """Sets the target's state from `starts_at` until `ends_at`, overriding the measurements."""
 
     model_config = ConfigDict(extra="forbid")
     starts_at: InstantText
@@ -80,8 +80,8 @@ class DryRun(BaseModel):
 
 
 class NewExclusion(DryRun):
-    """Downtime that does not count for the `subscriptions`, or for all if that field is missing. Customers
-    read `clause`, which is the title of a clause of the terms, followed by `cause`. One of them is enough."""
+    """Excludes downtime for the `subscriptions`, or for all if that field is missing. Customers see `clause`
+    (the title of a clause in the terms), followed by `cause`. At least one of these two is needed."""
 
     starts_at: InstantText
     ends_at: InstantText
@@ -91,8 +91,8 @@ class NewExclusion(DryRun):
 
 
 class CorrectionBatch(BaseModel):
-    """So many different corrections, of any number of requests, have this `id`. Credits are computed once all
-    have arrived, or five minutes after the last that did."""
+    """A group of `size` distinct corrections that share this `id` and may span several requests. Credits are
+    computed once all have arrived, or five minutes after the latest arrival."""
 
     model_config = ConfigDict(extra="forbid")
     id: str = Field(min_length=1, max_length=200, pattern=r"^[^\x00-\x1f]*$")
@@ -100,7 +100,7 @@ class CorrectionBatch(BaseModel):
 
 
 class ImportedCorrection(BaseModel):
-    """How a former monitor saw a target from `starts_at` until `ends_at`."""
+    """A target's state from `starts_at` until `ends_at`, as recorded by a previously used monitor."""
 
     model_config = ConfigDict(extra="forbid")
     target: str = Field(min_length=1, max_length=200)
