@@ -1,4 +1,4 @@
-"""The note that a database was restored. It stays in the database until support's review has been told."""
+"""Stores a note in a database that it was restored. The note stays until support has opened a review."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ _NOTICED_AT, _INTACT_UNTIL = "restore.noticed_at", "restore.intact_until"
 
 
 def note_restored(connection: Connection, tables: MetaData, service: str, now: int) -> RestoreReport:
-    """Notes a restore at `now` (ms) in the `counters` and the `activity` of `tables`, and returns it. A note
-    that is there already stays as it is."""
+    """Records that the database was found restored at `now` (ms), in its `counters` and `activity` tables,
+    and returns the report for support. If a restore is already recorded, returns its report unchanged."""
     if noted := read_unreported(connection, tables, service):
         return noted
     counters, activity = tables.tables["counters"], tables.tables["activity"]
@@ -28,7 +28,7 @@ def note_restored(connection: Connection, tables: MetaData, service: str, now: i
 
 
 def read_unreported(connection: Connection, tables: MetaData, service: str) -> RestoreReport | None:
-    """The restore that is noted, if any."""
+    """Returns the recorded restore that has not been reported to support yet, if any."""
     at, since = (
         read_counter(connection, tables.tables["counters"], one) for one in (_NOTICED_AT, _INTACT_UNTIL)
     )
@@ -38,7 +38,7 @@ def read_unreported(connection: Connection, tables: MetaData, service: str) -> R
 
 
 def forget_restore(engine: Engine, tables: MetaData) -> None:
-    """Removes the note, once the review has it."""
+    """Deletes the note of the restore. Call this after support has received the report."""
     counters = tables.tables["counters"]
     with write_transaction(engine) as connection:
         connection.execute(delete(counters).where(counters.c.name.in_((_NOTICED_AT, _INTACT_UNTIL))))

@@ -1,9 +1,9 @@
-"""Notices that a service's database was restored, and keeps the people who had left from coming back.
+"""Detects that a service's database was restored, and keeps erased or unsubscribed people ("leavers") out.
 
-Each service copies two things to the compacted topic `restore.leavers`: its list of leavers, and a mark of
-the latest rows in some tables that only grow. When it starts, it compares its database with the topic. A
-missing row shows a restore, which support's review is told of. Missing leavers are erased or unsubscribed
-again. Without the topic, or the permission to use it, the service works on and reports a condition.
+Each service copies two things to the compacted topic `restore.leavers`: its list of leavers, and a mark (row
+count and latest time) for some append-only tables. At startup it compares its database with the topic.
+Missing rows reveal a restore, which is reported to support for review. Missing leavers are erased or
+unsubscribed again. If the topic is missing or forbidden, the service keeps working and reports a condition.
 """
 
 from __future__ import annotations
@@ -43,26 +43,26 @@ _AT_ONCE = 500
 
 
 class _Leaver(Struct, frozen=True):
-    """The record of a row in the list of leavers."""
+    """A leaver (an erased or unsubscribed person) as stored on the `restore.leavers` topic."""
 
     at: int
     has_returned: bool
 
 
 class _Mark(Struct, frozen=True):
-    """The record of a table: it had so many `rows` up to `at` (ms), the time of its latest row."""
+    """A table's mark on the topic: the table had this many `rows` up to `at` (ms), its latest row's time."""
 
     at: int
     rows: int
 
 
 class WatchedDatabase(Struct, frozen=True):
-    """What a `RestoreWatch` needs to know of a service.
+    """The tables and callbacks that a service gives to its `RestoreWatch`.
 
-    `changes` are the time columns of tables whose rows are never deleted. `begin_restore` is called with the
-    names of those that have lost rows. `leave_again` gets the leavers that the database lacks, for
-    `Leavers.find`. `report` opens the review, and may raise SupportAway. `unprotected` is set to 1 while
-    the topic cannot be used.
+    `changes` are the time columns of tables whose rows are never deleted. `begin_restore` receives the names
+    of the tables that have lost rows. `leave_again` receives the leavers that the database lacks, in the form
+    that `Leavers.find` takes. `report` opens support's review of the restore, and may raise SupportAway.
+    `unprotected` is set to 1 while the topic cannot be used.
     """
 
     service: str
@@ -75,16 +75,16 @@ class WatchedDatabase(Struct, frozen=True):
 
 
 def report_to(support: SupportClient) -> Callable[[RestoreReport], Awaitable[object]]:
-    """The `report` of a service that asks support over HTTP."""
+    """Returns a `WatchedDatabase.report` callback that reports a restore to support over HTTP."""
     return lambda report: support.call(REPORT_RESTORE, body=report.model_dump())
 
 
 class RestoreWatch:
-    """Compares a database with the topic, and then keeps the topic up to date.
+    """Compares a database with the `restore.leavers` topic to detect a restore, then keeps the topic current.
 
-    `tried` is set after the first attempt to compare, and `compared` once one has succeeded or the broker has
-    refused the topic. `is_restored` says whether a restore was known before the comparison. A service
-    also notices a restore when it catches up with its own events, so the report waits for `is_caught_up`.
+    `tried` is set after the first attempt to compare, and `compared` once an attempt has succeeded or the
+    broker has refused the topic. `is_restored` says whether a restore was known before the comparison. The
+    report waits for `is_caught_up`, as a service may also detect a restore while it reads its own events.
     """
 
     def __init__(
@@ -104,8 +104,8 @@ class RestoreWatch:
         self.tried, self.compared, self.is_restored = asyncio.Event(), asyncio.Event(), False
 
     async def run(self, beat: Callable[[], None] = lambda: None) -> None:
-        """Runs until it is cancelled. Raises DatabaseBehind if the database is restored meanwhile, so that
-        the service starts afresh, and what the database raises."""
+        """Compares, then publishes changes until the task is cancelled. Raises database errors, and
+        DatabaseBehind if the database is restored meanwhile, so that the service restarts."""
         problem = ""
         while True:
             beat()
@@ -130,7 +130,7 @@ class RestoreWatch:
                 await asyncio.sleep(_REFUSED_RETRY_S if is_refused and await self._report() else _RETRY_S)
 
     async def wait(self, beat: Callable[[], None]) -> None:
-        """Returns after the comparison, or earlier if Kafka is away and no restore is known."""
+        """Waits until the database was compared. Returns earlier if Kafka is down and no restore is known."""
         while not (self.compared.is_set() or (self.tried.is_set() and not self.is_restored)):
             beat()
             await asyncio.sleep(0.1)
@@ -140,7 +140,8 @@ class RestoreWatch:
             return read_unreported(connection, self._tables, self._database.service)
 
     def _compare(self) -> None:
-        """Notes a restore, applies the leavers that the database lacks, and queues those that Kafka lacks."""
+        """Records any restore, reapplies the leavers that the database lacks, and queues those that Kafka
+        lacks."""
         service, c = self._database.service, self._table.c
         with read_transaction(self._engine) as connection:
             # The marks of another database, which has another key, say nothing about this one.
@@ -159,7 +160,7 @@ class RestoreWatch:
                 note_restored(connection, self._tables, service, self._clock())
         self._found = marks
         if left := {digest: one.at for digest, one in lost.items() if not one.has_returned}:
-            self._database.leave_again(left)  # before they are stored, so that a crash repeats it
+            self._database.leave_again(left)  # before storing them, so that a crash repeats this
         rows = [
             {"digest": digest, "at": one.at, "has_returned": one.has_returned, "is_published": True}
             for digest, one in lost.items()
@@ -173,14 +174,14 @@ class RestoreWatch:
                     )
 
     def _read_topic(self) -> tuple[dict[str, _Mark], dict[str, _Leaver]]:
-        """The marks by table, and the leavers by digest."""
+        """Reads this service's records from the topic: the marks by table name, and the leavers by digest."""
         marks, leavers = dict[str, _Mark](), dict[str, _Leaver]()
         with open_reader(self._kafka) as reader:
             if not (self._kafka.secured or reader.partitions_for_topic(self._kafka.topic(LEAVERS))):
                 ensure_topics(self._kafka)  # or the broker might create it, without compaction
             for record in read_topic(self._kafka, LEAVERS, reader=reader):
                 key, value = (record.key or b"").decode(errors="replace"), record.value or b""
-                with suppress(DecodeError):  # published by something else
+                with suppress(DecodeError):  # skips records that another program published
                     if key.startswith(self._mark_prefix):
                         marks[key.removeprefix(self._mark_prefix)] = json.decode(value, type=_Mark)
                     elif key.startswith(self._leaver_prefix):
@@ -193,7 +194,7 @@ class RestoreWatch:
         return {at.table.name for at, mark in marked if _count_rows(connection, at, mark.at) < mark.rows}
 
     async def _report(self) -> bool:
-        """Tells the review of a restore, if there was one. Returns False if that has to wait."""
+        """Reports a recorded restore, if any, to support. Returns False if that must be retried later."""
         if not self._is_caught_up():
             return False
         if report := await asyncio.to_thread(self._read_unreported):
@@ -206,7 +207,8 @@ class RestoreWatch:
         return True
 
     async def _publish(self, beat: Callable[[], None]) -> None:
-        """Publishes each change. The marks wait for the report, which says whether the topic had any."""
+        """Publishes changed leavers and marks to the topic, forever. Marks are held back until any restore is
+        reported, because the report says whether the topic had marks."""
         writes, topic = WriteWatch(self._engine), self._kafka.topic(LEAVERS)
         arguments = {"bootstrap_servers": self._kafka.bootstrap, **aiokafka_arguments(self._kafka)}
         published, is_reported = dict[str, _Mark](), False
@@ -233,7 +235,8 @@ class RestoreWatch:
                     await writes.wait(_LOOK_EVERY_S)
 
     def _read_new_marks(self, published: Mapping[str, _Mark]) -> dict[str, _Mark]:
-        """The marks of the tables whose latest row has changed since `published`. Raises DatabaseBehind."""
+        """Returns new marks for the tables whose latest row has changed since the `published` marks. Raises
+        DatabaseBehind if one of these tables has lost rows."""
         marks = {}
         with read_transaction(self._engine) as connection:
             for at in self._database.changes:
@@ -255,8 +258,8 @@ class RestoreWatch:
             return sorted(rows)  # all writers lock the rows in this order
 
     def _note_published(self, rows: Sequence[Row[Any]]) -> None:
-        """Marks the rows as published. One that has changed meanwhile is published again, because our record
-        may have arrived after another instance's newer one."""
+        """Flags the rows as published. A row that has changed meanwhile is published again, because our
+        record may have arrived after another instance's newer one."""
         c = self._table.c
         with write_transaction(self._engine) as connection:
             for row in rows:
@@ -266,7 +269,7 @@ class RestoreWatch:
 
 
 def _is_refusal(error: Exception) -> bool:
-    """Whether the error is about this topic, so that waiting for Kafka or for a login would not help."""
+    """Whether the error concerns the leavers topic itself, so waiting for Kafka or a login cannot help."""
     if isinstance(error, (PermissionMissing, *PERMISSION_ERRORS)):
         return True
     return not isinstance(error, (BrokerUnreachable, BrokerRefused, KafkaError, *UNREACHABLE))

@@ -1,5 +1,5 @@
-"""Work that takes longer than people wait for a page: it is done in the background, once for each key, and
-pages ask again until it is done."""
+"""Runs work that is too slow for a page request in the background, once for each key. Pages poll until the
+work is done."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ log = structlog.get_logger()
 
 
 class BackgroundTask:
-    """`problem` says why there is no result; nothing more comes once the task `is_done`."""
+    """The state of a background job. `problem` says why it failed. Once `is_done`, the state is final."""
 
     def __init__(self) -> None:
         self.problem = ""
@@ -27,8 +27,8 @@ T = TypeVar("T", bound=BackgroundTask)
 
 
 class BackgroundTasks(Generic[T]):
-    """The last `keep` tasks that people have asked for, of which `at_a_time` are worked on. `changed` is
-    notified when one has changed."""
+    """Runs tasks in threads, at most `at_a_time` at once, and remembers the last `keep` tasks by key. The
+    condition `changed` is notified whenever a task changes."""
 
     def __init__(self, name: str, keep: int, at_a_time: int) -> None:
         self.changed = Condition()
@@ -45,11 +45,11 @@ class BackgroundTasks(Generic[T]):
         wait_s: float = 0,
         is_enough: Callable[[T], bool] = lambda _: False,
     ) -> T:
-        """Returns the task of `key`. Begins it unless that has been done; one with a problem begins anew, and
-        with `again` also one that is done.
+        """Returns the task for `key`, and starts it if there is none yet. A failed task is started anew, and
+        so is a finished task if `again` is set.
 
-        Waits up to `wait_s` until the task is done or `is_enough`. Returns a copy, which does not change
-        while a page is made from it.
+        Waits up to `wait_s` until the task is done or `is_enough` accepts it. The result is a copy, so it
+        does not change while a page is rendered from it.
         """
         with self.changed:
             task = self._tasks.get(key)

@@ -17,6 +17,6 @@ _PAGE = re.compile(r"(?<![\w/.-])docs/[\w/-]+\.md\b")
 
 
 def link_docs(message: str) -> str:
-    """Returns `message` with the full path of each page that it names ("docs/how-to/verify.md"), where Garant
-    was installed from a wheel."""
+    """Expands each manual page that `message` names ("docs/how-to/verify.md") to its full path if Garant was
+    installed from a wheel. In a clone of the repository, returns `message` unchanged."""
     return message if CHECKOUT else _PAGE.sub(lambda page: str(MANUAL_ROOT / page[0]), message)

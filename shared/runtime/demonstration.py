@@ -1,4 +1,4 @@
-"""What gives the demonstration away, so that services can warn of it."""
+"""The names by which services recognise demonstration data, so that they can warn about it."""
 
 from __future__ import annotations
 
@@ -6,15 +6,15 @@ import os
 from pathlib import Path
 
 DEMO_TERMS = "demo-every-outage"
-"""The version of the terms by which every outage earns a credit."""
+"""The version name of the demonstration's terms, under which every outage earns a credit."""
 DEMO_TERMS_WITH_CLAIMS = "demo-with-claims"
-"""The same with a plan whose credits must be claimed, which the made-up history publishes."""
+"""The demonstration's terms with a plan whose credits must be claimed. The made-up history publishes them."""
 DEMO_VERSIONS = (DEMO_TERMS, DEMO_TERMS_WITH_CLAIMS, "demo-every-cut")
-"""All that any release's demonstration has published: a history keeps their names."""
+"""The terms versions that any release's demonstration has published. Old histories still contain them."""
 DEMO_MAIL_DOMAIN = "garant.example"
-"""The domain of the demonstration's mailboxes, and of support's address until somebody sets one."""
+"""The domain of the demonstration's mailboxes. Support's address also uses it until one is configured."""
 PROGRESS_FILE = "GARANT_DEMO_PROGRESS_FILE"
-"""The variable in which `garant up` tells its programs which file names the current step."""
+"""The environment variable, set by `garant up`, that points to the file naming the current setup step."""
 STEPS = ("services", "measurements", "tickets", "invoices", "incident")
 """The steps in which the demonstration is prepared."""
 

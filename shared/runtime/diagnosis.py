@@ -1,4 +1,4 @@
-"""What `garant platform check` has found out by trying a system that is not Garant's."""
+"""The result of testing an external system in `garant platform check`."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ from typing import Literal, NamedTuple
 
 
 class Diagnosis(NamedTuple):
-    """One line about an outside system, without secrets and personal data.
+    """A one-line test result for an external system, without secrets or personal data.
 
-    `error`: the system has answered, and will not work like this. `warning`: it did not answer, which may be
-    the fault of this machine's network, or it works with a limit. Both say what to change. `ok` says what was
-    tried.
+    `error` means that the system answered and cannot work as configured. `warning` means that it works with a
+    limitation, or did not answer, perhaps because of this machine's network. For both, `text` says what to
+    change. For `ok`, it says what was tested.
     """
 
     level: Literal["ok", "warning", "error"]

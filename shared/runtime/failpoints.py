@@ -17,13 +17,13 @@ VARIABLE: Final = "GARANT_FAILPOINTS"
 
 @cache
 def _armed_failpoints() -> dict[str, int]:
-    """By name, at which passage of the failpoint the process dies."""
+    """Maps the name of each armed failpoint to the number of hits left until it kills the process."""
     points = (one.strip().partition(":") for one in os.environ.get(VARIABLE, "").split(",") if one.strip())
     return {name: int(passage or 1) for name, _, passage in points}
 
 
 def failpoint(name: str) -> None:
-    """Kills the process where `name` is armed and this is its passage."""
+    """Kills the process if the failpoint `name` is armed and was hit the configured number of times."""
     armed = _armed_failpoints()
     if name in armed:
         armed[name] -= 1

@@ -13,7 +13,7 @@ from typing import Any, TextIO
 from garant.errors import OperatorError
 from shared.runtime.optional_imports import hide_package
 
-with hide_package("rich"):  # for a kind of traceback that we never print
+with hide_package("rich"):  # structlog needs it only for tracebacks that we never print
     import structlog
 
 LEVEL = "GARANT_LOG_LEVEL"
@@ -35,11 +35,10 @@ class UnknownLogLevel(OperatorError):
 
 
 def configure(level: int | None = None) -> None:
-    """Sets up the logs of this process, on standard error. `level` None is the one in `GARANT_LOG_LEVEL`.
+    """Sets up this process's logging to standard error. `level` defaults to `GARANT_LOG_LEVEL`.
 
-    Warnings and errors of libraries are logged in the same form, except those of Kafka's consumers, which
-    complain of fetches that were cancelled when they are closed. Raises UnknownLogLevel, after the logs were
-    set up.
+    Libraries' warnings and errors are logged in the same format. Kafka's consumers are silenced, because they
+    complain about cancelled fetches when they close. Raises UnknownLogLevel, but only after the setup.
     """
     wanted = _LEVELS.get(os.environ.get(LEVEL, "").strip().lower() or DEFAULT)
     level = level or wanted or logging.INFO
@@ -79,7 +78,7 @@ def identify(service: str, instance: str, version: str) -> None:
 
 
 def write_apart(service: str, file: Path) -> None:
-    """In a process with several services: this thread and its tasks log as `service`, to `file`."""
+    """Makes this thread and its tasks log to `file` as `service`, in a process that runs several services."""
     _own_name.set({"service": service})
     _own_file.set(os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), "a"))
 

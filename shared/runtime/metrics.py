@@ -22,11 +22,11 @@ from shared.security.certificate_watch import ENDS_AT, EXPIRING
 from shared.settings import HomeSettings, KafkaSettings
 from shared.topics import Topic
 
-if TYPE_CHECKING:  # an agent over HTTPS does without the library
+if TYPE_CHECKING:  # an agent that reports over HTTPS runs without aiokafka
     from aiokafka import AIOKafkaConsumer, TopicPartition
 
 _TIMEOUT_S = 2.0
-"""Whoever asks for metrics does not wait for long."""
+"""The timeout for asking the broker about offsets. It is short because a metrics scrape cannot wait."""
 
 # The library would add a second series to each counter: when it was created. Nobody needs those.
 disable_created_metrics()  # type: ignore[no-untyped-call]
@@ -60,12 +60,11 @@ def _disk_used() -> float:
 
 
 async def end_offsets(consumer: AIOKafkaConsumer | None) -> dict[TopicPartition, int]:
-    """The offset that the next record will get, for each partition assigned to `consumer` (None: no consumer
-    yet).
+    """Returns the end offset of each partition assigned to `consumer`, or {} if there is no consumer yet.
 
-    Asks the broker, since what came with the last records is old while a batch is being handled. Where the
-    broker does not answer in time, returns what came with the last records. That also knows of the records
-    that wait behind a transaction which stays open.
+    Asks the broker, because the high watermark from the last fetch goes stale while a batch is handled. The
+    watermark is used if the broker does not answer in time, or if it is higher: it also counts records that
+    wait behind an open transaction.
     """
     from aiokafka.errors import KafkaError
 
@@ -83,8 +82,8 @@ async def end_offsets(consumer: AIOKafkaConsumer | None) -> dict[TopicPartition,
 
 
 async def update_lag(gauge: Gauge, subscriber: Any, kafka: KafkaSettings, topics: tuple[Topic, ...]) -> None:
-    """Sets `gauge` to the number of records of each of `topics` that this instance has still to read. Counts
-    only the partitions that it has: the other instances report theirs."""
+    """Sets `gauge` to the number of records that this instance has yet to read in each of `topics`. Counts
+    only this instance's partitions, because the other instances report their own."""
     from aiokafka.errors import IllegalStateError
 
     names = {kafka.topic(topic): topic.name for topic in topics}

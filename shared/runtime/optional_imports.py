@@ -9,8 +9,9 @@ from contextlib import contextmanager
 
 @contextmanager
 def hide_package(name: str) -> Iterator[None]:
-    """Inside the block the package cannot be imported, by any thread, unless it is loaded already. A library
-    that is first imported there takes it for not installed, which saves the package's memory."""
+    """Makes the package `name` unimportable in all threads during the block, unless it is already loaded. A
+    library that is first imported in the block then treats the package as not installed, which saves
+    memory."""
     if name in sys.modules:
         yield
         return

@@ -1,4 +1,4 @@
-"""Spares the garbage collector from walking, again and again, objects that are going to stay."""
+"""Keeps the garbage collector from repeatedly scanning long-lived objects."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ _OBJECTS_PER_COLLECTION = 100_000
 
 @contextmanager
 def rare_collections() -> Iterator[None]:
-    """For work that makes many objects and little garbage, like imports or a replay. Later collections leave
-    out what exists at its end."""
+    """Makes garbage collections rare during the block, and exempts all objects alive at its end from later
+    ones. Use it for work that creates many objects and little garbage, such as imports or a replay."""
     thresholds = gc.get_threshold()
     gc.set_threshold(_OBJECTS_PER_COLLECTION)
     try:

@@ -24,18 +24,20 @@ _ASSIGNMENT = re.compile(r"\s*(?:export\s+)?(\w+)\s*=([^\0]*)")
 _VALUE = re.compile(
     r"""(?:\s*('[^']*'(?:"'"'[^']*')*|"[^"]*")|(?!\s*['"“”„‘’]|[^#]*\s[A-Z_]+=)(.*?))(?:\s+#.*|\s*)"""
 )
-_APOSTROPHE = "'\"'\"'"  # between single quotes, as shells write it
+_APOSTROPHE = "'\"'\"'"  # how shells write an apostrophe inside single quotes
 _NAME = re.compile(r"(GARANT_|AWS_|OTEL_|PG|SSL_CERT_)[A-Z0-9_]+|(?i:(https?|no)_proxy)|FORWARDED_ALLOW_IPS")
-"""The default home is in the current folder, so the file must not be able to set PATH or LD_PRELOAD."""
+"""The variable names that the file may set. The default home is in the current folder, so the file must not
+be able to set PATH or LD_PRELOAD."""
 
 
 class SettingsFileInvalid(OperatorError):
-    """The file has mistakes. The message names their lines, and never a value."""
+    """The settings file has mistakes. The message gives their line numbers, and never shows a value."""
 
 
 def load_settings_file() -> None:
-    """Adds the file's variables to the environment, unless it has them. A service that is restarted by
-    `garant up` keeps what that has read, so a half-edited file stops nothing. Raises SettingsFileInvalid."""
+    """Adds the settings file's variables to the environment, unless they are already set. Raises
+    SettingsFileInvalid. A service that `garant up` restarts inherits the values that `garant up` read, so a
+    half-edited file cannot stop it."""
     path = home_folder().absolute() / SETTINGS_FILE
     if os.environ.get(_LOADED) == str(path):
         return
@@ -48,7 +50,8 @@ def load_settings_file() -> None:
 
 
 def read_settings_file(path: Path) -> dict[str, str]:
-    """The file's variables, if it exists. Of two lines the later counts. Raises SettingsFileInvalid."""
+    """Returns the variables in the file, or {} if the file is missing. If a name is set twice, the later line
+    wins. Raises SettingsFileInvalid."""
     values, mistakes = {}, []
     for number, line in enumerate(_read_lines(path), 1):
         if line.strip()[:1] in ("", "#"):
@@ -75,7 +78,7 @@ def read_settings_file(path: Path) -> dict[str, str]:
 
 
 def update_settings_file(path: Path, values: Mapping[str, str]) -> None:
-    """Sets these variables, and keeps all other lines. Raises SettingsFileInvalid."""
+    """Writes `values` to the settings file, and keeps all its other lines. Raises SettingsFileInvalid."""
     new = {name: f"{name}={shlex.quote(value)}" for name, value in values.items()}
     if broken := [name for name, line in new.items() if line.splitlines() != [line]]:
         raise SettingsFileInvalid(f"{path} cannot hold a line break: give {broken[0]} a value without one.")

@@ -17,14 +17,15 @@ from shared.runtime import logs
 from shared.runtime.stop_signal import on_stop_signal, stop_handlers
 
 SHARING_SERVICES = ("sla", "billing", "support", "status", "console")
-"""Not the public processes, and not the agent, whose measurements must not wait for others."""
+"""The services that may share one process. This excludes the public-facing processes, and the agent, whose
+measurements must not wait for other services."""
 _TRIM_EVERY_S = 60
 _M_ARENA_MAX, _PR_SET_NAME = -8, 15
 
 
 async def serve_together(services: Mapping[str, Coroutine[Any, Any, None]], log_folder: Path) -> None:
-    """Runs `services` until SIGTERM or SIGINT, or until one ends, whose exception it raises. A service that
-    is still starting is not waited for, so the caller must end the process."""
+    """Runs each service in its own thread until SIGTERM or SIGINT, or until a service ends, and re-raises any
+    exception. Does not wait for a service that is still starting, so the caller must end the process."""
     loop, threads, stop = asyncio.get_running_loop(), ThreadPoolExecutor(len(services)), asyncio.Event()
     handlers: dict[str, list[Callable[[], object]]] = {name: [] for name in services}
 
@@ -38,7 +39,7 @@ async def serve_together(services: Mapping[str, Coroutine[Any, Any, None]], log_
     warnings.filterwarnings("ignore", "The '.*alias' attribute")  # FastAPI's own filter is not thread-safe
     on_stop_signal(lambda _: stop.set())
     running = {name: loop.run_in_executor(threads, serve, name) for name in services}
-    for one in running.values():  # by the signal, which also limits the time for stopping
+    for one in running.values():  # stop all by SIGTERM, which also starts the stop deadline
         one.add_done_callback(lambda _: None if stop.is_set() else signal.raise_signal(signal.SIGTERM))
     while not stop.is_set():
         with suppress(TimeoutError):

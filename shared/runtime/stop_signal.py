@@ -1,4 +1,4 @@
-"""SIGTERM and SIGINT tell a service to stop, and start the time that it has for that."""
+"""Handles SIGTERM and SIGINT: they tell a service to stop, and start the deadline for its shutdown."""
 
 from __future__ import annotations
 
@@ -15,15 +15,15 @@ import structlog
 log = structlog.get_logger()
 
 STOP_WITHIN_S = 25.0
-"""Less than the 30 s after which Kubernetes and `garant up` kill a process."""
+"""The time that a service has to stop. Kubernetes and `garant up` kill a process after 30 s."""
 
 _deadlines: list[threading.Timer] = []
 stop_handlers: ContextVar[list[Callable[[], object]]] = ContextVar("stop_handlers")
-"""Set for a service outside the main thread, which gets no signals. Calling these stands for SIGTERM."""
+"""The callbacks that replace SIGTERM for a service outside the main thread, which receives no signals."""
 
 
 def on_stop_signal(stop: Callable[[int], object]) -> None:
-    """Has the running event loop call `stop` with the number of each SIGTERM and SIGINT."""
+    """Makes the running event loop call `stop` with the signal number on each SIGTERM and SIGINT."""
     loop = asyncio.get_running_loop()
     if (handlers := stop_handlers.get(None)) is not None:
         handlers.append(lambda: loop.call_soon_threadsafe(stop, signal.SIGTERM))
@@ -41,10 +41,10 @@ def on_stop_signal(stop: Callable[[int], object]) -> None:
 
 @contextmanager
 def stop_deadline() -> Iterator[None]:
-    """Ends the process with status 1 if the block still runs `STOP_WITHIN_S` after such a signal.
+    """Ends the process with status 1 if the block is still running `STOP_WITHIN_S` after SIGTERM or SIGINT.
 
-    A clean stop waits for Kafka and the database, which may not answer. Giving up is safe, because a
-    service may be killed at any moment.
+    A clean stop waits for Kafka and the database, which may not answer. Giving up is safe, because a service
+    may be killed at any moment.
     """
     deadline = threading.Timer(STOP_WITHIN_S, _give_up)
     _deadlines.append(deadline)

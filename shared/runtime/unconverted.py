@@ -7,17 +7,17 @@ from collections.abc import Collection
 from shared.topics import SLA_STATE
 
 UNFINISHED = "unfinished-upgrade"
-"""While the command works, a topic has this name, and its databases have this schema."""
+"""The topic name and the database schema version that mark a `garant platform upgrade` as unfinished."""
 _GUIDE = "see docs/operations/upgrade-from-format-1.md"
 CONVERT = f"Convert the installation once with `garant platform upgrade`; {_GUIDE}."
 _FINISH = f"Run `garant platform upgrade` again, as before, until it shows the totals; {_GUIDE}."
 _OLD_TOPIC = "sla.promises.state"
 _OLD_TABLES = {"billing": "subscription_facts", "support": "ticket_facts", "status": "hook_calls"}
-"""A schema's id does not tell: both formats began with 0001."""
+"""For each service, a table that only format 1 has. Schema ids cannot tell: both formats began with 0001."""
 
 
 def describe_unconverted_topics(names: Collection[str], prefix: str) -> str | None:
-    """Says what to do, if the broker with these topics has such data below `prefix`."""
+    """Returns advice for the operator if the topics with `prefix` are not fully converted, otherwise None."""
     topics = f"The topics with the prefix {prefix}" if prefix else "The topics"
     if prefix + UNFINISHED in names:
         return f"{topics} are only partly converted. {_FINISH}"
@@ -29,7 +29,8 @@ def describe_unconverted_topics(names: Collection[str], prefix: str) -> str | No
 def describe_unconverted_database(
     service: str, schema: Collection[str], tables: Collection[str]
 ) -> str | None:
-    """Says what to do, if the database has such data. The text follows the database's name."""
+    """Returns advice if the database is not fully converted, otherwise None. The text is the rest of a
+    sentence that begins with the database's name."""
     if UNFINISHED in schema:
         return f"is only partly converted. {_FINISH}"
     return f"has format 1. {CONVERT}" if _OLD_TABLES.get(service) in tables else None

@@ -18,12 +18,12 @@ _NOTICE_MS = 14 * DAY
 _PEM = re.compile(rb"-----BEGIN CERTIFICATE-----([A-Za-z0-9+/=\s]+)-----END CERTIFICATE-----")
 _SYSTEM_BUNDLES = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/cert.pem", "/etc/ssl/cert.pem")
 _MOST_HANDPICKED = 20
-"""A bundle with more authorities is taken for a copy of the public ones, perhaps with the vendor's added."""
+"""A CA bundle with more certificates is assumed to be the public roots, perhaps plus the vendor's."""
 
 
 def parse_certificates(pem: bytes) -> list[x509.Certificate]:
-    """The readable certificates in a PEM file. Of a large bundle the public authorities are left out: some
-    of them expire every year, and nobody has to act."""
+    """Returns the readable certificates in a PEM file. Public authorities are left out of a large bundle,
+    because some of them expire every year and nobody has to act."""
     bodies = _find_bodies(pem)
     if len(bodies) > _MOST_HANDPICKED:
         for path in (certifi.where(), *_SYSTEM_BUNDLES):
@@ -60,10 +60,10 @@ def expires_at(certificate: x509.Certificate) -> int:
 
 
 def find_first_expiry(certificates: Iterable[x509.Certificate], now: int) -> tuple[int, bool]:
-    """When the first overdue certificate expires (ms) and True; else the first expiry of all, and False.
+    """Returns (expiry in ms, is_overdue) for the first certificate to expire, preferring overdue ones.
 
-    A renewal is overdue 14 days before the end. Short-lived certificates, which are commonly renewed with a
-    third of their life left, are overdue only in the last quarter.
+    A renewal is overdue 14 days before the expiry. Short-lived certificates, which are commonly renewed with
+    a third of their life left, are overdue only in the last quarter of their life.
     """
     ends, overdue = [], []
     for one in certificates:

@@ -14,7 +14,8 @@ _POSTGRES_TLS_REQUEST = (8).to_bytes(4) + (80_877_103).to_bytes(4)
 
 
 class CertificateFile(NamedTuple):
-    """PEM in a file, or as text. `name` is its setting. `is_chain`: it is a client's own certificate."""
+    """PEM certificates, given as a path or as text by the setting `name`. `is_chain` is true for a client's
+    own certificate chain, and false for a bundle of authorities."""
 
     name: str
     pem: Path | str
@@ -22,8 +23,8 @@ class CertificateFile(NamedTuple):
 
 
 class TlsServer(NamedTuple):
-    """A server whose certificate (DER) `fetch` gets by a handshake, which fails unless the certificate is
-    trusted. `name` is the server's setting, and `ca_name` that of the authorities it is checked against."""
+    """A TLS server. `fetch` gets its certificate (DER) by a handshake, which fails if it is not trusted.
+    `name` is the setting for the server's address, and `ca_name` the setting for its CA bundle."""
 
     name: str
     address: str
@@ -35,9 +36,9 @@ CertificateSource = CertificateFile | TlsServer
 
 
 def tls_context(ca_file: Path | str | None, protocol: str = "http") -> ssl.SSLContext:
-    """Python's strict default context, which trusts `ca_file` as it is now, or the system's authorities.
-    Loading them is slow, so the callers of one `protocol` share the context. Protocols cannot: httpcore makes
-    its context offer HTTP (ALPN), which a mail server may refuse. Raises OSError."""
+    """Returns Python's strict default TLS context for the current `ca_file`, or for the system's authorities.
+    Loading is slow, so the context is cached for each `protocol`. Protocols cannot share a context: httpcore
+    makes it offer HTTP (ALPN), which a mail server may refuse. Raises OSError."""
     source = ca_file or ssl.get_default_verify_paths().cafile
     return _load_certificates(ca_file, protocol, source and (source, Path(source).stat().st_mtime_ns))
 

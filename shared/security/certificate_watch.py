@@ -39,7 +39,7 @@ EXPIRING = Gauge(
 
 
 class Expiry(NamedTuple):
-    """When the certificate of the setting `name` expires (ms), and whether it is time to warn of that."""
+    """When the certificate of the setting `name` expires (`at`, in ms), and whether a warning is due."""
 
     name: str
     at: int
@@ -50,13 +50,14 @@ _latest: list[Expiry] = []
 
 
 def read_expiries(sources: Sequence[CertificateSource], now: int, shown: dict[str, bytes]) -> list[Expiry]:
-    """Reads the files and asks the servers. A source that fails is left out, as its client reports that.
+    """Returns when each source's certificates expire. A failing source is skipped, as its client reports it.
 
-    `shown` keeps each server's last certificate (PEM) by address, so that a warning outlasts the expiry.
+    `shown` caches each server's last certificate (PEM) by address. The handshake fails once a certificate has
+    expired, and the cache keeps the warning alive.
     """
     if not sources:
         return []
-    from shared.security import certificate_expiry as rules  # its library takes memory
+    from shared.security import certificate_expiry as rules  # imported late, as `cryptography` takes memory
 
     servers = [one for one in sources if isinstance(one, TlsServer)]
     for server in servers:
@@ -78,7 +79,7 @@ def read_expiries(sources: Sequence[CertificateSource], now: int, shown: dict[st
 
 @contextmanager
 def watch_certificates(list_sources: Callable[[], Sequence[CertificateSource]]) -> Iterator[None]:
-    """Looks at once and then every hour, in a thread, until the block ends."""
+    """Checks the certificates' expiry immediately and then every hour, in a thread, until the block ends."""
     stop, shown = threading.Event(), dict[str, bytes]()
 
     def watch() -> None:
@@ -98,12 +99,13 @@ def watch_certificates(list_sources: Callable[[], Sequence[CertificateSource]]) 
 
 
 def list_expiring() -> list[Expiry]:
-    """The certificates of this process that have expired or soon will, as of the last look."""
+    """The certificates of this process that have expired or soon will, as of the last hourly check."""
     return [one for one in _latest if one.is_near]
 
 
 def report_expiring(scope: Scope) -> dict[str, dict[str, str]]:
-    """The field of /ready that tells the console of expiring certificates. The public is not told."""
+    """Returns the /ready field that lists expiring certificates, or {} if none or if the caller may be
+    public."""
     expiring = {one.name: format_instant(one.at) for one in list_expiring()}
     return {"expiring_certificates": expiring} if expiring and not may_be_public(scope) else {}
 

@@ -13,7 +13,7 @@ from pydantic import (
 
 
 class NewTerms(BaseModel):
-    """A complete version, as `garant terms template` prints it."""
+    """A complete version of the terms, as `garant terms template` prints it."""
 
     model_config = ConfigDict(extra="forbid")
     version: str = Field(min_length=1, max_length=200)

@@ -16,7 +16,7 @@ from shared.web.paging import PageById
 
 
 class PutContact(RequestBody):
-    """A person of an account. `addresses`: what this person writes from; we write to the first one."""
+    """A contact at a customer. Emails from any of the `addresses` are theirs; we write to the first one."""
 
     account: Id
     addresses: Annotated[
@@ -54,7 +54,7 @@ class AccountQuery(PageById):
 
 
 class ImportedContact(RequestBody):
-    """A person of an account. A known contact keeps its language, and its name unless one is given."""
+    """A contact to import. An existing contact keeps their language, and their name unless one is given."""
 
     account: Id
     address: Annotated[EmailAddress, AfterValidator(lambda text: normalize_address(text).lower())]

@@ -1,5 +1,5 @@
-"""The emails that billing asks support to send to an account's contacts: `POST /statement-emails`,
-`POST /statement-corrections` and `POST /credit-emails`. Also the names that billing gives to support."""
+"""The emails that billing asks support to send to an account's contacts: `POST /statement-emails`, `POST
+/statement-corrections` and `POST /credit-emails`. Also the customer names that billing sends."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from shared.requests.support.invoice_email import MAX_PDF_BYTES
 from shared.web.api import AnyId, ShortText
 
 MOST_CREDITS = 100
-"""In one email."""
+"""The maximum number of credits in one email."""
 
 _Hundredths = Annotated[int, Field(ge=0, lt=2**63)]
 CreditOutcome = Literal["open", "ending", "forfeits", "settled", "to-take-back"]
@@ -23,7 +23,7 @@ Tax = Literal["vat", "gst", "none"]
 
 
 class StatementEmail(BaseModel):
-    """A statement for the account's contacts who read `language`. Each gets that of a month once."""
+    """A monthly statement for the account's contacts who read `language`. Each contact gets it only once."""
 
     account: AnyId
     month: date = Field(description="Its first day")
@@ -39,7 +39,7 @@ class StatementCorrection(StatementEmail):
 
 
 class AnnouncedCredit(BaseModel):
-    """A credit as it stands. Amounts are hundredths."""
+    """The current state of a credit, for an email to the customer. Amounts are in hundredths."""
 
     credit: Annotated[AnyId, Field(max_length=500)]
     subscription: AnyId
@@ -67,7 +67,7 @@ class AnnouncedCredit(BaseModel):
 
 
 class CreditEmail(BaseModel):
-    """Credits of an account that have changed. The email has those that its contacts do not know so yet."""
+    """An account's changed credits. The email leaves out changes that its contacts were already told of."""
 
     account: AnyId
     credits: list[AnnouncedCredit] = Field(max_length=MOST_CREDITS)
@@ -76,7 +76,7 @@ class CreditEmail(BaseModel):
 
 
 class CustomerNames(BaseModel):
-    """A page of the names of all customers."""
+    """One page of the list of all customers' names."""
 
     names: dict[AnyId, ShortText] = Field(description="The names by account")
     is_first: bool = Field(description="Whether all names that were sent before this page are forgotten")

@@ -1,4 +1,4 @@
-"""The body that matches an organization."""
+"""The request body that matches an organization in an external help desk to an account."""
 
 from __future__ import annotations
 

@@ -15,7 +15,7 @@ from shared.requests.request_body import RequestBody
 
 
 class MessageFilter(BaseModel):
-    """Which emails to list: those that match everything given."""
+    """Filters for the list of received emails. An email must match all the filters that are given."""
 
     state: MessageState | None = None
     contact: Id | None = None
@@ -33,8 +33,8 @@ class MessageFilter(BaseModel):
 
 
 class ReleaseEmail(RequestBody):
-    """Whose email it is. What is left out is found by the sender's address; with `ticket` the email joins
-    that ticket instead of opening one."""
+    """Says whom a quarantined email belongs to, to release it. Omitted fields are looked up by the sender's
+    address. With `ticket`, the email joins that ticket instead of opening a new one."""
 
     contact: Id | None = None
     account: Id | None = None
@@ -44,14 +44,14 @@ class ReleaseEmail(RequestBody):
 
 
 class SplitEmail(RequestBody):
-    """The email gets a ticket of its own. By default the severity is the one in its subject, else the usual
-    one."""
+    """Moves an email into a new ticket. Without `severity`, the ticket gets the severity in the email's
+    subject, or else the default severity."""
 
     severity: Severity | None = None
 
 
 class DiscardEmail(RequestBody):
-    """Why nobody answers this email; no names."""
+    """The reason for discarding an email without an answer. Do not put people's names in it."""
 
     reason: Annotated[
         str,
@@ -61,14 +61,14 @@ class DiscardEmail(RequestBody):
 
 
 class DiscardSender(DiscardEmail):
-    """The same for everything in quarantine from one address."""
+    """Discards all quarantined emails from one address, for the given reason."""
 
     sender: EmailAddress
 
 
 class ImportEmails(RequestBody):
-    """Which skipped emails to ingest: the unread ones that came on the day `since` or later, and if asked
-    for also the read and the answered ones."""
+    """Selects the skipped emails to ingest: the unread ones that arrived on or after the day `since`. Set
+    `read` or `answered` to include emails that were already read or answered."""
 
     since: date
     read: bool = False

@@ -1,5 +1,5 @@
-"""The email with an invoice or credit note that billing asks support to send: `POST /invoice-emails`,
-and what became of it: `GET /invoice-emails`.
+"""The bodies and queries with which billing asks support to email an invoice or a credit note (`POST
+/invoice-emails`), and checks the delivery (`GET /invoice-emails`).
 
 `to` is personal data: it is never logged.
 """
@@ -20,11 +20,11 @@ NUMBER = r"^[A-Z0-9-]{1,20}$"
 
 
 class InvoiceEmail(BaseModel):
-    """An email to a customer. The same document is sent once, however often it is asked for.
+    """An email with an invoice or a credit note. Each document is sent once, however often it is requested.
 
-    Amounts and dates are as the customer's language writes them. `due_on` is empty where nothing is to be
-    paid, and `credited` where no credit was deducted. With `resent_at` (ms) somebody asked for the document
-    again: that email, too, is sent once, and takes the place of earlier ones.
+    Amounts and dates are already formatted in the customer's language. `due_on` is empty if nothing is to be
+    paid, and `credited` is empty if no credit was deducted. `resent_at` (ms) is when somebody asked to resend
+    the document. The resent email is also sent only once, and replaces the earlier ones.
     """
 
     model_config = ConfigDict(extra="forbid", frozen=True)

@@ -18,7 +18,7 @@ MAX_INCIDENT_TICKETS = 500
 
 class Downtime(RequestBody):
     """An outage of a target from `starts_at` until `ends_at` (ms; null while it lasts). A ticket belongs to
-    it if it was received in one of the `spans`, each a start and an end, which leave out maintenance."""
+    the outage if it was received in one of the `spans`: (start, end) pairs that leave out maintenance."""
 
     starts_at: int
     ends_at: int | None
@@ -51,7 +51,7 @@ class RecentOutages(RequestBody):
 
 
 class IncidentTicketQuery(RequestBody):
-    """The accounts, and the time in which their tickets were received."""
+    """Selects the tickets that the `accounts` opened between `since` and `until`."""
 
     accounts: list[str]
     since: RequestTime

@@ -15,20 +15,20 @@ from shared.web.paging import PageByNumber
 
 
 class LinkRequest(RequestBody):
-    """What somebody typed, and the page of the portal that the link is to lead to."""
+    """A request for a sign-in link: the email address that was typed, and the portal page to open."""
 
     address: EmailAddress
     page: Annotated[str, Field(max_length=1_000, pattern=r"^/[!-~]*$")] = "/"
 
 
 class Secret(RequestBody):
-    """The secret of a link or a session."""
+    """The secret of a sign-in link or of a session."""
 
     secret: Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]{1,100}$")]
 
 
 class OpenOwnTicket(Secret):
-    """A request of the contact whose session this is."""
+    """A ticket that a signed-in contact opens in the portal. `secret` identifies the contact's session."""
 
     contact: AnyId
     key: str = Field(max_length=200, description="The same form with the same key opens one ticket")

@@ -30,7 +30,7 @@ _Text = Annotated[str, Field(max_length=100)]
 
 
 class ProfileChange(RequestBody):
-    """A field that is left out stays as it is. An empty one is unset."""
+    """Changes to the vendor's profile. An omitted field keeps its value, and an empty field is unset."""
 
     company: Annotated[_Text, _unless_empty(check_one_line)] = ""
     product: Annotated[_Text, _unless_empty(check_one_line)] = ""

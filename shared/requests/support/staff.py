@@ -16,7 +16,7 @@ from shared.requests.support.portal import Secret
 
 
 class StaffName(RequestBody):
-    """What colleagues call somebody."""
+    """The display name of a staff member."""
 
     name: Annotated[
         str,
@@ -26,7 +26,7 @@ class StaffName(RequestBody):
 
 
 class StaffDetails(StaffName):
-    """What the console learnt when somebody signed in. A field that is left out stays as it is."""
+    """A staff member's details, which the console learns at sign-in. An omitted field keeps its value."""
 
     email: EmailAddress | None = None
     roles: list[Role] | None = None
@@ -41,7 +41,7 @@ class StaffRoles(StaffChange):
 
 
 def _check_address(address: str) -> str:
-    """Keeps the address as it was typed, because signing in compares it with what the person types."""
+    """Validates an email address and returns it unchanged, as sign-in compares it with what is typed."""
     if not is_valid_address(address):
         raise ValueError("no email can be sent to this address; write it like anna@example.com")
     return address
@@ -70,6 +70,6 @@ class StaffLinkUse(Secret):
 
 
 class PutReplyTemplate(RequestBody):
-    """The template in every language in which it exists."""
+    """A reply template, with its text in each language in which it exists."""
 
     texts: dict[Language, TemplateText] = Field(min_length=1)

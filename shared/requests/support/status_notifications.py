@@ -19,15 +19,15 @@ from shared.requests.status.fields import TEXT_LENGTH
 from shared.web.api import Text
 
 MAX_NAME_LENGTH = 200
-"""Characters of a name in an email; a page shows all of it."""
+"""The maximum number of characters of a name in an email. Web pages show the whole name."""
 MAX_TEXT_LENGTH = 4_000
-"""Characters of a paragraph."""
+"""The maximum number of characters in a paragraph."""
 MAX_NOTIFICATIONS = 100
-"""Notifications in one request."""
+"""The maximum number of notifications in one request."""
 MAX_ACCOUNTS = 5_000
-"""Accounts in one request for their recipients."""
+"""The maximum number of accounts whose recipients can be looked up in one request."""
 OPT_OUT_TOKEN = r"^contact[0-9a-f]{40}$"  # noqa: S105
-"""The form of the secret in a contact's link to opt out. A subscriber's token is shorter."""
+"""The pattern of the secret in a contact's opt-out link. A subscriber's token is shorter."""
 
 
 def _instant(text: str) -> str:
@@ -63,18 +63,18 @@ class _Part(BaseModel):
 
 
 class ConfirmSubscription(_Part):
-    """Asks whether somebody wants to subscribe; nothing follows unless the link is opened and confirmed."""
+    """An email that asks a new subscriber to confirm. No other emails follow until they do."""
 
     kind: Literal["confirm"] = "confirm"
     confirm_url: Link
     hours: int = Field(ge=1)
-    """How long the link works."""
+    """How many hours the confirmation link is valid."""
     components: tuple[Name, ...] = Field(max_length=1_000)
-    """Empty: all."""
+    """The names of the components to subscribe to. An empty tuple means all components."""
 
 
 class ComponentChange(_Part):
-    """A component that went down or up `at`; `lasted_ms` is how long it was down, if it is up again."""
+    """A component that went down or recovered at `at`. On recovery, `lasted_ms` is how long it was down."""
 
     name: Name
     at: Moment
@@ -82,7 +82,7 @@ class ComponentChange(_Part):
 
 
 class ComponentsChanged(_Part):
-    """Components that went down, or up again, together. `unlisted` counts those beyond `components`."""
+    """Components that went down or recovered together. `unlisted` counts any left out of `components`."""
 
     kind: Literal["change"] = "change"
     condition: Literal["up", "down"]
@@ -91,7 +91,7 @@ class ComponentsChanged(_Part):
 
 
 class IncidentUpdate(_Part):
-    """An update that staff wrote."""
+    """An update about an incident, written by staff."""
 
     kind: Literal["incident"] = "incident"
     title: Name
@@ -101,14 +101,14 @@ class IncidentUpdate(_Part):
     at: Moment
     components: tuple[Name, ...] = Field(max_length=1_000)
     url: Link | Literal[""]
-    """Empty if no public page shows the incident."""
+    """The link to the incident, or "" if no public page shows it."""
     post_mortem: str = Field(default="", max_length=TEXT_LENGTH)
-    """Markdown. The email has it instead of the `paragraphs`, which only announce it."""
+    """The post-mortem in Markdown. The email shows it instead of `paragraphs`, which only announce it."""
 
 
 class MaintenanceUpdate(_Part):
-    """Planned maintenance: announced, running, done or cancelled. `moved`: it has other times than
-    subscribers were told before. `title` and `paragraphs` are what staff wrote."""
+    """An update about planned maintenance. `moved` means that its times have changed since subscribers were
+    last notified. `title` and `paragraphs` are written by staff."""
 
     kind: Literal["maintenance"] = "maintenance"
     phase: Literal["announced", "running", "done", "cancelled"]
@@ -149,21 +149,21 @@ class StatusNotification(_Part):
     unsubscribe_url: Link | Literal[""] = ""
     about: About
     replaces: tuple[_Id, ...] = ()
-    """The ids of emails to the same contact that are outdated now, and dropped if they still wait."""
+    """The ids of earlier emails to this contact that are now outdated. They are dropped if still unsent."""
     post: _PostKey | None = None
-    """What the email is about, such as "incident/ID/UPDATE". A subscriber who is a contact gets it once."""
+    """The post's key, such as "incident/ID/UPDATE". A subscriber who is also a contact gets one email."""
     signed_up_at: int | None = Field(default=None, ge=0, lt=2**63)
-    """When the subscriber last confirmed the page's form (ms); None for an imported one."""
+    """When the subscriber last confirmed a sign-up on the status page (ms); None if imported."""
 
 
 class StatusNotifications(BaseModel):
-    """The body of the request."""
+    """A batch of emails to subscribers of the status page."""
 
     notifications: list[StatusNotification] = Field(min_length=1, max_length=MAX_NOTIFICATIONS)
 
 
 class CustomerText(_Part):
-    """A post in one language. Without a `page_url` there is no link to opt out."""
+    """An incident or maintenance post in one language. Without a `page_url`, there is no opt-out link."""
 
     vendor: Name
     product: Name
@@ -173,8 +173,8 @@ class CustomerText(_Part):
 
 
 class CustomerNotifications(BaseModel):
-    """A post for the contacts of some accounts. `customers` has the names of what is affected for each
-    account, which replace the components in `texts`."""
+    """An incident or maintenance post to email to the contacts of some accounts. `customers` lists each
+    account's affected components by language. These names replace the components in `texts`."""
 
     post: _PostKey
     is_private: bool = False

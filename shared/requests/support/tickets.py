@@ -27,7 +27,7 @@ LongText = Annotated[
 
 
 class NewAttachment(RequestBody):
-    """A file. The end of its name says what kind of file it is."""
+    """A file to attach. The extension of `name` determines its type."""
 
     name: Annotated[str, StringConstraints(min_length=1, max_length=300), AfterValidator(sanitize_header)]
     content: Base64Bytes
@@ -37,7 +37,7 @@ Attachments = Annotated[list[NewAttachment], Field(max_length=100)]
 
 
 class OpenTicket(RequestBody):
-    """A ticket to open, for what did not come by email."""
+    """A ticket to open for a request that did not come by email."""
 
     account: Id
     subscription: Id | None = Field(
@@ -57,7 +57,7 @@ class OpenTicket(RequestBody):
 
 
 class ChangeTicket(RequestBody):
-    """`at`: when it happened, by default now."""
+    """A change to a ticket. `at` is when the change happened, by default now."""
 
     at: RequestTime | None = None
 
@@ -69,15 +69,15 @@ class ClassifyTicket(ChangeTicket):
 
 
 class ChangeSeverity(ChangeTicket):
-    """The severity from `at` on. A higher one can only bring the deadline forward, a lower one only move it
-    back."""
+    """The ticket's severity from `at` on. Raising the severity can only make the deadline earlier, and
+    lowering it can only make the deadline later."""
 
     severity: events.Severity
 
 
 class Respond(ChangeTicket):
-    """A response by a person. A `text` is emailed to the person who asked, now; without one it is only
-    recorded that somebody answered, at `at`."""
+    """A response by a staff member. If there is a `text`, it is emailed to the requester now. Otherwise the
+    request only records that somebody responded at `at`."""
 
     text: LongText | None = None
     attachments: Attachments = Field(default=[], description="Files to send with it")
@@ -111,20 +111,20 @@ class SetReminder(RequestBody):
 
 
 class PutSignature(RequestBody):
-    """The plain text that stands below a person's replies. An empty text removes the signature."""
+    """The plain-text signature below a staff member's replies. An empty text removes the signature."""
 
     text: Annotated[str, StringConstraints(strip_whitespace=True, max_length=1_000, pattern=r"^[^\x00]*$")]
 
 
 class ChooseParticipant(RequestBody):
-    """Whether one of the ticket's `others` gets its replies from now on."""
+    """Sets whether `address`, one of the ticket's other participants (`others`), gets future replies."""
 
     address: EmailAddress
     gets_replies: bool
 
 
 class LogWork(ChangeTicket):
-    """Minutes of work, done at `at`. `entry` is an id of your own; by default the next number."""
+    """Logs `minutes` of work done at `at`. `entry` is an id that you choose, by default the next number."""
 
     entry: Id | None = None
     minutes: Minutes
@@ -132,7 +132,7 @@ class LogWork(ChangeTicket):
 
 
 class CorrectWork(ChangeTicket):
-    """What a work entry says from now on; without `at` its date stays."""
+    """New values for an existing work entry. Without `at`, the entry keeps its date."""
 
     entry: Id
     minutes: Minutes
@@ -153,13 +153,13 @@ class ReassignTicket(RequestBody):
 
 
 class MergeTickets(RequestBody):
-    """Another ticket of the same customer, about the same matter."""
+    """The ticket to merge with: another ticket of the same customer, about the same matter."""
 
     ticket: Id
 
 
 class AddNote(ChangeTicket):
-    """What happened at `at`, or what colleagues should know: a text, files, or both."""
+    """An internal note on a ticket: a text, files, or both. `at` is when the noted event happened."""
 
     text: LongText | None = None
     attachments: Attachments = Field(default=[])
@@ -172,19 +172,19 @@ class AddNote(ChangeTicket):
 
 
 class ReportViewer(RequestBody):
-    """Whether the person types an answer."""
+    """Reports that a staff member is viewing a ticket, and whether they are typing a reply."""
 
     is_typing: bool = False
 
 
 class AssignTicket(RequestBody):
-    """Who takes care of the ticket; null: nobody yet."""
+    """The staff member who takes care of the ticket, or null to leave it unassigned."""
 
     assignee: StaffId | None = None
 
 
 class TicketFilter(BaseModel):
-    """Which tickets to list: those that match everything given."""
+    """Filters for the list of tickets. A ticket must match all the filters that are given."""
 
     status: Literal["open", "closed", "withdrawn"] | None = None
     account: Id | None = None
