@@ -1,5 +1,5 @@
-"""What kind of IP address something is: services that connect where others tell them to, for probes and
-webhooks, must not be led into the network that they run in."""
+"""Classifies IP addresses. Probes and webhooks connect to addresses that others choose, and must not be
+tricked into reaching the network that they run in."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ _CARRYING_IPV4 = (
     *((IPv6Network(text), 0) for text in ("::ffff:0:0/96", "::ffff:0:0:0/96", "64:ff9b::/96", "::/96")),
     (IPv6Network("2002::/16"), 80),
 )
-"""IPv6 networks whose addresses lead to an IPv4 address (mapped, translated, NAT64, compatible, 6to4), and by
-how many bits it is shifted in them."""
+"""IPv6 networks whose addresses embed an IPv4 address (mapped, translated, NAT64, compatible, 6to4), each
+with the number of bits by which the embedded address is shifted."""
 
 
 def address_kind(ip: IpAddress) -> str:
-    """ "public", "private" or "loopback"; or what nobody has a reason to connect to: "cloud metadata",
-    "local NAT64", "link-local", "multicast", "unspecified" or "reserved". An IPv6 address that leads to an
-    IPv4 address is of that one's kind."""
-    if isinstance(ip, IPv6Address) and int(ip) > 1:  # "::" and "::1" carry none
+    """Classifies an IP address as "public", "private" or "loopback", or as a kind that nobody needs to
+    connect to: "cloud metadata", "local NAT64", "link-local", "multicast", "unspecified" or "reserved". An
+    IPv6 address that embeds an IPv4 address is classified by the embedded address."""
+    if isinstance(ip, IPv6Address) and int(ip) > 1:  # "::" and "::1" embed no IPv4 address
         if ip.teredo is not None:
             kinds = [address_kind(one) for one in ip.teredo]
             return next((kind for kind in kinds if kind != "public"), "public")
@@ -61,8 +61,8 @@ def is_loopback_host(host: str) -> bool:
 
 
 def format_ipv6(text: str) -> str:
-    """An IPv6 address as browsers write it. From 3.13 on, Python writes a mapped IPv4 address with dots.
-    Raises ValueError."""
+    """Formats an IPv6 address as browsers do. Python 3.13 and later would write a mapped IPv4 address with
+    dots. Raises ValueError."""
     ip = IPv6Address(text)
     if ip.ipv4_mapped is None:
         return str(ip)

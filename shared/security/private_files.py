@@ -14,8 +14,8 @@ from garant.home import DEFAULT_HOME
 def make_private_folder(folder: Path) -> None:
     """Creates `folder` and its missing parents, readable by this user alone.
 
-    A folder that exists keeps its mode, because others may use it; only the default home is closed to them.
-    Raises OSError.
+    An existing folder keeps its mode, because other users may need it. The exception is the default home,
+    which is always made private. Raises OSError.
     """
     if not folder.is_dir():
         make_private_folder(folder.parent)
@@ -28,8 +28,8 @@ def make_private_folder(folder: Path) -> None:
 
 
 def make_private_file(path: Path) -> None:
-    """Closes the file to all other users, if there is one. What belongs to another user, such as a volume of
-    Kubernetes, keeps its mode, and so does a device."""
+    """Makes the file accessible to this user alone, if it exists. Devices and other users' files, such as
+    those on a Kubernetes volume, keep their mode."""
     if path.is_file():
         _close_to_others(path, 0o600)
 
@@ -41,8 +41,8 @@ def _close_to_others(path: Path, mode: int) -> None:
 
 
 def write_atomically(path: Path, data: bytes) -> None:
-    """Replaces the file's content, so that after a crash it has either the old or the new one, whole. Returns
-    once the disk has it. Raises OSError; then the file is unchanged."""
+    """Replaces the file's content so that a crash leaves either all the old or all the new content. Returns
+    once the data is on disk. Raises OSError, which leaves the file unchanged."""
     new = path.with_name(f".{path.name}.new")
     try:
         _write_new(new, data)
@@ -68,7 +68,7 @@ def create_atomically(path: Path, data: bytes) -> None:
 
 def _write_new(path: Path, data: bytes) -> None:
     make_private_folder(path.parent)
-    path.unlink(missing_ok=True)  # one that a crash left half-written may have another mode
+    path.unlink(missing_ok=True)  # a file left behind by a crash may have another mode
     with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
         file.write(data)
         file.flush()

@@ -1,7 +1,7 @@
-"""Tells requests that came through a proxy from direct ones.
+"""Distinguishes requests that came through a proxy from direct requests.
 
-A port on loopback or in a private network is private only until somebody puts a proxy in front of it. So
-whatever a service does without a token or a password, it does for direct requests only. Tunnels (`ssh -L`,
+A port on loopback or in a private network is private only until somebody puts a proxy in front of it. A
+service therefore serves routes without a token or a password to direct requests only. Tunnels (`ssh -L`,
 `kubectl port-forward`) pass requests on unchanged, and count as direct.
 """
 
@@ -37,7 +37,7 @@ class ProxySettings(Settings):
 
 
 def is_local_url(url: str) -> bool:
-    """Whether a browser takes this URL to its own machine. No name is looked up."""
+    """Whether a browser would resolve this URL to its own machine. Makes no DNS lookup."""
     try:
         host = urlsplit(url).hostname or ""
     except ValueError:
@@ -46,8 +46,8 @@ def is_local_url(url: str) -> bool:
 
 
 def is_proxied(scope: Scope) -> bool:
-    """Whether a request shows a trace of a proxy. On a network address only forwarding headers count: there a
-    service mesh adds X-Forwarded-Proto to direct calls."""
+    """Whether a request shows signs of a proxy. Unless the request arrived on loopback, only forwarding
+    headers count, because a service mesh adds X-Forwarded-Proto to direct calls."""
     headers = Headers(scope=scope)
     if any(name in headers for name in _FORWARDING_HEADERS):
         return True
@@ -69,7 +69,7 @@ def may_be_public(scope: Scope) -> bool:
 
 
 def refuse_public(scope: Scope) -> Response | None:
-    """The 403 of an internal route without a token, for a request that `may_be_public`; else None."""
+    """Guards an internal route that has no token: returns a 403 if the request `may_be_public`, else None."""
     if not may_be_public(scope):
         return None
     _log_first_refusal()
@@ -78,11 +78,11 @@ def refuse_public(scope: Scope) -> Response | None:
 
 @cache
 def _log_first_refusal() -> None:
-    """Prometheus shows only the status of a refusal, so the advice is in the log, too."""
+    """Logs the advice on refused proxy requests once, since Prometheus shows only a refusal's HTTP status."""
     log.warning("http.proxy.refused", what=_REFUSAL)
 
 
 def _arrived_on_loopback(scope: Scope) -> bool:
-    # Our own end of the connection: uvicorn takes the client's address from a header.
+    # Use the server's end of the connection, because uvicorn takes the client's address from a header.
     host, _ = scope.get("server") or ("", None)
     return is_loopback_host(host)

@@ -36,7 +36,6 @@ def key_id(key: Ed25519PublicKey) -> str:
 
 
 def public_pem(key: Ed25519PublicKey) -> str:
-    """The key as a PEM block."""
     return key.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo).decode()
 
 
@@ -77,7 +76,8 @@ def verify(signed: bytes, keys: Iterable[Ed25519PublicKey]) -> Verified:
 
 
 def _signature_line(content: bytes, key: str, signature: bytes) -> bytes:
-    """If `content` ends with a clock line, the signature line repeats it, so that the file still replays."""
+    """Builds the signature line. If `content` ends with a ClockAdvanced line, the signature line repeats that
+    event, so that the file can still be replayed."""
     last = _split_last_line(content)[1]
     start = last[:-1] + b"," if b'"event":{"type":"ClockAdvanced"}' in last else b"{"
     return b'%s"key":"%s","signature":"%s"}' % (start, key.encode(), b64encode(signature))

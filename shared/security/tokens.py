@@ -16,15 +16,15 @@ if TYPE_CHECKING:  # the command line reads tokens, too, and has no time to impo
 
 
 PORTAL_TOKEN = Token("portal", "GARANT_PORTAL_TOKEN")
-"""What the customers' portal sends to other services. It opens only their routes below `/portal`, so the
-process that faces the public can change no terms, corrections or amounts. It can claim a credit that the SLA
-service has computed."""
+"""The token that the customer portal sends to other services. It gives access only to their `/portal` routes,
+so the public-facing process cannot change terms, corrections or amounts. The portal can claim a credit that
+the SLA service has computed."""
 
 
 def service_token(token: Token, given: SecretStr, home: Path) -> str:
-    """The token that a service requires of its callers: the one in its setting (`given`), or in the file,
-    which it creates at its first start. Raises TokenMissing for an empty token, which would let everybody in,
-    or nobody."""
+    """Returns the token that a service requires of its callers: the setting's value (`given`), or else the
+    token file's. Creates the file on the first start. Raises TokenMissing for an empty token, which would let
+    in everybody or nobody."""
     if given.get_secret_value() or token.setting in os.environ:
         return check_token(given.get_secret_value(), token.setting)
     path = token.file(home)
@@ -34,8 +34,8 @@ def service_token(token: Token, given: SecretStr, home: Path) -> str:
 
 
 def caller_token(token: Token, given: SecretStr, home: Path) -> str:
-    """The token that one service sends to another: the one in the setting (`given`), or in the file. Raises
-    TokenMissing."""
+    """Returns the token that one service sends to another: the setting's value (`given`), or else the token
+    file's. Raises TokenMissing."""
     if value := given.get_secret_value():
         return check_token(value, token.setting)
     return read_token(token, home)

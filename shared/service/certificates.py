@@ -26,7 +26,7 @@ _FILE_SETTING = re.compile(
 def list_common_sources(
     service: str, kafka: KafkaSettings | None, database_url: str = ""
 ) -> list[CertificateSource]:
-    """The certificates of Kafka and the database, and all files in the service's environment variables."""
+    """Lists the certificates of Kafka and the database, and those that environment variables name."""
     own = (f"GARANT_{service.upper()}_", "GARANT_KAFKA_OAUTH_")
     sources: list[CertificateSource] = [
         CertificateFile(name, Path(value), is_chain="_CLIENT_" in name)
@@ -41,7 +41,7 @@ def list_common_sources(
 
 
 def _list_kafka(kafka: KafkaSettings) -> Iterator[CertificateSource]:
-    from shared.kafka.security import tls_context  # an agent over HTTPS does without the library
+    from shared.kafka.security import tls_context  # an agent that uses HTTPS runs without Kafka's library
 
     if kafka.ca_file is not None:
         yield CertificateFile("GARANT_KAFKA_CA_FILE", kafka.ca_file)
@@ -54,7 +54,7 @@ def _list_kafka(kafka: KafkaSettings) -> Iterator[CertificateSource]:
 
 
 def _list_database(setting: str, url: str) -> Iterator[CertificateSource]:
-    from sqlalchemy import make_url  # services without a database do without the library
+    from sqlalchemy import make_url  # services without a database run without SQLAlchemy
     from sqlalchemy.exc import ArgumentError
 
     try:
@@ -64,7 +64,7 @@ def _list_database(setting: str, url: str) -> Iterator[CertificateSource]:
         return  # opening the database says what is wrong
 
     def read_option(key: str) -> tuple[str, str]:
-        """Where a connection option is set, and its value."""
+        """Returns the name of the setting or variable that holds a connection option, and its value."""
         variable = f"PG{key.upper()}"
         if key in options:
             return f"{setting} ({key})", str(options[key])

@@ -1,4 +1,4 @@
-"""The HTTP server of every service, and whether its background tasks make progress."""
+"""Every service's HTTP server, and the heartbeat that shows whether its background tasks make progress."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class PortTaken(OperatorError):
 
 
 class _DatedState(ServerState):
-    """Makes the header Date for each response; uvicorn would need a timer for it."""
+    """Computes the Date header for each response, so that uvicorn needs no timer to refresh it."""
 
     def __init__(self, config: uvicorn.Config) -> None:
         self.total_requests, self.connections, self.tasks, self._config = 0, set(), set(), config
@@ -43,8 +43,8 @@ def _format_date(second: int) -> bytes:
 
 
 class Server(uvicorn.Server):
-    """uvicorn with limits for connections, and without its handling of signals: the service stops it in
-    order. It does not wake ten times a second, and stops as soon as `should_exit` is set."""
+    """A uvicorn server with connection limits. It leaves signals to the service, which shuts down in order.
+    Unlike uvicorn's own, it does not poll ten times a second, but stops as soon as `should_exit` is set."""
 
     def __init__(self, config: uvicorn.Config) -> None:
         ProxySettings()  # a wrong value stops the service here, instead of failing requests later
@@ -67,13 +67,13 @@ class Server(uvicorn.Server):
 
     @contextlib.contextmanager
     def capture_signals(self) -> Iterator[None]:
-        """Captures none: uvicorn would raise them again at the end, as if the process had failed."""
+        """Captures no signals, because uvicorn would re-raise them on exit, as if the process had failed."""
         yield
 
 
 async def serve(app: ASGIApp, host: str, port: int, max_bytes: Mapping[str, int] | None = None) -> None:
-    """Runs `app` until SIGINT or SIGTERM. A second signal does not wait for open requests. `max_bytes`: see
-    `limit_bodies`."""
+    """Serves `app` until SIGINT or SIGTERM. After a second signal, open requests are not waited for.
+    `max_bytes` is passed to `limit_bodies`."""
     server = Server(
         uvicorn.Config(
             limit_bodies(app, max_bytes=max_bytes or {}),
@@ -121,7 +121,7 @@ async def serve_until_cancelled(
 
 
 def check_port(host: str, port: int, setting: str) -> None:
-    """Raises PortTaken where the service cannot listen on `port`, which comes from the variable `setting`."""
+    """Raises PortTaken if the service cannot listen on `port`. `setting` names the port's variable."""
     with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_STREAM) as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
@@ -136,12 +136,12 @@ def check_port(host: str, port: int, setting: str) -> None:
 
 
 HEARTBEAT_STUCK_AFTER_S = 120.0
-"""A task that has made no progress for so long is stuck; longer than any wait for a lock or the broker."""
+"""A task without progress for this long is stuck. This is longer than any wait for a lock or the broker."""
 
 
 class Heartbeat:
-    """When each background task last made progress, and since when the `consumer` has been handling one
-    batch."""
+    """Detects stuck background tasks. Tracks when each task last made progress, and since when the task named
+    `consumer` has been handling its current batch."""
 
     def __init__(self, consumer: str) -> None:
         self._consumer = consumer
@@ -149,7 +149,6 @@ class Heartbeat:
         self._busy_since: float | None = None
 
     def beat(self, task: str) -> None:
-        """Notes that `task` has made progress."""
         self._beats[task] = time.monotonic()
 
     def busy(self, now: bool) -> None:

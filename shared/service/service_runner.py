@@ -21,13 +21,13 @@ log = structlog.get_logger()
 _STOP_S = 15
 """How long tasks may take to stop."""
 _FINISH_S = 10
-"""How long requests may still take then."""
+"""How long open HTTP requests may take to finish when the service stops."""
 _THREADS = 32
-"""So many that a task sends its alert or shows that it is live while all other tasks compute or wait.
-Python's default on one core is five."""
+"""The size of the thread pool: enough for a task to send an alert or a heartbeat while all other tasks
+compute or wait. Python's default on one core is five."""
 
 Task = Coroutine[Any, Any, None]
-"""What runs beside the others for as long as the service does."""
+"""A background task that runs for as long as the service does."""
 
 
 async def run_service(
@@ -68,7 +68,7 @@ async def run_service(
 
 
 async def serve_http(app: ASGIApp, address: tuple[str, int]) -> None:
-    """Serves `app` until it is cancelled; then it finishes the requests under way."""
+    """Serves `app` at `address` until the task is cancelled, then lets open requests finish."""
     await serve_until_cancelled(app, address, _FINISH_S)
 
 

@@ -1,4 +1,4 @@
-"""What to probe for an address that somebody has typed, or pasted from a browser."""
+"""Turns an address that somebody has typed, or pasted from a browser, into a host and a check."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from shared.user_input.urls import WebAddress, read_url
 
 def read_target_address(text: str) -> WebAddress:
     """Reads a host, with or without scheme, port and path. Raises UnreadableValue."""
-    if re.fullmatch(HOST, text) and text.count(":") != 1:  # one colon is that of a port
+    if re.fullmatch(HOST, text) and text.count(":") != 1:  # a single colon separates a port
         return WebAddress(None, text, None, "")
     address = read_url(text)
     if not re.fullmatch(HOST, address.host):
@@ -21,8 +21,9 @@ def read_target_address(text: str) -> WebAddress:
 
 
 def read_host(text: str) -> str:
-    """Reads a host alone. An internationalised name becomes Punycode, and an IPv6 address loses its brackets;
-    all else stays as it is written, since Prometheus has it so in its labels. Raises ValueError."""
+    """Reads a host without scheme, port or path. An internationalised name becomes Punycode, and an IPv6
+    address loses its brackets. Any other host stays as written, to match Prometheus's labels. Raises
+    ValueError."""
     if re.fullmatch(HOST, text):
         return text
     with suppress(UnreadableValue):
@@ -34,8 +35,8 @@ def read_host(text: str) -> str:
 
 
 def check_of_address(address: WebAddress, scheme: str = "", path: str = "") -> ParsedCheck | None:
-    """The check that probes exactly this address; None for a bare host. `scheme` and `path` count where it
-    has none of its own; a port with neither is checked by TCP. Raises UnreadableValue."""
+    """Returns the check that probes exactly this address, or None for a bare host. `scheme` and `path` are
+    defaults for an address that lacks them. A port with neither gets a TCP check. Raises UnreadableValue."""
     if not (address.scheme or address.port or address.path):
         return None
     if not (address.scheme or scheme or address.path):

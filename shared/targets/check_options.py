@@ -1,5 +1,5 @@
-"""What the options of a check may be. The agents' file, the status service's API and the console share these
-rules. Each function returns the value as it is kept, or raises ValueError."""
+"""Validates the options of a check. The agents' file, the status service's API and the console share these
+rules. Each `read_` function returns the value to store, or raises ValueError."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ MAX_CERTIFICATES_LENGTH = 20_000
 
 MIN_TIMEOUT_S, MAX_TIMEOUT_S = 0.05, 60
 MAX_TIMEOUT_SHARE = 0.9
-"""Of the interval: a slot ends before the next begins."""
+"""The longest timeout as a share of the probe interval, so that a probe ends before the next one begins."""
 MAX_CERTIFICATE_DAYS, MAX_QUERY_LENGTH = 3_650, 10_000
 COMMON_OPTIONS = ("timeout_s", "query")
-"""What pings and ports have, too. All other options are for HTTP."""
+"""The options that every kind of check has, including ping and TCP. All other options are for HTTP."""
 
 _TOKEN = re.compile(rf"[A-Za-z0-9!#$%&'*+.^_`|~-]{{1,{MAX_HEADER_NAME_LENGTH}}}")
 _AGENTS_HEADERS = frozenset(
@@ -63,12 +63,12 @@ def read_body_text(value: str) -> str:
 
 
 def find_contradiction(contains: Sequence[str], not_contains: Sequence[str]) -> str | None:
-    """A forbidden text that every body with the required texts has, so that the check is never up."""
+    """Returns a forbidden text that is part of a required text, if any. Such a check could never be up."""
     return next((one for one in not_contains if any(one in text for text in contains)), None)
 
 
 def is_agents_header(name: str) -> bool:
-    """Whether only the agent may set a header, because it says where a request goes or where it ends."""
+    """Whether only the agent may set this header, because it controls the routing or framing of a request."""
     return name.lower() == "host" or name.lower() in _AGENTS_HEADERS
 
 
@@ -79,7 +79,7 @@ def split_header(line: str) -> tuple[str, str]:
 
 
 def read_header_name(name: str) -> str:
-    """Reads the name of a request header. One that is none is not shown: it may be the whole line."""
+    """Validates a request header's name. Errors never quote a malformed name, which may hold the value."""
     if not _TOKEN.fullmatch(name):
         raise ValueError("is not the name of a header; write it like Accept-Language, without ':' or value")
     if name.lower() == "host":
@@ -95,7 +95,7 @@ def is_header_value(value: str) -> bool:
 
 
 def read_header_value(value: str) -> str:
-    """Reads the value of a request header. No message shows it."""
+    """Validates and strips a request header's value. Errors never quote the value, which may be a secret."""
     if not is_header_value(value.strip()) or len(value) > MAX_HEADER_LENGTH:
         raise ValueError(f"is not allowed; use 1 to {MAX_HEADER_LENGTH:,} ASCII characters in one line")
     return value.strip()
@@ -107,14 +107,14 @@ def is_secret_header(name: str, value: str) -> bool:
 
 
 def find_repeated_header(names: list[str]) -> str | None:
-    """A name that appears twice, in whichever case."""
+    """Returns a header name that appears more than once, ignoring case, or None."""
     lower = [name.lower() for name in names]
     return next((name for name in names if lower.count(name.lower()) > 1), None)
 
 
 def read_certificates(text: str) -> str:
-    """Reads the certificates of a private authority in PEM. Text around them is dropped, and line breaks that
-    were lost in pasting are put back. No message shows the text: it may be a key."""
+    """Reads a private authority's PEM certificates. Drops the text around them, and restores line breaks that
+    were lost in pasting. Errors never quote the text, because it may be a private key."""
     import ssl  # commands import this module, and most need no TLS
 
     if "PRIVATE KEY" in text:

@@ -16,17 +16,17 @@ HOST = r"[A-Za-z0-9_][A-Za-z0-9._-]*|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*"
 TARGET = r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}"
 """The id of a target."""
 TRIAL_PREFIX = "trial/"
-"""Ids of trials begin with it, so that no target of a file has one."""
+"""The prefix of the target ids in trial runs. An id in an agent's file cannot have it, so ids never clash."""
 MAX_PATH_LENGTH = 2_000
-"""Percent-encoded, with the query string."""
+"""The maximum length of a check's path after percent-encoding, including the query string."""
 _MAX_NAMED_PATH_LENGTH = 150
 _AFTER_KIND = {"host": "()()", "port": r":(\d{1,5})()", "page": r":(\d{1,5})?(/.*)"}
-"""The rest of a check's name, by the subject of its kind. The groups are the port and the path."""
+"""The pattern that follows the kind in a check's name, by subject. Its groups are the port and the path."""
 
 
 class ParsedCheck(NamedTuple):
-    """What the name of a check says. `port` is None where it is the usual one, and for a ping. `path`
-    includes the query string."""
+    """The parts of a check's name, such as "https:8443/health". `port` is None for the scheme's default port
+    and for a ping. `path` includes the query string."""
 
     kind: str
     port: int | None = None
@@ -34,12 +34,12 @@ class ParsedCheck(NamedTuple):
 
     @property
     def name(self) -> str:
-        """The name as agents write it, without a port that is the usual one."""
+        """The check's name as agents report it: without a default port, and with a long path shortened."""
         return self._replace(path=shorten_path(self.path)).whole_name
 
     @property
     def whole_name(self) -> str:
-        """Like `name`, but with all of a long path."""
+        """Like `name`, but a long path is not shortened."""
         return (
             self.kind if KINDS[self.kind].subject == "host" else f"{self.kind}:{self.port or ''}{self.path}"
         )
@@ -60,7 +60,7 @@ def read_path(text: str) -> str:
 
 
 def shorten_path(path: str) -> str:
-    """The path as the name of its check has it, which goes with every result: a long one ends in a digest."""
+    """Shortens a long path to its start plus a hash, because every result carries the check's name."""
     if len(path) <= _MAX_NAMED_PATH_LENGTH:
         return path
     return f"{path[:60]}...{sha256(path.encode()).hexdigest()[:8]}"

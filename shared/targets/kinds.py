@@ -1,4 +1,4 @@
-"""The kinds of check. The status service's API, the console and the commands know them only from here."""
+"""The kinds of check. The status service's API, the console and the commands all take them from here."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ _Subject = Literal["host", "port", "page"]
 
 class _Kind(NamedTuple):
     subject: _Subject
-    """What a check probes, and so what its name has after the kind: nothing, a port, or a path."""
+    """What the check probes. This decides what follows the kind in its name: nothing, a port, or a path."""
     example: str
     usual_port: int = 0
-    """The port that the name of a page leaves out."""
+    """The default port of an HTTP or HTTPS check, which the check's name leaves out."""
 
 
 KINDS = {
@@ -26,5 +26,5 @@ CHECK_EXAMPLES = f"{', '.join(_EXAMPLES[:-1])} or {_EXAMPLES[-1]}"
 
 
 def list_kinds(subject: _Subject) -> tuple[str, ...]:
-    """The kinds that probe a host as a whole, one of its ports, or a page."""
+    """Returns the kinds of check that probe `subject`: a whole "host", a "port" or a "page"."""
     return tuple(name for name, kind in KINDS.items() if kind.subject == subject)

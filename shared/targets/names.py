@@ -10,7 +10,7 @@ from shared.user_input.words import nearest, spellings
 
 
 class TargetNames:
-    """`names` has the name of each known target by its id."""
+    """Looks up targets by a typed id or name. `names` maps each known target's id to its name."""
 
     def __init__(self, names: Mapping[str, str]) -> None:
         self.names = names
@@ -20,8 +20,8 @@ class TargetNames:
                 self._ids.setdefault(spelling, set()).add(id)
 
     def find(self, typed: str) -> str | None:
-        """The id of the one target that `typed` names; None where there is none, or there are several.
-        Punctuation counts: web-1-1 is not web-11."""
+        """Returns the id of the target that `typed` names, or None if no target or several targets match.
+        Punctuation matters: web-1-1 is not web-11."""
         if typed in self.names:
             return typed
         found = self.candidates(typed)
@@ -32,13 +32,13 @@ class TargetNames:
         return sorted({id for spelling in spellings(typed) for id in self._ids.get(spelling, ())})
 
     def nearest(self, typed: str) -> str | None:
-        """The id of the target that `typed` is most likely a slip for."""
+        """Returns the id of the target that `typed` most likely misspells, or None if nothing is close."""
         close = nearest(typed, self._ids)
         return None if close is None else min(self._ids[close])
 
     def split(self, text: str) -> list[str]:
-        """What `text` lists, separated by commas, semicolons, lines or spaces. A name keeps its spaces, also
-        where it is misspelled."""
+        """Splits `text` into target names or ids at commas, semicolons, line breaks or spaces. A name that
+        contains spaces stays whole, even if it is misspelled."""
         if self.candidates(text):
             return [clean_text(text)]
         listed = []

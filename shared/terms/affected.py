@@ -1,4 +1,4 @@
-"""For whom new terms change something. The review and the emails use the same rule."""
+"""Decides which subscriptions new terms affect. The preview and the emails share this rule."""
 
 from __future__ import annotations
 
@@ -16,13 +16,14 @@ from shared.terms.wording.describe import describe_terms
 def pair_plans(
     plans: Mapping[date, str | None], first: date, end: date, new: Terms, before: Terms
 ) -> list[tuple[str | None, str | None]]:
-    """Returns each plan that a subscription has under the `new` terms from `first` until the day before
-    `end`, with the plan of the terms `before` to compare it with. `plans` are by their first day."""
+    """Returns the (new plan, old plan) pairs to compare for a subscription between `first` and `end`
+    (exclusive). `plans` maps each plan's first day to its name. None stands for the base terms."""
     days = sorted(plans)
     history, pairs = ByDate(days, [plans[day] for day in days]), []
     for day in (one for one in (first, *days) if first <= one < end):
         plan = plan_before = history.on(day)
-        if plan in new.plans and plan not in before.plans:  # they come to a new plan from another
+        # a new plan is compared with the customer's last one
+        if plan in new.plans and plan not in before.plans:
             moved_on = max((one for one in days if one <= day), default=day)
             plan_before = history.on(moved_on - timedelta(days=1))
         pairs.append((plan if plan in new.plans else None, plan_before))

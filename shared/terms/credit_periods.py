@@ -15,12 +15,13 @@ from shared.terms.versions import TermsVersions
 _PERIOD = re.compile(r"([2-8][0-9]{3}|19[0-9]{2})(?:-(0[1-9]|1[0-2])|-Q([1-4]))?")
 _MAX_DATED_AHEAD = timedelta(days=92)
 _MAX_DATED_BACK = timedelta(days=31)
-"""An invoice that is written in January and dated 31 December can deduct January's goodwill."""
+"""How long before a credit's period a settling document may be dated. For example, an invoice written in
+January and dated 31 December can deduct January's goodwill."""
 
 
 def split_credit_id(credit: str) -> tuple[str, str, str]:
-    """The subscription, the cause, and the period or ticket in `SUBSCRIPTION/CAUSE/PERIOD` or
-    `SUBSCRIPTION/response/TICKET`. Ids from other systems may contain slashes."""
+    """Splits `SUBSCRIPTION/CAUSE/PERIOD` or `SUBSCRIPTION/response/TICKET` into its three parts. Subscription
+    and ticket ids from other systems may contain slashes."""
     subscription, cause, name = [*credit.rsplit("/", 2), "", ""][:3]
     before, found, ticket = credit.partition("/response/")
     if found and not re.match(r"(uptime|outage|price)/\d{4}(-|$)|goodwill/[0-9a-f]{12}$", f"{cause}/{name}"):
@@ -30,7 +31,7 @@ def split_credit_id(credit: str) -> tuple[str, str, str]:
 
 @lru_cache(maxsize=1_024)  # thousands of credits can have the same period
 def read_period(period: str) -> CalendarPeriod | None:
-    """The month, quarter or year with this name; None for any other period."""
+    """Parses a month ("2027-05"), a quarter ("2027-Q2") or a year ("2027"). Otherwise returns None."""
     if (match := _PERIOD.fullmatch(period)) is None:
         return None
     year, month, quarter = match.groups()
@@ -39,12 +40,12 @@ def read_period(period: str) -> CalendarPeriod | None:
 
 
 def period_dates(period: str) -> tuple[date, date] | None:
-    """The first date of a month, quarter or year, and the first one after it; None for any other period."""
+    """Returns the first day and the exclusive end of a month, quarter or year, or None for other periods."""
     return (found.first, found.end) if (found := read_period(period)) else None
 
 
 def period_length(period: str) -> PeriodLength:
-    """The length of a credit's period. The credit for an outage or a deadline counts in its month."""
+    """Returns "month", "quarter" or "year" for a credit's period. An outage or a deadline gives "month"."""
     return found.length if (found := read_period(period)) else "month"
 
 
@@ -60,8 +61,8 @@ def credit_day(period: str, zone: str) -> date | None:
 
 
 def limit_document_dates(period: str, zone: str, today: date) -> tuple[date, date]:
-    """The first and the last date that a person may give for a document that settles a credit of `period`.
-    Any other date must be a typing error, such as last year in January."""
+    """Returns the earliest and the latest date allowed for a document that settles a credit of `period`. Any
+    other date is assumed to be a typing error, such as typing last year in January."""
     arose_on = credit_day(period, zone)
     return arose_on - _MAX_DATED_BACK if arose_on else date.min, today + _MAX_DATED_AHEAD
 
@@ -74,11 +75,11 @@ def is_for_month(period: str, month: date, zone: str) -> bool:
 
 
 def is_credit_promised(terms: TermsVersions, period: str, starts_on: date) -> bool:
-    """Whether the vendor stands by the terms that judge this period of a subscription. The version that a
-    credit names cannot tell: backdated terms that pay the same amount bring no revision."""
+    """Whether the vendor really promised the terms that judge this period (see `TermsVersions.is_promised`).
+    The credit's own version cannot tell, as backdated terms that pay the same amount cause no revision."""
     dates = period_dates(period)
     try:
         day = dates[0] if dates else local_date(parse_instant(period), terms.zone)
-    except ValueError:  # no period of ours, so no terms judge it
+    except ValueError:  # not a period that Garant knows, so no terms judge it
         return True
     return terms.is_promised_on(max(day, starts_on))

@@ -28,12 +28,13 @@ log = structlog.get_logger()
 
 _RETRY_S = 5.0
 _WAIT_MS = 8_000
-"""Terms are rare, and the broker answers as soon as it has any. To ask more often only costs time at rest."""
+"""How long a fetch waits. Terms are rare and the broker answers as soon as any arrive, so polling more often
+would only waste idle time."""
 
 
 def catch_up_with_terms(kafka: KafkaSettings, engine: Engine, table: Table) -> None:
-    """Makes `table` a copy of the topic as it is now, whichever of them was restored. Changes nothing where
-    the broker does not give the whole topic, which `TermsFollower` reports. Raises BrokerUnreachable."""
+    """Makes `table` a copy of `terms.events`, even if the database or Kafka was restored. Changes nothing if
+    the topic cannot be read in full, which `TermsFollower` reports. Raises BrokerUnreachable."""
     try:
         _copy_topic(kafka, engine, table)
     except (PermissionMissing, RecordsMissing, RecordsUnreadable):
@@ -41,7 +42,7 @@ def catch_up_with_terms(kafka: KafkaSettings, engine: Engine, table: Table) -> N
 
 
 def read_published_records(kafka: KafkaSettings) -> list[TermsRecord]:
-    """The records of the topic, in its order. Raises an OperatorError where they cannot all be read."""
+    """Returns all records of `terms.events` in order. Raises OperatorError if they cannot all be read."""
     return [
         TermsRecord(one.offset, one.timestamp_ms, one.value or b"")
         for one in read_topic(kafka, TERMS_EVENTS, {0: 0})
@@ -49,17 +50,18 @@ def read_published_records(kafka: KafkaSettings) -> list[TermsRecord]:
 
 
 def _copy_topic(kafka: KafkaSettings, engine: Engine, table: Table) -> None:
-    stored = set(_read_stored(engine, table))  # first: what another instance stores meanwhile is not gone
+    # Read the table first, or records that another instance stores meanwhile would look deleted from the
+    # topic.
+    stored = set(_read_stored(engine, table))
     published = set(read_published_records(kafka))
     if published != stored:
         _store(engine, table, published - stored, stored - published)
 
 
 class TermsFollower:
-    """Follows the topic for one service. `set_zone` is the time zone that its setting fixes, if any.
-
-    `zone` is the time zone that the service works in: that one, or else that of the terms. `on_read` is
-    called, in a thread, whenever the stored terms may have changed."""
+    """Keeps one service's copy of `terms.events` up to date. `set_zone` is the time zone in the service's
+    settings, if any. `zone` is the zone that the service works in: `set_zone`, or else the terms' zone.
+    `on_read` is called in a thread whenever the stored terms may have changed."""
 
     def __init__(
         self,
@@ -80,12 +82,12 @@ class TermsFollower:
         return self._set_zone or self._zone_of_terms or BUILT_IN.zone
 
     def catch_up(self) -> None:
-        """Like `catch_up_with_terms`. It must have run before the service is connected."""
+        """Copies the topic once, like `catch_up_with_terms`. Call this before the service is connected."""
         catch_up_with_terms(self._connection.kafka, self._engine, self._table)
         self._note_terms()
 
     async def run(self) -> None:
-        """Stores new records until it is cancelled. Raises the errors of the database."""
+        """Stores new records of `terms.events` until the task is cancelled. Raises database errors."""
         await self._connection.connected.wait()
         await self._reconnector.run(self._follow)
 

@@ -1,4 +1,4 @@
-"""When the public holidays of the terms run out."""
+"""Detects when the list of public holidays in the terms is about to run out."""
 
 from __future__ import annotations
 
@@ -12,7 +12,8 @@ _NOTICE = timedelta(days=90)
 
 
 def find_last_holiday(terms: Terms, plan: str | None) -> date | None:
-    """The last holiday of a plan, or of the base; None if it has none."""
+    """Returns the date of the last holiday of `plan`, if it has any. A `plan` of None means the base
+    terms."""
     holidays = support.holidays if (support := terms.for_plan(plan).support) else ()
     return max((date_and_hours(one)[0] for one in holidays), default=None)
 
@@ -20,8 +21,8 @@ def find_last_holiday(terms: Terms, plan: str | None) -> date | None:
 def need_more_holidays(
     last: date, plan: str | None, coming: Sequence[tuple[date, Terms]], today: date
 ) -> bool:
-    """Whether it is time to publish the holidays that follow the `last` one. A list counts until the end of
-    its last year. `coming` has the terms that are not in force yet, each after its first day."""
+    """Whether it is time to publish more holidays after `last`, the last one listed. A list is good until the
+    end of its last year. `coming` has a (first day, terms) pair for each version that is not in force yet."""
     soon = today + _NOTICE
     is_continued = any(
         (first_day - date(last.year, 12, 31)).days <= 1

@@ -9,19 +9,19 @@ from shared.web.refusals import ignore_refusal
 
 
 def fetch_plans(billing: ServiceClient) -> list[str]:
-    """The plans of the terms of today and of later dates. Raises RequestRefused and TokenMissing."""
-    with ignore_refusal(404):  # billing is of a release without plans
+    """Returns the plan names in the current and future terms. Raises RequestRefused and TokenMissing."""
+    with ignore_refusal(404):  # billing runs an older release without plans
         return [one.plan for one in billing.call(LIST_PLANS)]
     return []
 
 
 def sells_plans(billing: ServiceClient) -> bool:
-    """Whether the terms have a plan that is not one customer's own. Raises like `fetch_plans`."""
+    """Whether the terms have a plan that was not negotiated with one customer. Raises like `fetch_plans`."""
     return not all(map(is_own_plan, fetch_plans(billing)))
 
 
 def promises_uptime(billing: ServiceClient, plan: str | None, day: str) -> bool:
-    """Whether a plan, or with None the base of the terms, promises uptime on a date. Raises like
+    """Whether `plan` promises uptime on `day`. A `plan` of None means the base terms. Raises like
     `fetch_plans`."""
     with ignore_refusal(404):
         return billing.call(GET_UPTIME_PROMISE, plan=plan, on=day).promised_percent is not None

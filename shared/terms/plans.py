@@ -14,7 +14,7 @@ T = TypeVar("T")
 
 
 class ByDate(Struct, Generic[T], gc=False):
-    """A value that changes on dates. Of two changes for one date the later one counts."""
+    """A value that changes on dates. A second change for the same date replaces the first."""
 
     days: list[date]
     values: list[T]
@@ -33,22 +33,21 @@ class ByDate(Struct, Generic[T], gc=False):
 
 
 PlanHistory = ByDate[str | None] | None
-"""The plans of a subscription; a plan of None is the base of the terms. The history is None until an event
-sets a plan, so that most subscriptions need no memory for it."""
+"""A subscription's plans by date. A plan of None means the base terms. The whole history is None until an
+event sets a plan, which saves memory for most subscriptions."""
 
 
 OWN_PLAN_PREFIX = "Custom SLA for "
-"""With the account, this is the name of a plan that was negotiated with one customer."""
+"""A plan that was negotiated with one customer is named with this prefix, followed by the account."""
 
 
 def is_own_plan(plan: str | None) -> bool:
-    """Whether `plan` was negotiated with one customer. Sheets and Stripe go on naming the plan that was sold,
-    so they must not replace it."""
+    """Whether `plan` was negotiated with one customer. Spreadsheets and Stripe still name the plan that was
+    originally sold, so imports from them must not replace a negotiated plan."""
     return plan is not None and plan.startswith(OWN_PLAN_PREFIX)
 
 
 def start_plans(event: SubscriptionStarted) -> PlanHistory:
-    """The plans of the subscription that `event` starts."""
     return None if event.plan is None else ByDate([event.starts_on], [event.plan])
 
 

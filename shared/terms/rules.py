@@ -18,13 +18,13 @@ from shared.calendar import CalendarPeriod, period_containing
 from shared.terms.versions import TermsVersion
 
 TermsOn = Callable[[date], TermsVersion]
-"""The terms in force on a date, for the plan that a subscription has then."""
+"""A function that returns the terms in force on a date, for the plan that a subscription has on that date."""
 LONGER_PERIODS: tuple[PeriodLength, ...] = ("year", "quarter")
 """The periods that have several months, in the order in which they take precedence."""
 
 
 class PeriodTime(Protocol):
-    """The time of a month, a quarter or a year (ms)."""
+    """The length of a month, a quarter or a year, and how much of it is excluded or unmeasured (ms)."""
 
     @property
     def window_ms(self) -> int: ...
@@ -39,8 +39,8 @@ class PeriodTime(Protocol):
 def judged_period(
     terms_on: TermsOn, month: date, starts_on: date, lengths: tuple[PeriodLength, ...] = LONGER_PERIODS
 ) -> CalendarPeriod:
-    """The period in which a month is judged: its year or quarter if the terms of that one's first day in
-    service have such a period, else the month itself. `lengths` may leave out those that no terms have."""
+    """Returns the period over which a month's uptime is judged. This is the year or quarter if the terms on
+    its first day in service say so, else the month. `lengths` may omit lengths that no terms use."""
     for length in lengths:
         period = period_containing(month, length)
         uptime = terms_on(max(period.first, starts_on)).terms.uptime
@@ -52,8 +52,8 @@ def judged_period(
 def terms_of_month(
     terms_on: TermsOn, month: date, starts_on: date = date.min, has_quarters: bool = True
 ) -> TermsVersion:
-    """The terms that judge a month: those of its period's first day in service. A caller who knows that all
-    terms judge by month saves lookups with `has_quarters=False`."""
+    """Returns the terms that judge a month: those in force on the first day in service of its month, quarter
+    or year. If all terms are known to judge by month, `has_quarters=False` saves lookups."""
     first = judged_period(terms_on, month, starts_on).first if has_quarters else month
     return terms_on(max(first, starts_on))
 
@@ -64,18 +64,18 @@ def excludes_maintenance(rule: Maintenance, notice_ms: int) -> bool:
 
 
 def excluded_is_up(uptime: UptimeTerms | None) -> bool:
-    """Whether excluded time is measured time, in which the service was up. It is, unless the terms subtract
-    excluded maintenance. Under terms that exclude no maintenance, only an exclusion gives excluded time."""
+    """Whether excluded time counts as measured and up. It does, unless the terms subtract excluded
+    maintenance. If the terms exclude no maintenance, excluded time comes only from explicit exclusions."""
     return uptime is not None and (uptime.maintenance.counts_as_up or not uptime.maintenance.excluded)
 
 
 def left_out_ms(excluded_ms: int, uptime: UptimeTerms | None) -> int:
-    """How much of the excluded time is left out of the measured time: none where it counts as up."""
+    """Returns the excluded time (ms) to subtract from the measured time, which is 0 if it counts as up."""
     return 0 if excluded_is_up(uptime) else excluded_ms
 
 
 def measured_time(period: PeriodTime, with_excluded: bool) -> int:
-    """The time (ms) that the period's uptime is a share of. `with_excluded`: see `excluded_is_up`."""
+    """Returns the denominator of the period's uptime (ms). Pass `excluded_is_up(...)` as `with_excluded`."""
     return period.window_ms - period.unmeasured_ms - (0 if with_excluded else period.excluded_ms)
 
 
@@ -97,13 +97,13 @@ def lowest_tier(rule: Tiers, measured_ms: int, down_ms: int) -> Tier | None:
 
 
 def tiers_above(rule: Tiers, percent: Decimal) -> list[Tier]:
-    """The tiers that an uptime passes through as it rises from `percent`."""
+    """Returns the tiers whose threshold is above `percent`, lowest first."""
     higher = (tier for tier in rule.tiers if tier.below_percent > percent)
     return sorted(higher, key=lambda tier: tier.below_percent)
 
 
 def block_allowance(measured_ms: int, percent: Decimal) -> int:
-    """The `allowed_downtime`, rounded up. Downtime is in whole ms, so this changes no count of blocks."""
+    """Returns `allowed_downtime` rounded up (ms). Downtime is in whole ms, so no count of blocks changes."""
     return -(-allowed_downtime(measured_ms, percent) // 1)
 
 
@@ -113,13 +113,14 @@ def exceeds_allowance(measured_ms: int, down_ms: int, percent: Decimal, by_ms: i
 
 
 def time_in_blocks(rule: Blocks, allowed_ms: int, down_ms: int, counted_ms: int) -> int:
-    """The downtime (ms) that the rule divides into blocks. `counted_ms` is `down_ms` without the long
-    outages, which have credits of their own. Those use up the allowance first, which favours the customer."""
+    """Returns the downtime (ms) that the rule divides into blocks. `counted_ms` is `down_ms` without the long
+    outages, which earn their own credits. Long outages use up the allowance first, in the customer's
+    favour."""
     return min(counted_ms, down_ms - allowed_ms) if rule.beyond_allowance else counted_ms
 
 
 def counted_length(down_ms: int, uptime: UptimeTerms) -> int:
-    """How much of an outage counts (ms): nothing below the minimum, else its whole steps."""
+    """Returns an outage's length (ms) rounded down to the terms' step, or 0 if it is below their minimum."""
     if down_ms < uptime.min_outage_minutes * MINUTE:
         return 0
     return down_ms - down_ms % (uptime.step_minutes * MINUTE or 1)
@@ -136,5 +137,5 @@ def is_long_outage(down_ms: int, rule: OutageTerms | None) -> bool:
 
 
 def started_days(down_ms: int) -> int:
-    """How many periods of 24 hours have begun in `down_ms`."""
+    """Returns `down_ms` in days of 24 hours, rounded up."""
     return -(-down_ms // DAY)

@@ -1,7 +1,7 @@
-"""A copy of `terms.events` in a service's database, and the terms that are accepted by it.
+"""Stores a copy of `terms.events` in a service's database, and derives the accepted terms from it.
 
-The records are kept as they are and judged when they are read, so a release that does not understand one
-loses nothing.
+Records are stored unchanged and validated only when they are read, so a release that does not understand a
+record loses nothing.
 """
 
 from __future__ import annotations
@@ -44,7 +44,6 @@ class TermsRecord(NamedTuple):
 
 
 def terms_records_table(metadata: MetaData) -> Table:
-    """The table `terms_records`, with a row for each TermsRecord."""
     return Table(
         "terms_records",
         metadata,
@@ -56,7 +55,7 @@ def terms_records_table(metadata: MetaData) -> Table:
 
 
 def judge_records(records: Iterable[TermsRecord]) -> TermsVersions:
-    """The terms that are accepted of `records`, which are in the topic's order."""
+    """Returns the versions of the terms that are accepted from `records`, which must be in topic order."""
     versions = TermsVersions()
     for record in records:
         if len(record.value) > MAX_EVENT_BYTES:  # it does not get into the journal
@@ -76,8 +75,8 @@ def _mark_query(table: Table) -> Select[int, int, int]:
 
 
 def read_accepted_terms(connection: Connection, table: Table) -> TermsVersions:
-    """The accepted terms as they are promised, which the caller must not change. It takes one small query
-    while the table stays the same."""
+    """Returns the accepted terms, without built-in terms that the vendor never promised. The result is
+    cached, so do not modify it. While the table is unchanged, a call costs one small query."""
     count, offsets, times = connection.execute(_mark_query(table)).one()
     known = _judged.get(connection.engine)
     if known is None or known[0] != (count, offsets or 0, times or 0):
@@ -95,7 +94,7 @@ def read_records(connection: Connection, table: Table) -> list[TermsRecord]:
 def store_records(
     connection: Connection, table: Table, records: Iterable[TermsRecord], gone: Iterable[TermsRecord] = ()
 ) -> None:
-    """Stores `records`, after deleting those that are `gone` from the topic. A repeat changes nothing."""
+    """Deletes the records that are `gone` from the topic, then stores `records`. This is idempotent."""
     lock_name(connection, table.name)
     for one in gone:
         connection.execute(delete(table).filter_by(offset=one.offset, appended_at=one.appended_at))

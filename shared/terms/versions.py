@@ -31,10 +31,10 @@ class TermsVersion(Struct, frozen=True, omit_defaults=True):
     terms: Terms
     number: int
     plan: str | None = None
-    """The plan whose sections `terms` has, in what `for_plan` returns; None: the base."""
+    """The plan that `for_plan` has applied to `terms`, or None for the base terms."""
 
     def for_plan(self, plan: str | None) -> TermsVersion:
-        """This version as it applies to a subscription on `plan`. An unknown plan is the base."""
+        """This version as it applies to a subscription on `plan`. An unknown plan gets the base terms."""
         if plan not in self.terms.plans:
             return self
         return TermsVersion(self.version, self.effective_on, self.terms.for_plan(plan), self.number, plan)
@@ -52,22 +52,24 @@ class TermsVersions(Struct):
     """Every version of the terms."""
 
     versions: list[TermsVersion] = []
-    """Those in force on some day, by `effective_on`. Before them the built-in version applies."""
+    """The versions that are ever in force, sorted by `effective_on`. The built-in version precedes them."""
     accepted: list[TermsVersion] = []
-    """Every accepted version by number: the version of a ticket applies to it for ever."""
+    """All accepted versions in order, even replaced ones, because a ticket keeps its version forever."""
     built_in_applied: bool | UnsetType = UNSET
-    """False where the first terms say so; else unset, which keeps the bytes of saved states. The projections
-    conclude under the built-in terms all the same. Whoever shows or pays their results asks
-    `is_promised`, or reads `as_promised`."""
+    """False if the first terms say that the built-in terms never applied. Otherwise unset, so that saved
+    states keep their bytes. Projections compute results under the built-in terms either way, so code that
+    shows or pays those results must use `is_promised` or `as_promised`."""
 
     def is_promised(self, version: str) -> bool:
-        """Whether the vendor stands by what was concluded under the terms with this name."""
+        """Whether the vendor promised the terms named `version`. This is false only for built-in terms that
+        the vendor's first terms declared never to have applied."""
         if self.built_in_applied is not False or version != BUILT_IN_VERSION:
             return True
         return any(one.version == version for one in self.accepted)
 
     def is_promised_on(self, day: date) -> bool:
-        """`is_promised` for what is judged by the terms of a local date, such as a quota year's first."""
+        """Whether the vendor promised the terms in force on a local date, such as a quota year's first
+        day."""
         return self.is_promised(BUILT_IN_VERSION) or self.on(day).number != 0
 
     def as_promised(self) -> TermsVersions:
@@ -89,7 +91,7 @@ class TermsVersions(Struct):
         return self.numbered(0)
 
     def bridge_hours(self, day: date) -> int:
-        """The longest unmeasured time that counts as down when it begins on `day`."""
+        """The longest gap in measurements (hours) that counts as downtime, for a gap that begins on `day`."""
         return self.on(day).terms.bridge_hours
 
     def since(self, day: date) -> list[TermsVersion]:
@@ -97,14 +99,14 @@ class TermsVersions(Struct):
         return [self.on(day), *(version for version in self.versions if version.effective_on > day)]
 
     def before(self, number: int) -> TermsVersions:
-        """The versions as they were before the one with this number was accepted."""
+        """Returns the versions as they were before version `number` was accepted."""
         earlier = TermsVersions()
         for version in self.accepted[: number - 1]:
             _accept(earlier, version)
         return earlier
 
     def numbered(self, number: int) -> TermsVersion:
-        """The version with this number."""
+        """Returns the accepted version with this number, or the built-in version for 0."""
         return self.accepted[number - 1] if number else _BUILT_IN
 
 
@@ -117,11 +119,11 @@ _MAX_WAIT_WEEKS = 520
 
 
 def publish_terms(versions: TermsVersions, event: TermsPublished, recorded_at: int) -> None:
-    """Adds the published terms to `versions`. Of two versions for one date the later one counts.
+    """Adds the published terms to `versions`. They replace any version with the same first day.
 
-    Raises TermsRejected if they change the time zone, take effect in the past, or open support so rarely that
-    a response would hardly ever be due. Only the first terms may take effect on any date, and only they, as
-    `TermsPublishedV2`, may choose the time zone.
+    Raises TermsRejected if the terms change the time zone, take effect in the past, or have so few support
+    hours that a response would hardly ever be due. Only the first terms may take effect on any date, and only
+    they may choose the time zone, which needs `TermsPublishedV2`.
     """
     zone, is_v2 = versions.zone, isinstance(event, TermsPublishedV2)
     if event.terms.zone != zone and (versions.accepted or not is_v2):

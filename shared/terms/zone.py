@@ -1,4 +1,4 @@
-"""The time zone of the accepted terms, for those who have no copy of them: the console and commands."""
+"""Fetches the accepted terms' time zone for the console and commands, which have no copy of the terms."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ _TIMEOUT_S = 3.0
 
 
 def ask_working_zone() -> str:
-    """The zone of the terms, or before the first ones that of the vendor's profile."""
+    """Returns the terms' time zone, or else the zone in the vendor's profile, or else the built-in zone."""
     return ask_zone() or KnownProfile(SUPPORT.call).read().zone or BUILT_IN.zone
 
 
 def ask_zone() -> str | None:
-    """The zone, as the status service knows it, or support while that is away. None where no terms were
-    accepted yet, or neither says so."""
+    """Asks the status service for the terms' time zone, or support if the status service is unreachable.
+    Returns None if no terms were accepted yet, or if neither service answers."""
     with suppress(RequestRefused, TokenMissing):
         versions = STATUS.call(LIST_TERMS, timeout_s=_TIMEOUT_S)
         return next((one.zone for one in versions if one.effective_on and one.verdict == "accepted"), None)

@@ -1,4 +1,4 @@
-"""Terms that contradict themselves. Files, commands, the API and the console refuse them alike."""
+"""Finds contradictions in terms. Files, commands, the API and the console all refuse the same ones."""
 
 from __future__ import annotations
 
@@ -34,22 +34,23 @@ from shared.user_input.words import fold_text
 
 
 def find_contradictions(terms: Terms) -> list[Finding]:
-    """Why `terms` must not be published."""
+    """Returns the contradictions in `terms`. Terms with any contradiction must not be published."""
     found = [
         *find_field_contradictions(msgspec.to_builtins(terms)),
         *find_in_all_plans(terms, _check_support),
         *find_in_all_plans(terms, _check_uptime),
         *_check_caps(terms),
     ]
-    # What TermsPublished can hold has always been publishable, so that is only warned of.
+    # Terms that fit TermsPublished have always been publishable, so equal thresholds are only a warning
+    # there.
     if isinstance(terms_event("any", date.min, False, terms), TermsPublishedV2):
         found += find_in_all_plans(terms, find_same_thresholds)
     return found
 
 
 def find_field_contradictions(fields: Mapping[str, Any]) -> list[Finding]:
-    """The contradictions that show in `fields`, which are as in JSON, even where `Terms` cannot be made of
-    them. Fields that are missing or of a wrong type are passed over."""
+    """Returns the contradictions in terms given as JSON `fields`, even if they cannot be decoded as `Terms`.
+    Skips fields that are missing or have the wrong type."""
     found = [*_check_zone(fields.get("zone"), ("zone",)), *_check_sections(fields)]
     if fields.get("outage") is not None and fields.get("uptime", True) is None:
         found.append(Finding("outage_without_uptime", ("outage",)))
@@ -87,7 +88,7 @@ def _check_sections(sections: Mapping[str, Any]) -> Iterator[Finding]:
 
 
 def allowance_rows(support: Mapping[str, Any]) -> dict[tuple[str, str], Mapping[str, Any]]:
-    """The allowances of each severity by table and deployment, from a section `support` as in JSON."""
+    """Returns each severity's allowed time by (table, deployment), from a `support` section in JSON."""
     return {
         (key, deployment): _mapping(row)
         for key, field in fields_of(SupportTerms).items()
@@ -97,13 +98,13 @@ def allowance_rows(support: Mapping[str, Any]) -> dict[tuple[str, str], Mapping[
 
 
 def day_lengths(week: Week) -> list[int]:
-    """The minutes of each day of the week that has any."""
+    """Returns the number of open minutes on each weekday, leaving out closed days."""
     days = (replace(BUILT_IN_SUPPORT, week=Week(mon=getattr(week, name))) for name in WEEKDAYS)
     return [*filter(None, map(weekly_minutes, days))]
 
 
 def is_shorter(allowance: str, other: str, support: SupportTerms) -> bool:
-    """Whether `allowance` ends before `other` whenever a ticket arrives. "nbd" lasts one to two open days."""
+    """Whether `allowance` ends before `other` for every ticket. "nbd" lasts one to two business days."""
 
     def minutes(one: str) -> list[int]:
         if one == NEXT_BUSINESS_DAY and (days := day_lengths(support.week)):
@@ -124,7 +125,7 @@ def _mapping(value: Any, *keys: str) -> Mapping[str, Any]:
 
 
 def find_same_thresholds(terms: Terms) -> Iterator[Finding]:
-    """The tiers of the base that have the threshold of an earlier one."""
+    """Yields a finding for each credit tier that repeats an earlier tier's threshold. Ignores plans."""
     if terms.uptime is not None and isinstance(terms.uptime.credit, Tiers):
         thresholds = [tier.below_percent for tier in terms.uptime.credit.tiers]
         for index, below in enumerate(thresholds):
@@ -188,7 +189,7 @@ def _check_zone(zone: object, path: KeyPath) -> Iterator[Finding]:
 
 
 def _check_plan_names(names: Iterable[str]) -> Iterator[Finding]:
-    """People type these names, and the readers of forms and tables tidy what is typed."""
+    """Finds plan names that people could not type or tell apart, since forms and tables normalise input."""
     seen: dict[str, str] = {}
     for name in names:
         if name != clean_text(name) or not name.isprintable():

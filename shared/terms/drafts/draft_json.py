@@ -1,4 +1,4 @@
-"""A draft as JSON, in a request or on a line for `garant publish`: read strictly, with every mistake."""
+"""Strictly reads draft terms in JSON, from a request or from `garant publish`, and lists all mistakes."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from shared.user_input.yaml_document import format_path
 
 
 class Draft(TermsPublishedV2, frozen=True, tag=TermsPublishedV2.__name__):
-    """The fields of a file or a request. Unlike the event, it takes only true or false for an answer."""
+    """Draft terms from a file or a request. Unlike the event, its yes/no fields accept only true or false."""
 
     terms: Terms
     built_in_applied: bool = True
@@ -33,13 +33,13 @@ class Draft(TermsPublishedV2, frozen=True, tag=TermsPublishedV2.__name__):
         plan_changes: dict[Id, PlanName] | None = None
 
     def as_event(self) -> TermsPublished:
-        """The event of the type that these terms need."""
+        """Converts the draft to the variant of TermsPublished that its terms need."""
         event = terms_event(self.version, self.effective_on, self.major, self.terms, self.built_in_applied)
         return replace(event, only_affected=self.only_affected, plan_changes=self.plan_changes)
 
 
 class Mistake(msgspec.Struct, frozen=True):
-    """`path` leads from the top of the draft. A contradiction has its `finding`, to word it otherwise."""
+    """A mistake at `path` in a draft. For a contradiction, `finding` lets callers word their own message."""
 
     path: KeyPath
     reason: str
@@ -51,7 +51,7 @@ class Mistake(msgspec.Struct, frozen=True):
 
 
 class DraftInvalid(ValueError):
-    """The draft must not be published."""
+    """The draft has `mistakes`, and must not be published."""
 
     def __init__(self, mistakes: list[Mistake]) -> None:
         super().__init__("; ".join(map(str, mistakes)))
@@ -59,15 +59,15 @@ class DraftInvalid(ValueError):
 
 
 def without_form(fields: Mapping[str, Any]) -> dict[str, Any]:
-    """A draft or event without its `form`, which the terms decide. A form that this release does not know
-    stays, so that it is refused."""
+    """Returns a draft or event without `form` (the schema version), which is derived from the terms. A form
+    that this release does not know is kept, so that the draft is refused."""
     is_known = str(fields.get("form")) in map(str, range(LATEST_FORM + 1))
     return {key: value for key, value in fields.items() if key != "form" or not is_known}
 
 
 def read_draft(fields: Mapping[str, Any]) -> TermsPublished:
-    """The event for `version`, `effective_on`, `major` and `terms`, of the type that these terms need. Raises
-    DraftInvalid for an unknown key, a wrong value or a contradiction."""
+    """Validates a draft's JSON `fields`, and returns the variant of TermsPublished that its terms need.
+    Raises DraftInvalid for an unknown key, a wrong value or a contradiction."""
     fields = {**without_form(fields), "type": TermsPublishedV2.__name__}
     mistakes = list(_find_unknown_keys(fields, _type_of_draft(), ()))
     if isinstance(terms := fields.get("terms"), Mapping):
@@ -98,7 +98,7 @@ def _decode(fields: Any, kind: Any) -> Any:
 def _locate(error: ValueError, fields: Mapping[str, Any]) -> Mistake:
     reason, _, place = str(error).partition(" - at ")
     path = _read_path(place)
-    if "plans[...]" in place:  # msgspec does not say which
+    if "plans[...]" in place:  # msgspec does not say which plan
         for name, plan in fields["terms"]["plans"].items():
             try:
                 _decode(plan, Plan)
@@ -123,7 +123,7 @@ def _type_of_draft() -> inspect.Type:
 
 
 def _find_unknown_keys(written: Any, kind: inspect.Type, at: KeyPath) -> Iterator[Mistake]:
-    """Decoding would name only the first, and without advice."""
+    """Yields a mistake with advice for every unknown key. Decoding would name only the first."""
     if isinstance(kind, inspect.UnionType):
         for one in kind.types:
             yield from _find_unknown_keys(written, one, at)
