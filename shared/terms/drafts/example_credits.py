@@ -1,8 +1,8 @@
-"""What one outage earns at a round price, for the figures in warnings.
+"""Computes the credit for one outage at a round price, for the example figures in warnings about terms.
 
-The SLA projection's rules decide what is credited. Only the price is applied here, for the plainest case: one
-outage from midnight, in a month of 30 days or in its quarter or year, at a price that does not
-change. A test compares the amounts with the projection's.
+The SLA projection's rules decide what is credited. This module only applies the price, in the simplest case:
+one outage that starts at midnight, in a 30-day month or its quarter or year, at a constant price. A test
+compares the amounts with the projection's.
 """
 
 from __future__ import annotations
@@ -28,17 +28,17 @@ from garant.time import DAY, MINUTE
 from shared.terms import rules as promise_rules
 
 PRICE = 3_000
-"""Of a month, so that the daily rate is 100."""
+"""The example's monthly price, chosen so that the daily rate is 100."""
 _DAILY_RATE = Fraction(PRICE, 30)
 
 
 def period_days(uptime: UptimeTerms) -> int:
-    """The days of June, of April to June, or of the year."""
+    """Returns the number of days in the example period: June, April to June, or a whole year."""
     return {"month": 30, "quarter": 91, "year": 365}[uptime.period]
 
 
 def down_minutes(uptime: UptimeTerms, percent: Decimal) -> Fraction:
-    """The downtime in the period at which the uptime is `percent`."""
+    """Returns the minutes of downtime in the example period that give an uptime of `percent`."""
     return promise_rules.allowed_downtime(period_days(uptime) * DAY, percent) / MINUTE
 
 
@@ -49,12 +49,12 @@ def shortest_long_outage(uptime: UptimeTerms, outage: OutageTerms) -> int:
 
 
 def tier_credit(uptime: UptimeTerms, tier: Tier) -> Decimal:
-    """What a period that has reached `tier` earns."""
+    """Returns the credit, at the example price, for a period whose uptime falls into `tier`."""
     return _money(_share(tier, uptime.fee_period))
 
 
 def cap_amount(uptime: UptimeTerms, cap: Cap) -> Decimal:
-    """The most that `cap` allows, with monthly billing."""
+    """Returns the largest credit that `cap` allows at the example price, with monthly billing."""
     return _money(_share(cap, uptime.period if cap.per == "period" else "month"))
 
 
@@ -68,7 +68,7 @@ def _share(share: Share, period: str) -> Fraction:
 def outage_credit(
     uptime: UptimeTerms, outage: OutageTerms | None, minutes: int, credits: CreditTerms | None = None
 ) -> Decimal:
-    """All that an outage of `minutes`, at most 30 days, earns where it is the only one."""
+    """Returns the total credit at the example price for a period's only outage, of up to 30 days."""
     earned, credits = _uncapped_credit(uptime, outage, minutes), credits or CreditTerms()
     is_long = promise_rules.is_long_outage(promise_rules.counted_length(minutes * MINUTE, uptime), outage)
     caps = [cap_amount(uptime, cap) for cap in credits.caps if is_long or cap.per != "outage"]

@@ -1,4 +1,4 @@
-"""What is wrong or surprising in terms, in a form that can be worded in any language, and its English."""
+"""Errors and warnings about terms ("findings") as translatable codes, with their English messages."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ MODEL_CHECKS = {
     "late_credit_with_two_rules": ("after excludes", "after"),
     "caps_with_same_span": ("two caps", "caps"),
 }
-"""What the model refuses by itself, by code: how its reason begins, and the key to point at."""
+"""The terms model's own checks by code: a pattern for the error message's start, and the key at fault."""
 CONTRADICTIONS = {
     "outage_without_uptime": "needs an uptime promise; add `uptime`, or write `outage: null`",
     "plan_outage_without_uptime": "is null, but the plan has the base's `outage`, which needs an uptime "
@@ -62,7 +62,7 @@ CONTRADICTIONS = {
     "`limit`",
     **dict.fromkeys(MODEL_CHECKS, "{reason}"),
 }
-"""Why terms are refused, by code. The names in braces are those of the finding's `values`."""
+"""The English messages for errors in terms, by code. The placeholders come from the finding's `values`."""
 TRAPS = {
     "longer_outage_pays_less": "at a price of {price} a month, an outage of {hours} h {minutes} min earns "
     "{before}, and one that lasts a minute more only {after}, because `outage` credits it instead of "
@@ -155,7 +155,7 @@ TRAPS = {
     "new_deadline_event": "a severity has no deadline, so programs of your own that read deadlines from "
     "Kafka have to know the event DeadlineLifted first",
 }
-"""What publishing warns of. It also warns of `tiers_with_same_threshold` where that is not refused."""
+"""The English warnings about terms, by code. `tiers_with_same_threshold` is also a warning if not refused."""
 CLAIM_IN_HOURS = "claim_in_hours"
 """The name of a warning that is about how a file spells a value, and so has no `Finding`."""
 WARNING_NAMES = frozenset((*TRAPS, "tiers_with_same_threshold", CLAIM_IN_HOURS))
@@ -163,10 +163,10 @@ WARNING_NAMES = frozenset((*TRAPS, "tiers_with_same_threshold", CLAIM_IN_HOURS))
 
 
 class Finding(Struct, frozen=True):
-    """`code` is a key of CONTRADICTIONS or TRAPS. `path` leads from the top of the terms to the field, like
-    ("plans", "gold", "uptime", "credit", "tiers", 0); that of the date is ("effective_on",). `values` are
-    text, whole numbers, Decimals and dates. `plan` is the plan that it is about: the path is that of the base
-    where the plan has the field from there."""
+    """An error or a warning about terms. `code` is a key of CONTRADICTIONS or TRAPS. `path` locates the field
+    in the terms, like ("plans", "gold", "uptime", "credit", "tiers", 0), or is ("effective_on",) for the
+    date. `values` fill the message, and are text, whole numbers, Decimals or dates. `plan` is the plan
+    concerned. If the plan inherits the field, `path` points into the base terms."""
 
     code: str
     path: KeyPath
@@ -175,12 +175,12 @@ class Finding(Struct, frozen=True):
 
     @property
     def draft_path(self) -> KeyPath:
-        """The path from the top of a file of terms, or of a request."""
+        """The field's path from the root of a terms file or a request."""
         return self.path if self.path == ("effective_on",) else ("terms", *self.path)
 
     @property
     def message(self) -> str:
-        """In English, to follow the path."""
+        """The finding's English message, worded to follow the field's path."""
         values = {
             name: format_decimal(value) if isinstance(value, Decimal) and name not in MONEY else value
             for name, value in self.values.items()
@@ -190,11 +190,12 @@ class Finding(Struct, frozen=True):
 
 
 MONEY = ("price", "before", "after")
-"""The values that are amounts of money, in no particular currency."""
+"""The keys in `Finding.values` that hold amounts of money, in no particular currency."""
 
 
 def find_model_check(reason: str, at: KeyPath) -> Finding | None:
-    """The finding for the `reason` with which the model refused the mapping `at` a path in a draft."""
+    """Converts the terms model's error `reason` for the draft path `at` into a finding, or None if
+    unknown."""
     for code, (beginning, key) in MODEL_CHECKS.items():
         if found := re.match(beginning, reason):
             plan = found.groupdict().get("plan")
@@ -204,7 +205,8 @@ def find_model_check(reason: str, at: KeyPath) -> Finding | None:
 
 
 def group_by_credits(terms: Terms) -> Iterator[tuple[KeyPath, str | None, list[Terms]]]:
-    """The path of each section `credits`, the plan that owns it, and the terms of all that have it."""
+    """Yields (path, owning plan or None, terms of each plan or base that uses it) for each `credits`
+    section."""
     heirs = [terms.for_plan(name) for name, plan in terms.plans.items() if plan.credits is UNSET]
     yield ("credits",), None, [terms, *heirs]
     for name, plan in terms.plans.items():
@@ -213,7 +215,7 @@ def group_by_credits(terms: Terms) -> Iterator[tuple[KeyPath, str | None, list[T
 
 
 def find_in_all_plans(terms: Terms, find: Callable[[Terms], Iterable[Finding]]) -> Iterator[Finding]:
-    """What `find` finds in the base, and in each plan unless that only inherits it."""
+    """Runs `find` on the base terms and on each plan. Skips findings that a plan only inherits."""
     in_base = list(find(terms))
     yield from in_base
     for name, plan in terms.plans.items():

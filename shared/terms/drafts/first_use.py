@@ -15,7 +15,7 @@ FOR_PROGRAMMERS = ("new_yearly_period", "new_credit_cause", "new_resolution_even
 
 
 def find_first_uses(terms: Terms, earlier: Sequence[Terms]) -> list[Finding]:
-    """A warning for each feature of `terms` that needs preparing and that no `earlier` terms have."""
+    """Returns a warning for each feature of `terms` that needs preparation and that `earlier` terms lack."""
     known = {one.code for old in earlier for one in find_in_all_plans(old, _find_uses)}
     found = [one for one in find_in_all_plans(terms, _find_uses) if one.code not in known]
     if first_form(terms) > max(map(first_form, earlier), default=2):

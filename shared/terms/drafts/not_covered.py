@@ -1,4 +1,4 @@
-"""Promises by the words under which people try to write them down: their field, or that Garant has none."""
+"""Explains unknown keys and values in terms: names the right field, or says that Garant lacks the feature."""
 
 from __future__ import annotations
 
@@ -48,11 +48,11 @@ _HOMES = {
     for key in kind.__struct_encode_fields__
     if key not in ("zone", "credit")
 }
-"""The section of each key that only one has, for keys that were indented wrongly."""
+"""Maps each key that occurs in only one section to that section, to advise on wrongly indented keys."""
 
 
 def explain_key(key: str, known: Collection[str]) -> str:
-    """What to tell somebody who wrote `key` in terms where only the `known` keys are allowed."""
+    """Returns the error message, with advice, for a `key` in terms that is not among the `known` keys."""
     words = _split_words(key)
     if (path := _find_field(words, known)) and words.replace(" ", "_") not in known:
         *_, home, name = path.split(".")
@@ -71,7 +71,7 @@ def explain_key(key: str, known: Collection[str]) -> str:
 
 
 def explain_value(at: KeyPath, value: str) -> str | None:
-    """What to tell somebody whose choice, such as `period: rolling`, is not covered; else None."""
+    """Returns advice on an unsupported value, such as `period: rolling`, or None if there is no advice."""
     if at[-1] == "within_days" and MONTHS_UNIT.search(value):
         return f"is in months; {_CLAIMS}"
     return _explain_not_covered(_split_words(value)) if at[-1] in ("period", "measure", "rule") else None

@@ -1,4 +1,4 @@
-"""The vendor's own words in a draft: how they differ from earlier ones, and which languages they lack."""
+"""Compares the vendor's own texts in two versions of the terms, and finds missing translations."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from shared.user_input.unknown_keys import KeyPath
 
 
 def compare_words(old: Terms, new: Terms) -> Iterator[tuple[str, str, str]]:
-    """Each text that either version has: a path like "clauses.0.title.en", the old text and the new one. A
-    version that lacks it has "". Clauses are aligned, so that adding one does not change those after it."""
+    """Yields (path, old text, new text) for each of the vendor's own texts, such as "clauses.0.title.en". A
+    missing text is "". Clauses are aligned, so that inserting one does not show the later ones as changed."""
     if old.binding_url or new.binding_url:
         yield "binding_url", old.binding_url or "", new.binding_url or ""
     for severity, words in asdict(new.severities).items():
@@ -49,8 +49,8 @@ def list_texts(terms: Terms) -> dict[KeyPath, Texts]:
 
 
 def find_missing_languages(terms: Terms, languages: Sequence[str]) -> Iterator[Finding]:
-    """A warning for each of the vendor's `languages` that a text lacks. Where those are not known, they are
-    the languages that any text has."""
+    """Yields a warning for each of the vendor's `languages` that some text lacks. If `languages` is empty,
+    checks every language that any text has."""
     texts = list_texts(terms)
     for language in languages or [
         one for one in LANGUAGES if any(getattr(its, one) for its in texts.values())

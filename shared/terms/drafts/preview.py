@@ -36,9 +36,9 @@ class Row(Struct, frozen=True):
     """A field of the terms, such as "uptime.target_percent", with its old and its new value, in the base or
     in a `plan`. Optional fields that neither version uses have no row.
 
-    A section that is null in either version has a row of its own, such as "outage", which says whether it is
-    promised; its fields are UNSET where it is not. The row "plan" says that a plan is added or dropped.
-    The vendor's words have the rows of `compare_words`.
+    A section that is null in either version, such as "outage", has its own row that says whether it is
+    promised. Its fields are UNSET in the version that lacks it. The row "plan" says that a plan is added or
+    dropped. The rows for the vendor's own texts come from `compare_words`.
     """
 
     path: str
@@ -57,7 +57,7 @@ class Row(Struct, frozen=True):
 
 
 def _in_minutes(allowance: object) -> object:
-    """Files read 120m as 2h, and forms and the API keep it; it is the same promise."""
+    """Converts allowed times to minutes, so that 120m from a form or the API equals 2h from a file."""
     if isinstance(allowance, Struct):
         return [*map(_in_minutes, structs.astuple(allowance))]
     if isinstance(allowance, str) and allowance[-1] in "mh":
@@ -66,7 +66,7 @@ def _in_minutes(allowance: object) -> object:
 
 
 class HolidayChange(Struct, frozen=True):
-    """The old and the new hours of a date: none on a holiday, None on an ordinary day."""
+    """A date whose support hours change. `old` and `new` are () for a holiday, None for an ordinary day."""
 
     day: date
     old: tuple[Interval, ...] | None
@@ -82,9 +82,9 @@ class Customer(Struct, frozen=True):
 
 
 class Preview(Struct, frozen=True):
-    """`old` and `following` are versions as the status API lists them: the one that would apply on the new
-    terms' first day without them, and the next one that is published already. `customers` are those who are
-    emailed; None where billing or support could not tell."""
+    """The effect of publishing a draft. `old` is the version that would otherwise apply on the draft's first
+    day, and `following` is the next version that is already published. `customers` are the customers who
+    would be emailed, or None if billing or support could not be asked."""
 
     old: TermsResponse
     following: TermsResponse | None
@@ -93,12 +93,12 @@ class Preview(Struct, frozen=True):
     rows: list[Row]
     holidays: list[HolidayChange]
     years_without_holidays: list[int]
-    """The years from the first day until today's, or the first day's, for which the list has no date."""
+    """The years without a listed holiday, from the draft's first year up to the current year, if later."""
     customers: list[Customer] | None
     warnings: list[Finding] = []
     is_first: bool = False
     plans_without_holidays: list[str] = []
-    """The plans that lack those years; none where the base lacks them, too."""
+    """The plans that list no holidays for some year. Empty if the base terms have a gap, too."""
 
     def __post_init__(self) -> None:
         # Other programs pass the versions as plain JSON.
@@ -112,14 +112,14 @@ class Preview(Struct, frozen=True):
 
     @property
     def emails(self) -> int:
-        """How many emails are sent at once."""
+        """How many emails publishing the draft would send immediately."""
         return sum(len(one.addresses) for one in self.customers or ())
 
 
 def preview_terms(
     draft: TermsPublished, today: date, status: ServiceClient, billing: ServiceClient, support: ServiceClient
 ) -> Preview:
-    """Compares a draft with the published terms. Raises RequestRefused where the status service is away."""
+    """Compares a draft with the published terms. Raises RequestRefused if the status service is down."""
     day = draft.effective_on
     versions = [one for one in status.call(LIST_TERMS) if one.state != "replaced"]  # the latest first
     old = find_version_on(versions, day) or _unpublished("built-in", BUILT_IN)
@@ -130,7 +130,7 @@ def preview_terms(
     before, moves = terms_in(old), draft.plan_changes or {}
     has_quota = any(one.quota for one in draft.terms.of_all_plans())
     subscriptions = list_subscriptions(billing) if draft.major or is_first or has_quota or moves else None
-    # A customer's own plan is compared with the plan that they leave.
+    # A plan that was negotiated with one customer is compared with the plan that the customer leaves.
     left = {
         moves[one.subscription]: before.plans.get(plan_on(one, day) or "", Plan())
         for one in reversed(subscriptions or [])
@@ -183,7 +183,7 @@ def _is_affected(one: SubscriptionResponse, draft: TermsPublished, before: Terms
 
 
 def _ask_languages(draft: TermsPublished, support: ServiceClient) -> tuple[str, ...]:
-    """The vendor's languages; none where support cannot tell, or nothing needs translating."""
+    """Asks support for the vendor's languages. Returns () if that fails, or if nothing needs translating."""
     if list_texts(draft.terms):
         with suppress(OperatorError):
             return support.call(GET_BRAND, timeout_s=_TIMEOUT_S).offered_languages()
@@ -191,12 +191,11 @@ def _ask_languages(draft: TermsPublished, support: ServiceClient) -> tuple[str, 
 
 
 def find_version_on(versions: Iterable[TermsResponse], day: date) -> TermsResponse | None:
-    """The version that applies on `day`, among `versions` in the order of the status API."""
+    """Returns the version in force on `day`, if any. `versions` must be sorted latest first."""
     return next((one for one in versions if one.state != "replaced" and one.first_day <= day), None)
 
 
 def terms_in(version: TermsResponse) -> Terms:
-    """The terms of a version that the status API lists."""
     return msgspec.convert(version.terms, Terms)
 
 
@@ -206,8 +205,8 @@ def _unpublished(version: str, terms: Terms) -> TermsResponse:
 
 
 def compare_terms(old: Terms, new: Terms) -> tuple[list[Row], list[HolidayChange]]:
-    """The fields of the base, then of each plan those of the sections that it has of its own in either
-    version; and the holidays that differ. A plan that a version does not have is its base."""
+    """Returns the rows that compare two versions of the terms, and the holidays that differ. The base comes
+    first, then the sections that each plan overrides in either version. A missing plan counts as the base."""
     rows, holidays = [Row("zone", old.zone, new.zone)], list[HolidayChange]()
     for plan in (None, *(new.plans | old.plans)):
         before, after = old.for_plan(plan), new.for_plan(plan)
@@ -223,13 +222,13 @@ def compare_terms(old: Terms, new: Terms) -> tuple[list[Row], list[HolidayChange
 
 
 def check_terms(draft: TermsPublished, status: ServiceClient) -> None:
-    """Raises RequestRefused with the reason for which the status service would refuse to publish a draft."""
+    """Raises RequestRefused, with the reason, if the status service would refuse to publish the draft."""
     with ignore_refusal(404, 405):  # an older service checks only when it publishes
         status.call(CHECK_TERMS, body=request_body(draft))
 
 
 def request_body(draft: TermsPublished) -> dict[str, Any]:
-    """A draft as the status API takes it."""
+    """Returns the draft as a request body for the status API."""
     return {name: value for name, value in msgspec.to_builtins(draft).items() if name not in ("type", "form")}
 
 
@@ -269,14 +268,14 @@ def _compare_holidays(old: Terms, new: Terms, plan: str | None) -> Iterator[Holi
 
 
 def _years_without_holidays(terms: Terms, years: range) -> set[int]:
-    """Holidays do not matter without support, nor where all four severities run around the clock."""
+    """Returns the `years` with no listed holiday, unless the terms have no support or it never closes."""
     if terms.support is None or not terms.support.uses_hours:
         return set()
     return set(years) - {date_and_hours(holiday)[0].year for holiday in terms.support.holidays}
 
 
 def list_subscriptions(billing: ServiceClient) -> list[SubscriptionResponse] | None:
-    """Every subscription; None where billing cannot tell."""
+    """Fetches all subscriptions from billing, or returns None if the request fails."""
     try:
         return billing._replace(timeout_s=_TIMEOUT_S).read_all(LIST_SUBSCRIPTIONS)
     except OperatorError:  # publishing needs neither billing nor support, nor their tokens

@@ -41,7 +41,7 @@ _CANTON_NAMES = {
     "ZG": ("Zoug", "Zugo"),
     "ZH": ("Zurigo",),
 }
-"""What cantons are called elsewhere in Switzerland. The library knows their own names."""
+"""The cantons' names in other languages and spellings. The `holidays` library knows their local names."""
 
 
 class Region(NamedTuple):
@@ -52,11 +52,11 @@ class Region(NamedTuple):
 
     @property
     def code(self) -> str:
-        """Such as CH-ZH."""
+        """The region's code, such as CH-ZH."""
         return "-".join(filter(None, self))
 
     def name(self, language: str) -> str:
-        """Such as "Zürich, Switzerland"."""
+        """Returns the region's display name, such as "Zürich, Switzerland"."""
         country = country_names(language).get(self.country, self.country)
         return (
             f"{list_subdivisions(self.country)[self.subdivision][0]}, {country}"
@@ -67,7 +67,7 @@ class Region(NamedTuple):
 
 @cache
 def list_subdivisions(country: str) -> dict[str, list[str]]:
-    """The names of each canton or state by its code, which is the last of them."""
+    """Maps the code of each canton or state to its names. The last name in each list is the code itself."""
     if country not in _countries():
         return {}
     calendar = holidays.country_holidays(country)
@@ -82,8 +82,8 @@ def suggest_regions(language: str, home: str = "CH") -> list[str]:
 
 
 def read_region(text: str, home: str = "CH") -> Region:
-    """The region that "CH-ZH", "Zürich", "Bayern, Deutschland" or "France" names. Raises
-    UnreadableValue; AmbiguousValue for a code such as GE, which is a part of `home` and a country."""
+    """Reads a region such as "CH-ZH", "Zürich", "Bayern, Deutschland" or "France". Raises UnreadableValue, or
+    AmbiguousValue for a code such as GE, which is both a subdivision of `home` and a country."""
     typed = re.sub(r"(?i)^(?:kanton|canton[e]?)(?: of| de| du| di)? ", "", plain_text(text)[:100])
     found = _find_subdivisions(typed, [home])
     if country := _find_country(typed):
@@ -130,7 +130,7 @@ def _find_subdivisions(text: str, countries: Iterable[str]) -> list[Region]:
 
 
 def default_years(effective_on: date, today: date) -> range:
-    """From the year in which terms begin until two years from now, or from their beginning if it is later."""
+    """Returns the years from that of `effective_on` until two years after today or that date, if later."""
     last = max(effective_on, today).year + YEARS_AHEAD
     return range(max(effective_on.year, last + 1 - _YEARS_MOST), last + 1)
 
@@ -143,8 +143,8 @@ def read_years(text: str) -> range:
 def list_public_holidays(
     region: Region, years: range, week: Week, language: str = "en"
 ) -> list[tuple[Holiday, str]]:
-    """The holidays with their names, by date, and the days on which they are observed instead. A half day
-    keeps the hours of the `week` until noon, or until the holiday begins."""
+    """Returns (holiday, name) pairs in date order, including the days on which holidays are observed. A half
+    day keeps the hours of the `week` until noon, or until the holiday begins."""
     found: dict[date, tuple[Holiday, str]] = {}
     names = dict(_list_days(region, years, ("half_day",), language))
     for day, english in _list_days(region, years, ("half_day",), "en"):

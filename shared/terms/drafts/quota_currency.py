@@ -18,7 +18,7 @@ from garant.terms import QuotaTerms
 from shared.web.refusals import ignore_refusal
 
 _MIN_EUROS, _MAX_EUROS = 200, 50_000
-"""The annual fee for an hour of support is plausible between these."""
+"""The plausible range, in euros, of the annual fee that includes one hour of support."""
 
 QUOTA_WARNING = (
     "{currency} {annual_price} a year includes {hours} support hours, because the terms give one for each "
@@ -28,7 +28,7 @@ QUOTA_WARNING = (
 
 
 class QuotaMismatch(Struct, frozen=True):
-    """The `hours` that an annual price includes, where `per_hour` is implausible in its currency."""
+    """A support quota whose `per_hour` is implausible in `currency`. `annual_price` would include `hours`."""
 
     currency: str
     annual_price: str
@@ -39,12 +39,13 @@ class QuotaMismatch(Struct, frozen=True):
 def find_quota_mismatch(
     quota: QuotaTerms | None, price: str, currency: str, term: str
 ) -> QuotaMismatch | None:
-    """None without a quota, or where it suits the currency. `price` is per billing period, `term`."""
+    """Returns a mismatch if the quota's fee per hour is implausible in `currency`, else None. `price` is for
+    one billing period, whose length is `term`."""
     annual = Decimal(price) * (12 // TERM_MONTHS[term])
     if quota is None or quota.per_hour or not annual:
         return None
     units, per_hour = UNITS_PER_EURO.get(currency, 1), quota.chf_per_hour
-    # A low figure in francs or euros is generosity: there is no larger unit for which it could be meant.
+    # A low figure in francs or euros is just generous: no more valuable currency could have been meant.
     if (units == 1 or per_hour > _MIN_EUROS * units) and per_hour < _MAX_EUROS * units:
         return None
     return QuotaMismatch(currency, f"{annual:.2f}", f"{per_hour.normalize():f}", int(annual // per_hour))
@@ -53,8 +54,8 @@ def find_quota_mismatch(
 def fetch_quota_mismatch(
     billing: ServiceClient, subscription: dict[str, Any], on: str
 ) -> QuotaMismatchResponse | None:
-    """The mismatch that a subscription, given as the body of a request, would have from the date `on`.
-    Raises RequestRefused and TokenMissing."""
+    """Asks billing for the quota mismatch, if any, that `subscription` (a request body) would have from the
+    date `on`. Raises RequestRefused and TokenMissing."""
     query = {name: subscription.get(name) for name in ("price", "currency", "term", "starts_on", "plan")}
     with ignore_refusal(404, 422):  # an older billing, or values that saving will refuse
         return billing.call(GET_QUOTA_MISMATCH, **query, on=on)

@@ -1,4 +1,4 @@
-"""The usual shapes of an SLA page, as terms to start from."""
+"""Typical kinds of SLA ("shapes"), as ready-made terms to start from."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def shape_terms(shape: str, zone: str = BUILT_IN.zone, currency: str = "") -> Te
 
 
 def with_holidays(terms: Terms, holidays: tuple[Holiday, ...]) -> Terms:
-    """`terms` with these holidays in the support hours of the base and of every plan."""
+    """Returns `terms` with the support holidays of the base and of every plan replaced by `holidays`."""
     plans = {
         name: replace(plan, support=replace(plan.support, holidays=holidays)) if plan.support else plan
         for name, plan in terms.plans.items()

@@ -1,6 +1,6 @@
-"""What a draft need not spell out: a plan's field can be `base`, and `per_hour` needs no `chf_per_hour`.
+"""Shorthand in draft terms: a plan's field can be `base`, and `per_hour` needs no `chf_per_hour`.
 
-Published terms are always complete. The functions here take terms as JSON has them.
+Published terms are always complete. The functions here take terms in their JSON form.
 """
 
 from __future__ import annotations
@@ -15,17 +15,17 @@ from shared.user_input.unknown_keys import KeyPath
 
 BASE = "base"
 PRICE_KEYS = ("chf_per_hour", "price_per_hour")
-"""A file may have either name."""
+"""The two names that a terms file may use for the quota's fee per hour."""
 _UNUSED_PRICE = str(BUILT_IN_QUOTA.chf_per_hour)
-"""The event requires `chf_per_hour` even where `per_hour` replaces it."""
+"""A placeholder for `chf_per_hour`, which the event requires even if `per_hour` replaces it."""
 _FOLLOWED = {"week": ("zone", "business_day_minutes"), "holidays": ()}
-"""The fields of `support` in which a plan follows the base, each with those that go with it."""
+"""The `support` fields that a plan can take from the base terms, each with the fields that go with it."""
 FOLLOWABLE_KEYS = [one for key, others in _FOLLOWED.items() for one in (key, *others)]
 
 
 def expand_shorthand(terms: Any) -> tuple[Any, list[Finding]]:
-    """A complete copy of `terms`, and each `base` for which the base has nothing. Whatever is malformed is
-    left for the reader to refuse."""
+    """Returns a copy of `terms` with the shorthand expanded, and a finding for each `base` whose field the
+    base terms lack. Malformed values are left in place for later validation to refuse."""
     if not isinstance(terms, dict):
         return terms, []
     found: list[Finding] = []
@@ -67,14 +67,14 @@ def _with_price(sections: Any) -> Any:
 
 
 def list_followed(support: dict[str, Any], base: dict[str, Any]) -> list[str]:
-    """The keys in which a plan's `support` counts as following that of the `base`."""
+    """Returns the keys of a plan's `support` that match the base terms and can be written as `base`."""
     groups = ((key, *others) for key, others in _FOLLOWED.items() if support[key] == base[key])
     return [key for keys in groups for key in keys if support.get(key) == base.get(key)]
 
 
 def use_shorthand(terms: dict[str, Any]) -> None:
-    """Shortens complete `terms` in place, so that editing the base's hours or holidays reaches every plan
-    that has the same."""
+    """Rewrites complete `terms` with shorthand, in place. Editing the base's hours or holidays then also
+    changes every plan that had the same values."""
     plans, base = terms.get("plans", {}).values(), terms["support"]
     for support in filter(None, (plan.get("support") for plan in plans if base)):
         support.update(dict.fromkeys(list_followed(support, base), BASE))

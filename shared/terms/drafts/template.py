@@ -1,4 +1,4 @@
-"""Writes terms as YAML that explains itself, for people to edit."""
+"""Writes terms as commented YAML for people to edit."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _AMOUNTS = {field.key for field in all_fields() if field.kind.is_amount}
 
 
 def file_fields(draft: TermsPublished, with_shorthand: bool = False) -> dict[str, Any]:
-    """A draft as a file of JSON has it."""
+    """Returns the draft's fields as they are written to a JSON file."""
     fields: dict[str, Any] = _without_ambiguity(without_form(msgspec.to_builtins(draft)))
     del fields["type"]
     fields["terms"] = fields.pop("terms")  # it must come last, because `format_yaml` appends the plans
@@ -45,12 +45,12 @@ def _without_ambiguity(value: Any, name: str = "") -> Any:
         return {key: _without_ambiguity(one, name if key.isupper() else key) for key, one in value.items()}
     if isinstance(value, list | tuple):
         return [_without_ambiguity(one) for one in value]
-    # The reader would ask whether 1.125 is more than a thousand.
+    # Append a zero, or reading the file would reject 1.125 as ambiguous: it could mean 1,125.
     return f"{value}0" if name in _AMOUNTS and re.fullmatch(r"\d{1,3}\.\d{3}", str(value)) else value
 
 
 def format_yaml(terms: TermsPublished, holiday_names: Mapping[date, str], currency: str = "") -> str:
-    """Any terms as a file that `read_terms_file` reads. The names of holidays become comments."""
+    """Formats terms as a YAML file that `read_terms_file` can read. Holiday names become comments."""
     fields = file_fields(terms, with_shorthand=True)
     writer = _Writer(holiday_names, shows_options=isinstance(terms, TermsPublishedV2))
     base, plans = fields["terms"], fields["terms"].pop("plans", {})
@@ -74,7 +74,7 @@ class _Writer:
     def __init__(self, holiday_names: Mapping[date, str], shows_options: bool) -> None:
         self._holiday_names, self.shows_options = holiday_names, shows_options
         self.shared_holidays: list[Any] | None = None
-        """A list that several plans have is written once, so that nobody extends only one copy."""
+        """A holiday list that several plans share. It is written once, so nobody extends only one copy."""
         self._has_anchor = False
 
     def format_lines(
@@ -98,7 +98,7 @@ class _Writer:
                 yield _with_comment(f"{indent}# {field.key}: {field.example}", comment)
 
     def _format_field(self, field: TermsField, value: Any, indent: str) -> tuple[str, list[str]]:
-        """What follows the key on its line, and the lines below it."""
+        """Returns a field's YAML: the text after the key on the same line, and the nested lines below it."""
         if field.key in WORD_KEYS and field.parts:
             return "", list(_format_words(value, indent))
         if field.kind is kinds.HOLIDAYS:
@@ -127,7 +127,7 @@ class _Writer:
 
 
 def _readable(text: str, read: Callable[[str], object], value: object) -> str:
-    """`text`, or JSON for what only programs write, such as hours from 00:00 to 00:00."""
+    """Returns `text` if `read` turns it back into `value`, else `value` as JSON (for 00:00-00:00, say)."""
     with suppress(UnreadableValue):
         if read(text) == value:
             return text
@@ -147,8 +147,8 @@ def _format_flow(value: Any) -> str:
 
 
 def _format_words(words: Any, indent: str) -> Iterator[str]:
-    """The lines of clauses or severities. A text of several lines is a block, unless reading the file would
-    tidy that into another text."""
+    """Yields the YAML lines for clauses or severity texts. A multi-line text is written as a block, unless
+    reading the file would normalise the block into a different text."""
     if isinstance(words, list):
         for first, *others in (_format_words(clause, f"{indent}  ") for clause in words):
             yield from (f"{indent}- {first.lstrip()}", *others)
@@ -163,7 +163,7 @@ def _format_words(words: Any, indent: str) -> Iterator[str]:
 
 
 def _format_text(text: str) -> str:
-    """Somebody's own text, in quotes where YAML would make something else of it."""
+    """Formats free text as a YAML scalar, in quotes if YAML would otherwise misread it."""
     if _PLAIN.fullmatch(text) and text.lower() != "null":
         return text
     is_visible = text.isprintable() and text == clean_text(text)

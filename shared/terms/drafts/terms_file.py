@@ -33,7 +33,7 @@ from shared.user_input.yaml_document import TAG, Document, as_written, find_line
 from shared.user_input.yaml_text import normalize_text, read_file
 
 _VALUES_MOST = 150_000
-"""More than 100 plans with 1,000 holidays each have."""
+"""The maximum number of values in a terms file: enough for 100 plans with 1,000 holidays each."""
 _LONGEST = 1_000
 _CLAIM_WARNING = (
     "{!r} is read as whole days, which run from the last day of the month (or quarter, or year) and not from "
@@ -42,13 +42,13 @@ _CLAIM_WARNING = (
 
 
 def read_terms_file(file: Path, **defaults: object) -> TermsPublished:
-    """Reads a file like that of `garant terms template`. `defaults` are for fields that it leaves out. Raises
-    ConfigurationInvalid."""
+    """Reads a terms file like the one that `garant terms template` prints. `defaults` fill in fields that the
+    file leaves out. Raises ConfigurationInvalid."""
     return read_terms_document(file, **defaults)[0]
 
 
 def read_terms_document(file: Path, **defaults: object) -> tuple[TermsPublished, Document]:
-    """Like `read_terms_file`, with the document, which knows the line of each field."""
+    """Like `read_terms_file`, but also returns the parsed document, which knows each field's line."""
     source = read_file(file)
     document = parse_document(source, str(file), "version, effective_on, major and terms", _VALUES_MOST)
     fields = TermsPublished.__struct_fields__
@@ -62,7 +62,7 @@ def read_terms_document(file: Path, **defaults: object) -> tuple[TermsPublished,
         written["terms"], unresolved = expand_shorthand(written["terms"])
         for one in unresolved:
             document.refuse(one.draft_path, one.message)
-        if unresolved:  # reading would call each of them a wrong value, too
+        if unresolved:  # stop here, or each `base` would also be reported as a wrong value
             document.check()
     reader = _Reader(document, normalize_text(source, str(file)).splitlines())
     draft = reader.read_struct(written, (Draft, TermsPublished, TermsPublishedV3), ())
@@ -80,7 +80,8 @@ def read_terms_document(file: Path, **defaults: object) -> tuple[TermsPublished,
 
 
 def _is_misplaced_section(document: Document, key: str, written: Any) -> bool:
-    """Optional sections that stand beside `terms` instead of in it must not pass for holders of anchors."""
+    """Whether `key` is a `plans` or `credits` section that was written beside `terms` instead of inside it.
+    It must not be ignored like a key that only holds YAML anchors."""
     if key not in ("plans", "credits") or not isinstance(written, dict):
         return False
     kind, parts = (Plan, list(written.values())) if key == "plans" else (CreditTerms, [written])
@@ -89,7 +90,7 @@ def _is_misplaced_section(document: Document, key: str, written: Any) -> bool:
 
 
 class _Null(str):
-    """A null that was written out. Where null has no meaning of its own, it is as good as no value."""
+    """An explicit null in the file. In a field where null has no special meaning, it counts as empty."""
 
     __slots__ = ()
 
@@ -106,28 +107,28 @@ def _as_typed(node: yaml.Node) -> Any:
 
 
 def _is_verbatim(key: yaml.Node, value: yaml.Node) -> bool:
-    """A version in quotes and the vendor's own words are text, even where they look like a number."""
+    """Whether to keep a value as text even if it looks like a number: a quoted version or a vendor's text."""
     if not isinstance(value, yaml.ScalarNode) or value.tag == f"{TAG}null":
         return False
     return key.value in Texts.__struct_fields__ or (key.value == "version" and bool(value.style))
 
 
 def _says(written: Any, words: tuple[str, ...]) -> bool:
-    """Whether it is null, or one of the `words`."""
+    """Whether `written` is an explicit null, or one of the `words`."""
     return isinstance(written, _Null) or (isinstance(written, str) and fold_text(written) in words)
 
 
 class _Reader:
-    """Each method returns UNSET where it has noted a mistake, so that the rest is still read."""
+    """Reads a terms file. On a mistake, a method records it and returns UNSET, so reading goes on."""
 
     def __init__(self, document: Document, lines: list[str]) -> None:
         self._document, self._lines = document, lines
         self._read: dict[KeyPath, Any] = {}
         self.conflicts: list[tuple[KeyPath, str]] = []
-        """Why fields that are right by themselves do not go together. Contradictions say it better."""
+        """Errors about valid fields that do not fit together. Shown only if no contradiction is found."""
 
     def as_far_as_read(self, written: Any, at: KeyPath) -> Any:
-        """What is `written`, as in JSON; a value that could not be read is UNSET."""
+        """Returns `written` as parsed so far, in JSON form. Each value that could not be read is UNSET."""
         if self._read.get(at, UNSET) is not UNSET:
             return msgspec.to_builtins(self._read[at])
         if isinstance(written, dict):
@@ -137,7 +138,7 @@ class _Reader:
         return UNSET
 
     def read_struct(self, written: Any, classes: tuple[type[Struct], ...], at: KeyPath) -> Any:
-        """One of `classes`; where there are several, such as rules for credits, its tag says which."""
+        """Reads `written` as one of `classes`. If there are several, as for credit rules, its tag decides."""
         kind, tag_field = classes[0], classes[0].__struct_config__.tag_field
         if tag_field and isinstance(written, str):
             written = {tag_field: written}
@@ -225,7 +226,7 @@ class _Reader:
         return self._read_part(written, field, at)
 
     def _read_part(self, written: Any, field: TermsField, at: KeyPath) -> Any:
-        """A section, or a part of one. Some have a short form."""
+        """Reads a section of the terms, or a part of a section. Accepts the short form that some have."""
         name, classes = field.key, field.classes
         if Tiers in classes and _says(written, NOTHING):
             return Tiers(())
@@ -242,7 +243,8 @@ class _Reader:
         )
 
     def _read_words(self, written: Any, at: KeyPath) -> Any:
-        """Without quotes, YAML ends a text at a #, joins its lines, and drops a first word with an &."""
+        """Reads one of the vendor's own texts, and refuses it if YAML has altered it. Without quotes, YAML
+        ends a text at a #, joins its lines, and drops a first word that begins with &."""
         advice = "put the text in quotes, or write | and the text on the lines below"
         if not written or not isinstance(written, str):
             return self._refuse(at, f"has no text; remove this language, {advice}")
@@ -310,7 +312,7 @@ class _Reader:
                     self._refuse((*at, *path, severity), reason)
 
     def _read_hours(self, written: Any, at: KeyPath) -> Any:
-        """From "08:00-17:00", from a pair of times, or from a list of either."""
+        """Reads business hours from "08:00-17:00", from a pair of times, or from a list of either."""
         if isinstance(written, str):
             return self._read_text(written, values.read_business_hours, at) if written else ()
         if not isinstance(written, list):
@@ -321,7 +323,7 @@ class _Reader:
         return found if found is UNSET else tuple(interval for some in found for interval in some)
 
     def _read_holidays(self, written: Any, at: KeyPath) -> Any:
-        """From a list, from lines of text, or from a mapping of dates and names."""
+        """Reads holidays from a list, from lines of text, or from a mapping of dates and names."""
         order = find_order([str(written)])
         if isinstance(written, dict):
             found = [self._read_holiday({key: one}, order, (*at, key)) for key, one in written.items()]
@@ -368,7 +370,7 @@ class _Reader:
             return self._refuse(at, explain_value(at, written) or str(error))
 
     def _convert(self, value: Any, kind: Any, at: KeyPath) -> Any:
-        """Checks the bounds that the event has."""
+        """Converts `value` to the event's field type `kind`, which checks the field's bounds."""
         try:
             return value if value is UNSET else msgspec.convert(msgspec.to_builtins(value), kind)
         except msgspec.ValidationError as error:
