@@ -1,4 +1,4 @@
-"""Terms that are valid, but may not do what their author expects. Publishing warns of them, and goes on."""
+"""Finds "traps": terms that are valid, but may surprise their author. Publishing only warns about them."""
 
 from __future__ import annotations
 
@@ -55,8 +55,9 @@ _FIXED_OFFSET = re.compile(r"EST|MST|Etc/GMT[+-][1-9]\d?")
 def find_traps(
     terms: Terms, earlier: Sequence[Terms] | None = None, languages: Sequence[str] = ()
 ) -> list[Finding]:
-    """The warnings about terms that have no contradictions, whenever they begin. Given the `earlier` terms,
-    it also warns of features that are used for the first time. `languages` are the vendor's, if known."""
+    """Returns the date-independent warnings about terms, which must be free of contradictions. Given the
+    `earlier` terms, also warns of features used for the first time. `languages` are the vendor's, if
+    known."""
     return [
         *find_in_all_plans(terms, _check_sections),
         *_check_unused(terms),
@@ -71,8 +72,8 @@ def find_traps(
 def find_currency_traps(
     terms: Terms, day: date, subscriptions: Iterable[SubscriptionResponse]
 ) -> list[Finding]:
-    """One warning for each quota and each currency that it does not suit. `subscriptions` are as billing
-    lists them, and count with the price and plan that they have on `day`."""
+    """Returns a warning for each support quota that does not suit a subscription's currency, once per
+    currency. `subscriptions` come from billing, and count with the price and plan that they have on `day`."""
     found: dict[tuple[str | None, str], Finding] = {}
     for one in subscriptions:
         if one.ends_on and one.ends_on <= day:
@@ -97,8 +98,9 @@ def find_currency_traps(
 def find_date_traps(
     terms: Terms, effective_on: date, since: date | None, built_in_applied: bool = True
 ) -> list[Finding]:
-    """The warnings about the first day of terms. For the first terms, `since` is the first day that will be
-    judged by any terms: that of the oldest subscription, or else today. For later ones it is None."""
+    """Returns the warnings about the date on which terms take effect. For the first terms, `since` is the
+    first day that any terms will judge: the oldest subscription's start, or else today. Otherwise it is
+    None."""
     found, path = [], ("effective_on",)
     leaves_gap = since is not None and effective_on > since
     if leaves_gap and not built_in_applied:
@@ -217,7 +219,7 @@ def _check_outage(uptime: UptimeTerms, outage: OutageTerms, credits: CreditTerms
 
 def _check_tiers(uptime: UptimeTerms, tiers: tuple[Tier, ...]) -> Iterator[Finding]:
     target = uptime.target_percent
-    # Of two with one threshold the first counts.
+    # If two tiers have the same threshold, the first one counts.
     indexes = {tier.below_percent: index for index, tier in reversed(list(enumerate(tiers)))}
     thresholds = sorted(indexes, reverse=True)
     at_target = min((below for below in thresholds if below >= target), default=None)
@@ -278,7 +280,7 @@ def _check_support(support: SupportTerms) -> Iterator[Finding]:
             if row[milder] is None or milder in at_once or has_usual_time:
                 continue
             values = {"severity": worse, "milder": milder}
-            # More minutes around the clock can pass sooner than fewer of open time.
+            # A longer time that runs around the clock can end sooner than a shorter one in business hours.
             is_comparable = worse not in support.always_open or milder in support.always_open
             if row[worse] is None:
                 yield Finding("worse_ticket_without_deadline", (*path, worse), values)
@@ -294,7 +296,7 @@ def _check_support(support: SupportTerms) -> Iterator[Finding]:
 
 
 def _check_unused(terms: Terms) -> Iterator[Finding]:
-    """A section `credits` of the base is in use if any plan that has it from there uses it."""
+    """Warns of `credits` settings that have no effect for their owner or for any plan that inherits them."""
     for path, owner, some in group_by_credits(terms):
         credits = some[0].credits
         if credits != CreditTerms() and not any(map(_has_credits, some)):

@@ -1,4 +1,4 @@
-"""The names of time zones, and the one that somebody probably meant."""
+"""Validates time zone names, and suggests the zone that somebody probably meant."""
 
 from __future__ import annotations
 
@@ -17,11 +17,12 @@ _ABBREVIATIONS = {
     "Europe/London": ("BST",),
     "Europe/Zurich": ("CEST", "MEZ", "MESZ"),
 }
-"""What SLA pages write. Some mean several zones, so they are only ever suggested."""
+"""Informal zone names found on SLA pages. Some are ambiguous, so they are used only for suggestions."""
 
 
 def read_zone(text: str) -> str:
-    """The name of a zone, as it is. Raises UnreadableValue, with a suggestion if there is one."""
+    """Returns `text` if it is a time zone's exact name. Otherwise raises UnreadableValue, with any
+    suggestion."""
     if text in list_zones():
         return text
     suggestion = suggest_zone(text)

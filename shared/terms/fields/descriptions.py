@@ -1,4 +1,4 @@
-"""The description of every field of the terms. Its type, bounds and default are those of the model."""
+"""Describes every field of the terms. A field's type, bounds and default come from the terms model."""
 
 from __future__ import annotations
 
@@ -23,52 +23,53 @@ WORD_KEYS = ("clauses", "severities", "binding_url")
 
 
 class Description(Struct, frozen=True):
-    """How people write and read a field."""
+    """How one field of the terms is written in files and forms, and how it is shown to people."""
 
     kind: kinds.ValueKind
 
     # Files and commands, in English
     comment: str = ""
-    """Stands beside the field in YAML."""
+    """The comment that is written beside the field in YAML."""
     example: str = ""
-    """A value in YAML. The template shows it as a comment where an optional field is not used."""
+    """An example value in YAML. The template shows it as a comment if the optional field is not used."""
     is_first_example: bool = False
     synonyms: dict[str | None, tuple[str, ...]] = {}
-    """Other words for a choice, or for null."""
+    """Other words that are accepted for each choice, and for null under the key None."""
     if_empty: str = ""
-    """Advice for a key without a value. YAML reads that as null, but more often somebody forgot it."""
+    """The advice shown if the key has no value. YAML reads that as null, but it is usually an oversight."""
     if_null: str = ""
-    """What null means."""
+    """The text that explains what a null value means for this field."""
 
     # The console. Texts are keys in services/console/templates/terms/*.toml.
     input_name: str = ""
     """The field's name in the form. Default: its key."""
     prefix: str = ""
-    """Begins the input names of the fields inside this one."""
+    """The prefix for the form input names of the fields nested in this one."""
     input_values: dict[Any, str] = {}
-    """What the form sends for a choice. Default: the choice itself."""
+    """The value that the form submits for each choice. Default: the choice itself."""
     label: str = ""
-    """Default: the input name."""
+    """The translation key of the field's label in the console. Default: the input name."""
     hint: str = ""
     heading: str = ""
     """The heading under which versions are compared. Default: that of the enclosing field."""
     words: dict[Any, str] = {}
-    """The text for a choice, or for None. Default: the key and the choice, as in "fee_days"."""
+    """The translation key for each choice, or for None. Default: the field's key and the choice
+    ("fee_days")."""
 
-    # Said where an optional field is used. Sentences that combine fields are in shared/terms/wording/.
+    # Shown if an optional field is used. Sentences that combine fields are in shared/terms/wording/.
     statement: tuple[SectionKey, Callable[[TermsLocale, Any], Block]] | None = None
-    """A section of the SLA page, and what it says about the value."""
+    """The section of the SLA page that mentions this field, and a function that words the value for it."""
     explanation: tuple[str, Callable[[Any], str]] | None = None
-    """The name and the text of a row in the explanation of a credit."""
+    """The field's row in the explanation of a credit: its label, and a function that words the value."""
 
     # The console's widgets
     preset: str = ""
-    """The choice that is selected at first. Default: the first one."""
+    """The choice that the form preselects. Default: the first one."""
     item: str = ""
-    """What a row of a list is called. With "cap", the button for another row has the text "add_cap"."""
+    """The name for one row of a list. With "cap", the button that adds a row has the text key "add_cap"."""
     least_rows: int = 1
     describe: Callable[[Any, Locale], str] | None = None
-    """The value, or one row of a list, in the console's words. Default: as its kind says."""
+    """Formats the value, or one row of a list, for the console. Default: `kind.describe`."""
 
 
 def _promise(title: str, if_null: str) -> Description:
@@ -79,7 +80,7 @@ def _promise(title: str, if_null: str) -> Description:
 
 
 def _option(kind: kinds.ValueKind, comment: str, example: str, **others: Any) -> Description:
-    """An optional list or mapping. A key without a value is refused with the example."""
+    """Describes an optional list or mapping. The error for a key without a value shows the `example`."""
     advice = f"write it like {example}, or remove it"
     return Description(kind, comment, example, synonyms={None: NOTHING}, if_empty=advice, **others)
 
@@ -567,4 +568,4 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
         ),
     },
 }
-"""By class of the model and by key, in the order of the editor."""
+"""The description of each field, by model class and then by key, in the order of the editor."""

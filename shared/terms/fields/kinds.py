@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 LIMIT = re.compile(r"(?P<hours>[^/]+?)(?: per | an? | ?/ ?)(?P<per>[a-z ]+)")
 OPEN_TIME = re.compile(r"(?i)\b(?:business|working) (?=hour|minute)")
-"""As in "4 business hours", which is what an allowance means unless its severity is always open."""
+"""Matches "business" in "4 business hours". The word is redundant unless the severity is always open."""
 _YES_OR_NO = {"true": ("yes", "on", "ja", "oui", "sì"), "false": ("no", "off", "nein", "non")}
 
 
@@ -50,37 +50,37 @@ def _format_value(value: object) -> str:
 
 
 class ValueKind(Struct, frozen=True, eq=False):
-    """What all fields with one kind of value have in common."""
+    """How one kind of value in the terms, such as a percentage, is read and displayed."""
 
     read: Callable[[str], Any] | None = None
     """Reads a single value in a file or a form. Raises UnreadableValue."""
     expand: Callable[[str], Any] = str
     """Turns the short form of a mapping, such as "4 hours a month", into that mapping."""
     format: Callable[[Any], str] = _format_value
-    """The value in English, for commands."""
+    """Formats the value in English, for commands."""
     describe: Callable[[Any, Locale], str] = lambda value, _: _format_value(value)
-    """The value in the console's words."""
+    """Formats the value for the console, in the user's language."""
     form_most: int | None = None
-    """The editor's upper bound, where it is lower than the model's."""
+    """The largest value that the editor accepts, if that is lower than the model's limit."""
     is_amount: bool = False
     """The value may have thousands separators, so that 1.125 is ambiguous."""
     is_group: bool = False
     """The value is a mapping that is shown field by field."""
     is_inline: bool = False
-    """The value is a mapping that YAML has on one line."""
+    """Whether the value is a mapping that is written on one line in YAML."""
     is_rows: bool = False
-    """The value is a list of mappings, which YAML has on one line each."""
+    """Whether the value is a list of mappings, each written on its own line in YAML."""
 
 
 def describe_hours(hours: tuple[Interval, ...] | None, locale: Locale) -> str:
-    """The business hours of a date; None is a date that is no holiday."""
+    """Formats a date's business hours for the console. None means that the date is not a holiday."""
     if hours is None:
         return locale.text("no_holiday")
     return format_hours(hours).replace("-", "–") or locale.text("closed")
 
 
 def describe_allowance(allowance: str, locale: Locale) -> str:
-    """ "30 min", "4 h" or "2 business days"."""
+    """Formats a response or resolution time for the console: "30 min", "4 h" or "2 business days"."""
     if allowance == NEXT_BUSINESS_DAY:
         return locale.text("next_business_day")
     if allowance.endswith("bd"):
@@ -190,7 +190,7 @@ def _expand_claim(text: str) -> dict[str, str]:
 
 
 def claim_length(claim: Claim) -> tuple[str, int] | None:
-    """The time for a claim, such as ("days", 30) or ("months", 2); None where there is no deadline."""
+    """Returns the time allowed to claim a credit, like ("days", 30) or ("months", 2). None is no limit."""
     if claim.within_months is not None:
         return "months", claim.within_months
     return ("days", claim.within_days) if isinstance(claim.within_days, int) else None
@@ -247,7 +247,7 @@ ALLOWANCE_TABLE = ValueKind(is_group=True, describe=describe_allowance)
 PLANS = ValueKind()
 PLAN_CHANGES = ValueKind()
 TEXTS = ValueKind()
-"""WORDS by language."""
+"""The vendor's own text in several languages: a mapping from language to WORDS."""
 PRICES = ValueKind(
     format=lambda prices: values.format_prices(prices) or "none",
     describe=lambda prices, _: values.format_prices(prices),

@@ -19,13 +19,13 @@ class TermsField(Description, frozen=True, kw_only=True):
     """A field of the model with its description."""
 
     key: str
-    """Its name in JSON and YAML."""
+    """The field's name in JSON and YAML."""
     attribute: str
     annotation: Any
     default: Any
-    """NODEFAULT where the field is required."""
+    """The field's default value, or NODEFAULT if the field is required."""
     position: int
-    """Its place in the editor, among the fields of its class."""
+    """The field's position in the editor, among the fields of its class."""
 
     @property
     def is_required(self) -> bool:
@@ -42,7 +42,7 @@ class TermsField(Description, frozen=True, kw_only=True):
 
     @property
     def parts(self) -> dict[str, TermsField]:
-        """The fields of those classes, by key."""
+        """The fields nested in this field, by key."""
         return {key: part for one in self.classes for key, part in fields_of(one).items()}
 
     @property
@@ -69,7 +69,7 @@ class TermsField(Description, frozen=True, kw_only=True):
         return [*filter(None, limits)][-1]
 
     def format(self, value: Any) -> str:
-        """A value in English, for commands."""
+        """Formats a value of this field in English, for commands."""
         if value is None:
             return "none"
         if self.kind.is_rows:
@@ -80,7 +80,7 @@ class TermsField(Description, frozen=True, kw_only=True):
 
     @property
     def read(self) -> Callable[[str], Any] | None:
-        """The reader of a single value; None for a list or a mapping."""
+        """The function that parses the field's value from text, or None for a list or a mapping."""
         if self.kind is kinds.CHOICE:
             return partial(read_choice, choices={one: self.synonyms.get(one, ()) for one in self.choices})
         return self.kind.read
@@ -97,7 +97,7 @@ def _format_parts(part: Struct) -> str:
 
 @cache
 def fields_of(struct: type[Struct]) -> dict[str, TermsField]:
-    """The fields of a class of the model by key, in its order. Raises LookupError for an undescribed one."""
+    """Returns a model class's fields by key, in order. Raises LookupError if a field has no description."""
     described = next((DESCRIPTIONS[one] for one in struct.__mro__ if one in DESCRIPTIONS), {})
     fields = {}
     for field in structs.fields(struct):
@@ -117,7 +117,6 @@ def fields_of(struct: type[Struct]) -> dict[str, TermsField]:
 
 
 def all_fields() -> list[TermsField]:
-    """The fields of all classes."""
     return [field for struct in DESCRIPTIONS for field in fields_of(struct).values()]
 
 
@@ -132,7 +131,7 @@ def fields_along(path: str) -> Iterator[TermsField]:
 
 
 def field_at(path: str) -> TermsField:
-    """The last of `fields_along` a path."""
+    """Returns the field at a path such as "uptime.maintenance.limit", which is the last of `fields_along`."""
     return [*fields_along(path)][-1]
 
 

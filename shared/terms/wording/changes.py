@@ -10,8 +10,8 @@ from msgspec import Struct
 from shared.terms.wording.sections import Block, Paragraph, Section, SectionKey, Table
 
 _DETAILS = ("downtime", "maintenance", "credits", "commitments")
-"""These go with the promises that they explain. To say that they no longer apply would mislead: that credit
-is no longer owed, or that downtime during maintenance no longer counts."""
+"""Sections that only explain other promises. Their removal is not listed as a change, because readers would
+think that credit is no longer owed, or that downtime during maintenance no longer counts."""
 
 
 class SectionChange(Struct, frozen=True):
@@ -23,7 +23,7 @@ class SectionChange(Struct, frozen=True):
 
 
 def compare_sections(before: Sequence[Section], after: Sequence[Section], colon: str) -> list[SectionChange]:
-    """The sections that differ, in the order of the page. `colon` stands between the cells of a row."""
+    """Returns the sections that differ, in page order. `colon` separates a row's label from its value."""
     titles = {_subject(section): section.title for section in (*before, *after)}
     changes = []
     for subject, title in sorted(titles.items(), key=lambda one: get_args(SectionKey).index(one[0][0])):
@@ -35,7 +35,7 @@ def compare_sections(before: Sequence[Section], after: Sequence[Section], colon:
 
 
 def _subject(section: Section) -> tuple[SectionKey, str]:
-    """Clauses share one key, so their titles tell them apart."""
+    """Identifies a section across versions by its key, plus its title for clauses, which share one key."""
     return section.key, section.title if section.key == "clause" else ""
 
 
@@ -50,7 +50,7 @@ def _only_in(blocks: Sequence[Block], others: Sequence[Block], colon: str) -> li
             continue
         rows, other = block.labelled_rows(), counterparts.get(block.key)
         if isinstance(other, Table) and [row[0] for row in other.rows] == [row[0] for row in block.rows]:
-            # Only where no row came or went does a row make sense without the others.
+            # A changed row makes sense on its own only if no row was added or removed.
             rows = [row for row in rows if row not in other.labelled_rows()]
         statements += [block.caption, *(f"{label}{colon}{value.removesuffix('.')}." for label, value in rows)]
     return statements

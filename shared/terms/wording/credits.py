@@ -27,14 +27,14 @@ from shared.terms.wording.sections import Block, Paragraph, Table
 
 
 def has_credit(uptime: UptimeTerms) -> bool:
-    """Whether missing the promise can earn anything."""
+    """Whether missing the uptime target can earn a credit."""
     return uptime.credit != Tiers(())
 
 
 def describe_uptime_credit(
     locale: TermsLocale, uptime: UptimeTerms, outage: OutageTerms | None
 ) -> Iterator[Block]:
-    """What a period earns in which the promise was missed."""
+    """Yields the SLA page's text on the credit for a period that misses the uptime target."""
     if not has_credit(uptime):
         yield locale.paragraph("uptime_credit", "none")
         return
@@ -74,7 +74,7 @@ def describe_uptime_credit(
 
 
 def describe_outage_credit(locale: TermsLocale, outage: OutageTerms) -> Iterator[Block]:
-    """What a long outage earns, whatever the uptime."""
+    """Yields the SLA page's text on the credit for a long outage, which applies whatever the uptime."""
     longer = _longer_than(locale, outage.longer_than_ms // MINUTE)
     if isinstance(outage.credit, Exact):
         yield locale.paragraph("outage_credit", "exact", longer=longer, fee=_exact_fee(locale, outage.credit))
@@ -84,7 +84,7 @@ def describe_outage_credit(locale: TermsLocale, outage: OutageTerms) -> Iterator
 
 
 def describe_late_credit(locale: TermsLocale, rule: LateCredit) -> Iterator[Block]:
-    """What a late first response earns."""
+    """Yields the SLA page's text on the credit for a late first response."""
     fee = _share(locale, rule, "month")
     if rule.every_minutes is not None:
         yield locale.paragraph("response_credit", "every", fee=fee, length=locale.minutes(rule.every_minutes))
@@ -104,7 +104,7 @@ def describe_caps(
     outage: OutageTerms | None,
     has_late_credit: bool = True,
 ) -> Iterator[Block]:
-    """The least and the most that is credited; nothing where there is no such limit."""
+    """Yields the SLA page's text on the minimum credit and the caps, or nothing if there are none."""
     yield from state_options(locale, "caps", credits)
     caps = _caps_by_span(credits, uptime, outage)
     for span, cap in caps.items():
@@ -125,7 +125,8 @@ def describe_settlement(
     outage: OutageTerms | None,
     late_credit: LateCredit | None = None,
 ) -> Iterator[Block]:
-    """How credits are given or claimed, what is left of them at the end, and the fees they are counted in."""
+    """Yields the SLA page's text on how credits are claimed, what happens to credit that is left when a
+    subscription ends, and how the fees behind credits are calculated."""
     period = locale.text(f"of_{_period(uptime)}")
     if credits.claim is None:
         yield locale.paragraph("claim", "automatic")
@@ -174,20 +175,21 @@ def _period(uptime: UptimeTerms | None) -> str:
 def _caps_by_span(
     credits: CreditTerms, uptime: UptimeTerms | None, outage: OutageTerms | None
 ) -> dict[str, Cap]:
-    """The caps that have an effect, by "outage", the length of the period, "term" or "12-months"."""
+    """Returns the caps that have an effect, keyed by "outage", the period's length, "term" or "12-months"."""
     caps = (cap for cap in credits.caps if outage or cap.per != "outage")
     return {_period(uptime) if cap.per == "period" else cap.per: cap for cap in caps}
 
 
 def _share(locale: TermsLocale, share: Share, span: str) -> str:
-    """What follows "we credit you": "10% of the monthly fee", "the fee for 12 hours"."""
+    """Words a share of the fee to follow "we credit you": "10% of the monthly fee", "the fee for 12
+    hours"."""
     if share.percent_of_fee is not None:
         return locale.text(f"fee_of_{span}", percent=locale.share(share.percent_of_fee))
     return locale.text("fee_of_hours", hours=locale.quantity("hours", share.hours_of_fee or 0))
 
 
 def _falling_tiers(rule: Tiers) -> list[Tier]:
-    """Of two tiers with one threshold the first counts."""
+    """Returns the tiers from the highest threshold down. If two have the same threshold, keeps the first."""
     tiers = {tier.below_percent: tier for tier in reversed(rule.tiers)}
     return [tiers[threshold] for threshold in sorted(tiers, reverse=True)]
 
@@ -205,5 +207,5 @@ def _exact_fee(locale: TermsLocale, rule: Exact) -> str:
 
 
 def _longer_than(locale: TermsLocale, minutes: int) -> str:
-    """What follows the word "outage": " of more than 24 hours", or nothing where every outage counts."""
+    """Returns the words after "outage", like " of more than 24 hours", or "" if every outage counts."""
     return locale.text("longer", length=locale.minutes(minutes)) if minutes else ""

@@ -1,7 +1,7 @@
-"""The terms of one plan in words.
+"""Puts the terms of one plan into words for customers.
 
-Every sentence says what the projections compute. What is not promised, or has no effect on the customer (when
-staff are warned of a deadline), is not mentioned: terms with the same words are the same to a customer.
+Every sentence states what the projections compute. The text omits whatever is not promised or does not affect
+the customer, such as when staff are warned of a deadline. Terms with equal text are thus equal to a customer.
 """
 
 from __future__ import annotations
@@ -28,10 +28,10 @@ def describe_terms(
     since: date = date.min,
     default: Language = "en",
 ) -> list[Section]:
-    """The sections that `plan` has (None, or an unknown one: the base), in the order of the SLA page.
+    """Returns the SLA page's sections for `plan`, in order. None or an unknown plan gives the base terms.
 
-    `terms` is the whole document, because a gap in the measurements is judged by the base under every plan.
-    Holidays before `since` are left out. Where the vendor's words lack `language`, they are in `default`.
+    `terms` is the whole document, because the base terms decide on gaps in measurements for every plan.
+    Holidays before `since` are left out. The vendor's own texts fall back from `language` to `default`.
     """
     locale, own = terms_locale(language).with_severities(terms.severities, default), terms.for_plan(plan)
     blocks: dict[SectionKey, Iterable[Block]] = {}
@@ -48,7 +48,7 @@ def describe_terms(
         of_support["support"] = support.describe_support(
             locale, own.support, own.support.zone or own.zone, since
         )
-    if late_credit:  # all credits come before what holds for all of them
+    if late_credit:  # each kind of credit comes before the rules that apply to all credits
         blocks |= of_support
         blocks["response_credit"] = credits.describe_late_credit(locale, late_credit)
     if late_credit or own.outage or (own.uptime and credits.has_credit(own.uptime)):
@@ -69,7 +69,7 @@ def describe_terms(
 
 
 def list_added_sentences(terms: Terms, language: Language) -> dict[str, list[str]]:
-    """What the SLA page of any plan says although the vendor did not choose it, by the section's title."""
+    """Returns the SLA page's sentences that Garant adds and the vendor did not choose, by section title."""
     added: dict[str, dict[str, None]] = {}
     for plan in (None, *terms.plans):
         for section in describe_terms(terms, language, plan):
@@ -82,17 +82,17 @@ def list_added_sentences(terms: Terms, language: Language) -> dict[str, list[str
 
 
 def describe_transition(language: Language, *versions: Terms) -> str:
-    """Which version applies when the terms change. Support is named only if one of `versions` has any."""
+    """Explains which version applies when terms change. Mentions support only if one of `versions` has it."""
     has_support = "tickets" in list_features(versions)
     return terms_locale(language).text("transition" if has_support else "transition_uptime")
 
 
 def shown_version(version: str, private_plans: Iterable[str]) -> str:
-    """The name of a version; "" where it tells of a plan that the reader must not know of: "2027-acme"."""
+    """Returns the version's name, or "" if the name would reveal a private plan, as "2027-acme" does."""
     letters = _letters(version)
     return "" if any(_letters(plan) in letters for plan in private_plans) else version
 
 
 def _letters(name: str) -> str:
-    """The same for "Müller AG" and "muller-ag"."""
+    """Reduces a name to plain letters and digits, so that "Müller AG" and "muller-ag" are equal."""
     return re.sub(r"[\W_]+", "", fold_text(name)) or name

@@ -19,12 +19,12 @@ _CHOSEN = {
     *("worst_component", "claim_any_time", "clock_always", "clock_mixed"),
     *("quota", "quota_warnings", "binding", "nothing"),
 }
-"""The paragraphs, by key or by key and variant, that say only what the vendor chose through a field, as every
-table does. The review points out all others as Garant's own, so it cannot miss a new one."""
+"""The paragraphs (by key, or key and variant) that state only what the vendor chose, as all tables do. The
+review marks every other paragraph as added by Garant, so a new paragraph cannot be overlooked."""
 
 
 class TermsLocale(Locale):
-    """A language, with the words of the terms."""
+    """A locale with the translations and formats for describing the terms."""
 
     _own_names: Mapping[str, str] = {}
 
@@ -37,26 +37,26 @@ class TermsLocale(Locale):
         return {severity: self._own_names.get(severity) or self.spell(usual[severity]) for severity in usual}
 
     def with_severities(self, severities: Severities, default: Language) -> TermsLocale:
-        """A copy that calls the severities as the vendor does, if need be in its `default` language."""
+        """Returns a copy that uses the vendor's severity names, falling back to the `default` language."""
         locale = copy(self)
         locale._own_names = severities.pick("name", self.language, default)
         return locale
 
     def paragraph(self, key: str, variant: str = "", **values: object) -> Paragraph:
-        """The translation of `key`, or of `key_variant`, as the statement about `key`."""
+        """Returns the paragraph about `key`, whose text is the translation of `key` or `key_variant`."""
         name = f"{key}_{variant}" if variant else key
         return Paragraph(key, self.text(name, **values), is_added=_CHOSEN.isdisjoint((key, name)))
 
     def share(self, percent: Decimal | int) -> str:
-        """ "99,5 %"."""
+        """Formats a percentage, such as "99,5 %"."""
         return nowrap(self.text("percent").format(self.number(percent)))
 
     def quantity(self, unit: str, n: Decimal | int) -> str:
-        """ "1,5 heure", "1’000 Stunden": the translation of `unit_one` or `unit_many`."""
+        """Formats a number with its unit in the singular or plural: "1,5 heure", "1’000 Stunden"."""
         return self.text(f"{unit}_{plural_form(n, self.language)}", n=self.number(n))
 
     def minutes(self, n: int) -> str:
-        """ "5 minutes", "90 minutes", "9 hours", "8 hours and 30 minutes"."""
+        """Formats a duration: "5 minutes", "90 minutes", "9 hours", "8 hours and 30 minutes"."""
         hours, rest = divmod(n, 60)
         if not hours or (hours == 1 and rest):
             return self.quantity("minutes", n)
@@ -65,7 +65,7 @@ class TermsLocale(Locale):
         )
 
     def allowance(self, value: AnyAllowance) -> str:
-        """ "30 minutes", "4 hours", "2 business days", "Next business day", "No deadline"."""
+        """Formats an allowed time: "30 minutes", "2 business days", "Next business day", "No deadline"."""
         if value is None or value == NEXT_BUSINESS_DAY:
             return self.text("allowance_nbd" if value else "allowance_none")
         if value.endswith("bd"):
@@ -73,11 +73,12 @@ class TermsLocale(Locale):
         return self.minutes(int(value[:-1]) * (60 if value.endswith("h") else 1))
 
     def opening_hours(self, intervals: Sequence[Interval]) -> str:
-        """ "08:00–12:00 and 13:00–17:00"; "" where there are none."""
+        """Formats intervals as "08:00–12:00 and 13:00–17:00", or returns "" if there are none."""
         return self.listing([f"{start}–{end}" for start, end in sorted(intervals) if start != end])
 
     def week(self, week: Week) -> Iterator[tuple[str, str]]:
-        """("de lundi à vendredi", "08:00–17:00"): the open days, those with the same hours together."""
+        """Yields (days, hours) for each run of open days with equal hours: ("Monday to Friday",
+        "08:00–17:00")."""
         hours = [self.opening_hours(getattr(week, day)) for day in WEEKDAYS]
         # A week from Sunday to Thursday is one run of days, not two.
         changes = [day for day in range(7) if hours[day] != hours[day - 1]]
@@ -88,7 +89,7 @@ class TermsLocale(Locale):
                 yield self.text("through").format(name, others[-1]) if others else name, text
 
     def week_table(self, key: str, week: Week, **values: object) -> Iterator[Table]:
-        """The hours of a week under the caption `key`; nothing where it has none."""
+        """Yields a table of the week's hours with the caption `key`, or nothing if the week has no hours."""
         if days := tuple((name[0].upper() + name[1:], hours) for name, hours in self.week(week)):
             yield Table(
                 key, self.text(key, **values), (self.text("head_days"), self.text("head_hours")), days
@@ -97,5 +98,4 @@ class TermsLocale(Locale):
 
 @cache
 def terms_locale(language: Language) -> TermsLocale:
-    """The language, with the words of the terms."""
     return TermsLocale(language)

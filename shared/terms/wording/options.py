@@ -1,4 +1,4 @@
-"""What the SLA page says about optional fields, as their descriptions word it."""
+"""The SLA page's statements about optional fields, taken from the fields' descriptions."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from shared.terms.wording.sections import Block, SectionKey
 
 
 def state_options(locale: TermsLocale, section: SectionKey, part: Struct) -> Iterator[Block]:
-    """The statements in a section of the page about the optional fields that a part of the terms uses."""
+    """Yields the statements for the SLA page's `section` about the optional fields that `part` uses."""
     for field, value in used_options(part):
         if field.statement is not None and field.statement[0] == section:
             yield field.statement[1](locale, value)

@@ -11,8 +11,8 @@ from shared.terms.wording.sections import Paragraph, Section, Table
 def add_own_words(
     locale: TermsLocale, terms: Terms, promises: list[Section], default: Language
 ) -> list[Section]:
-    """The sections of the `promises` with the vendor's words around them. A text that the language lacks is
-    shown in the `default` language, or else in any."""
+    """Returns the `promises` sections with the vendor's own sections added before and after them. A text that
+    is missing in the locale's language is shown in the `default` language, or else in any language."""
     languages, before, after = (locale.language, default), [], []
     if terms.binding_url:
         link = Paragraph("binding_url", terms.binding_url)
@@ -25,6 +25,6 @@ def add_own_words(
     for clause in terms.clauses:
         text = Paragraph("clause", clause.text.pick(*languages))
         after.append(Section("clause", clause.title.pick(*languages), (text,)))
-    if not promises and (before or after):  # pages and emails say it themselves where there is no section
+    if not promises and (before or after):  # if there is no section, pages and emails say this themselves
         promises = [Section("commitments", locale.text("title_commitments"), (locale.paragraph("nothing"),))]
     return [*before, *promises, *after]

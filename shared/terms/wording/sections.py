@@ -1,4 +1,4 @@
-"""The form of the terms in words: sections of sentences and tables, all of them plain text."""
+"""The structure of the worded terms: sections of paragraphs and tables, all in plain text."""
 
 from __future__ import annotations
 
@@ -26,8 +26,8 @@ SectionKey = Literal[
 
 
 class Paragraph(Struct, frozen=True):
-    """One statement. `key` says what it is about, and is the same in every language and for any figures.
-    `is_added`: the vendor did not choose it through a field. Only a clause's `text` has several lines."""
+    """One statement of the terms. `key` names its topic, whatever the language and figures. `is_added` means
+    that Garant added it, and the vendor did not choose it. Only a clause's `text` has several lines."""
 
     key: str
     text: str
@@ -35,7 +35,7 @@ class Paragraph(Struct, frozen=True):
 
 
 class Table(Struct, frozen=True):
-    """The first cell of each row names it. `caption` is a sentence that leads to the table."""
+    """A table in the worded terms. Each row's first cell is its label. `caption` introduces the table."""
 
     key: str
     caption: str
