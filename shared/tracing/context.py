@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from aiokafka import ConsumerRecord
 
 TRACEPARENT = "traceparent"
-"""Header name, in the form of W3C Trace Context."""
+"""The name of the W3C Trace Context header."""
 _FORM = re.compile(rb"(?!ff)[0-9a-f]{2}-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-[0-9a-f]{2}(?:-.*)?")
 
 
@@ -30,24 +30,24 @@ class Trace(NamedTuple):
 
     @property
     def header(self) -> str:
-        """The value of the header `traceparent`. It always says that the trace is sampled: each service
-        decides by the trace's id which ones it exports, and headers may not depend on that."""
+        """The value of the `traceparent` header. It always marks the trace as sampled, because each service
+        samples by trace id itself, and headers must not depend on that choice."""
         return f"00-{self.trace_id}-{self.span_id}-01"
 
     def child(self, *what: object) -> Trace:
-        """The child span for `what`; the same words give the same span."""
+        """Derives a child span from `what`. The same arguments always give the same span id."""
         return Trace(self.trace_id, _digest(*self, *what)[:16])
 
 
 def new_trace(place: object, value: bytes) -> Trace:
-    """The trace that begins with the record `value` at `place` ("sla.credits/0/7/0"). Its id is derived from
-    both, since the same value may come twice, and two installations have the same places."""
+    """Starts a trace for the record `value` at the position `place` ("sla.credits/0/7/0"). The id is derived
+    from both, because a value may occur twice, and two installations have the same positions."""
     digest = _digest(place, sha256(value).hexdigest())
     return Trace(digest[:32], digest[32:48])
 
 
 def trace_from_headers(headers: Iterable[tuple[str, bytes]]) -> Trace | None:
-    """The trace in a record's headers; None where there is none, or none that can be read."""
+    """Returns the trace in a record's headers, or None if the header is missing or malformed."""
     for name, value in headers:
         if name == TRACEPARENT:
             match = _FORM.fullmatch(value or b"")
@@ -56,7 +56,7 @@ def trace_from_headers(headers: Iterable[tuple[str, bytes]]) -> Trace | None:
 
 
 class Cause(NamedTuple):
-    """The trace of a record that causes others. `has_span`: whether its publisher exported a span for it."""
+    """The trace of a record that causes other records, and whether its publisher exported a span for it."""
 
     trace: Trace
     has_span: bool
@@ -67,13 +67,13 @@ class Cause(NamedTuple):
 
     @property
     def parent(self) -> Trace | None:
-        """The parent of the spans that this record causes; None where there is none."""
+        """The parent for the spans that this record causes, or None if the record has no span."""
         return self.trace if self.has_span else None
 
 
 def cause_of(record: ConsumerRecord[bytes, bytes], topic: str) -> Cause:
-    """The trace of a record that was consumed: that of its headers, or a new one that begins with it. `topic`
-    is the topic's name in the registry."""
+    """Returns the trace in a consumed record's headers, or starts a new trace if there is none. `topic` is
+    the topic's name in the registry."""
     trace = trace_from_headers(record.headers)
     if trace is not None:
         return Cause(trace, has_span=True)
@@ -83,8 +83,8 @@ def cause_of(record: ConsumerRecord[bytes, bytes], topic: str) -> Cause:
 
 
 def add_trace_header(headers: dict[str, str], cause: Trace, where: object = "") -> Trace:
-    """Adds the header `traceparent` to a record that `cause` leads to, and returns the record's span. `where`
-    tells records apart that are published in several places under one id."""
+    """Adds the `traceparent` header, as a child of `cause`, to a record's `headers`. Returns the record's
+    span. `where` distinguishes records that are published in several places under the same event id."""
     own = cause.child(headers["ce_source"], headers["ce_id"], where)
     headers[TRACEPARENT] = own.header
     return own

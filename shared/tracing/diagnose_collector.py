@@ -1,4 +1,4 @@
-"""Tries the collector of traces with an export that has no spans."""
+"""Tests the connection to the trace collector by sending it an empty export."""
 
 from __future__ import annotations
 

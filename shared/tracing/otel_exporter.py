@@ -1,4 +1,4 @@
-"""Exports spans with OpenTelemetry's SDK, under our own ids. Imported only where tracing is on."""
+"""Exports spans with OpenTelemetry's SDK, using Garant's derived ids. Imported only if tracing is on."""
 
 from __future__ import annotations
 
@@ -29,14 +29,14 @@ _KINDS = {
 }
 _SAMPLED = trace.TraceFlags(trace.TraceFlags.SAMPLED)
 _FLUSH_S = 2.0
-"""How long a process that ends waits for the collector: a service that restarts must not wait for it."""
+"""How long an exiting process waits for the collector. It is short so that a restart is not held up."""
 _NS = 1_000_000
 
 _current: ContextVar[Trace] = ContextVar("the span that is being exported")
 
 
 class _OwnIds(IdGenerator):
-    """Gives spans their derived ids, where the SDK would take random ones."""
+    """Gives spans Garant's derived ids instead of the SDK's random ones."""
 
     def generate_trace_id(self) -> int:
         return int(_current.get().trace_id, 16)
@@ -46,8 +46,7 @@ class _OwnIds(IdGenerator):
 
 
 class SpanExporter:
-    """Sends the spans of this process to the collector in the background; drops those that it does not
-    accept."""
+    """Sends this process's spans to the collector in the background. Spans that it rejects are dropped."""
 
     def __init__(self, service: str, instance: str, version: str) -> None:
         # The library warns of each failed attempt; only that spans were dropped is worth a line.
@@ -94,8 +93,8 @@ def _span_context(span: Trace) -> trace.SpanContext:
 
 
 def sampler(environment: Any) -> Sampler:
-    """The sampler that `OTEL_TRACES_SAMPLER` and `OTEL_TRACES_SAMPLER_ARG` name. It decides by the trace's id
-    alone, so that all services export the same traces, whole. Raises TracingMisconfigured."""
+    """Returns the sampler set by `OTEL_TRACES_SAMPLER` and `OTEL_TRACES_SAMPLER_ARG`. It decides by trace id
+    alone, so all services export the same, complete traces. Raises TracingMisconfigured."""
     name = environment.get("OTEL_TRACES_SAMPLER") or "parentbased_always_on"
     match name.strip().lower().removeprefix("parentbased_"):
         case "always_on":

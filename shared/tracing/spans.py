@@ -1,8 +1,8 @@
-"""Spans, exported over OTLP where `OTEL_EXPORTER_OTLP_ENDPOINT` names a collector.
+"""Records spans, and exports them over OTLP if `OTEL_EXPORTER_OTLP_ENDPOINT` names a collector.
 
-Without one nothing is recorded, and the SDK is not imported. A span is recorded when its work is done, with
-its start and end, so projections stay pure and nobody has to keep a span open. Work that is repeated after a
-crash is recorded again under the same ids.
+Without a collector nothing is recorded, and the SDK is not imported. A span is recorded when its work is
+done, with its start and end, so projections stay pure and nobody has to keep a span open. Work that is
+repeated after a crash is recorded again under the same ids.
 """
 
 from __future__ import annotations
@@ -29,8 +29,7 @@ _exporter: SpanExporter | None = None
 
 
 def start_tracing(service: str, instance: str, version: str) -> None:
-    """Starts to export spans, where an endpoint is named. Called once in a process. Raises
-    TracingMisconfigured."""
+    """Starts exporting spans if an endpoint is set. Call it once per process. Raises TracingMisconfigured."""
     global _exporter
     if _exporter is not None or not os.environ.get(ENDPOINT):
         return
@@ -47,7 +46,6 @@ def start_tracing(service: str, instance: str, version: str) -> None:
 
 
 def tracing_enabled() -> bool:
-    """Whether spans are exported."""
     return _exporter is not None
 
 
@@ -61,8 +59,8 @@ def record_span(
     kind: Kind = "internal",
     attributes: Attributes = MappingProxyType({}),
 ) -> None:
-    """Records the span `own`, a child of `parent`; `end_ms` None is now. Attributes get the prefix "garant.",
-    and those that are None are left out. Never fails or waits, and costs nothing where tracing is off."""
+    """Records the span `own` as a child of `parent`. `end_ms` defaults to now. Attributes get the prefix
+    "garant.", and None values are left out. Never fails or blocks, and costs nothing if tracing is off."""
     if _exporter is not None:
         ends = time.time_ns() // 1_000_000 if end_ms is None else end_ms
         named = {f"garant.{key}": value for key, value in attributes.items() if value is not None}
@@ -72,8 +70,7 @@ def record_span(
 def record_consumed(
     service: str, cause: Cause, appended_at: int, event: Any, **more: str | int | bool | None
 ) -> None:
-    """Records that `service` has consumed `event`: a span from when its record was appended (ms) until
-    now."""
+    """Records a span for `service` consuming `event`, from when the record was appended (ms) until now."""
     if _exporter is not None:
         named = event_attributes(event) | more
         name = f"consume {type(event).__name__}"
@@ -92,7 +89,6 @@ _ABOUT = ("target", "account", "subscription", "credit", "ticket", "state", "mon
 
 @contextmanager
 def logging_trace(trace: Trace) -> Iterator[None]:
-    """Adds the ids of trace and span to everything that is logged inside the block, also where tracing is
-    off."""
+    """Adds the trace id and span id to everything that is logged inside the block, even if tracing is off."""
     with structlog.contextvars.bound_contextvars(trace_id=trace.trace_id, span_id=trace.span_id):
         yield

@@ -1,4 +1,4 @@
-"""What people type and save: values, tables and configuration files. docs/reference/imports.md has the forms.
+"""Reads user input: values, tables and configuration files. docs/reference/imports.md lists the formats.
 
-Import its modules directly: some load large libraries, for which a short command has no time.
+Import the modules directly, because some load large libraries that would slow down short commands.
 """

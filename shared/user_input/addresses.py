@@ -19,15 +19,15 @@ _ENTRY = re.compile(
 
 
 class NamedAddress(NamedTuple):
-    """`name` is empty where none was typed."""
+    """An email address with its display name, which is empty if none was typed."""
 
     name: str
     address: str
 
 
 def read_addresses(text: str) -> list[NamedAddress]:
-    """The addresses in `Müller, Eva <eva@mueller.example>; info@mueller.example`, each once; none in an empty
-    text. Raises UnreadableValue if anything else is in it."""
+    """Reads a list like `Müller, Eva <eva@mueller.example>; info@mueller.example`, dropping duplicates. An
+    empty text gives an empty list. Raises UnreadableValue if the text contains anything but addresses."""
     rest = clean_text(text).strip(_SEPARATORS)
     if len(rest) > _LONGEST:
         raise UnreadableValue("address", text, f"is longer than {_LONGEST} characters; list fewer addresses")

@@ -1,6 +1,6 @@
 """Reads a configuration file into a pydantic model, and reports all of its mistakes with their lines.
 
-The model says what a value is, not YAML's guess: `012345`, `no` and `17:00` stay text where text is expected.
+The model decides each value's type, not YAML: `012345`, `no` and `17:00` stay text if text is expected.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ _CONSTRUCTOR = SafeConstructor()
 
 
 def explain_mistake(mistake: Any) -> str:
-    """What is wrong, from one of pydantic's errors."""
+    """Turns one of pydantic's validation errors into a message for the user."""
     kind, value, reason = mistake["type"], mistake["input"], str(mistake["msg"])
     if kind == "value_error":
         return str(mistake["ctx"]["error"])
@@ -49,10 +49,10 @@ def parse_model(
     expected: str,
     explain: Callable[[Any], str] = explain_mistake,
 ) -> Model:
-    """The `model` written in `text`, a file called `name`; `expected` says which fields it has.
+    """Parses `text`, the content of the file `name`, into `model`. `expected` lists its fields for errors.
 
-    Raises ConfigurationInvalid with every mistake: its line, its path and what `explain` says. An unknown key
-    is reported with the nearest one.
+    Raises ConfigurationInvalid with each mistake's line, path and the message from `explain`. For an unknown
+    key, the message suggests the most similar known key.
     """
     document, schema = parse_document(text, name, expected), _schema_of(model)
     reader = _Reader(document, schema.get("$defs", {}))
@@ -80,7 +80,7 @@ def _schema_of(model: type[BaseModel]) -> _Schema:
 
 
 class _Reader:
-    """Turns nodes into the values that a JSON schema expects. The empty schema leaves that to YAML."""
+    """Converts YAML nodes to the types that a JSON schema expects. With an empty schema, YAML decides."""
 
     def __init__(self, document: Document, definitions: dict[str, _Schema]) -> None:
         self._document, self._definitions = document, definitions
@@ -110,11 +110,12 @@ class _Reader:
         return values
 
     def find_known_keys(self, at: KeyPath) -> list[str] | None:
-        """The keys that are allowed beside the unknown one at pydantic's path `at`."""
+        """Returns the keys allowed in the mapping that has the unknown key at pydantic's path `at`."""
         return self._known_keys.get(tuple(find_line(self._document.root, at)[1][:-1]))
 
     def _options(self, schema: _Schema, node: yaml.Node) -> list[_Schema]:
-        """What the node may be: the members of a union, or the one that the node's tag names."""
+        """Returns the schemas that the node may match: a union's members, or the member that its tag
+        selects."""
         if "$ref" in schema:
             return self._options(self._definitions[schema["$ref"].rpartition("/")[2]], node)
         if "discriminator" in schema and isinstance(node, yaml.MappingNode):
@@ -138,7 +139,7 @@ def _read_scalar(node: yaml.ScalarNode, options: list[_Schema]) -> Any:
 
 
 def read_yaml_value(node: yaml.ScalarNode) -> Any:
-    """The number, boolean or date that YAML makes of a scalar; its text where there is none."""
+    """Returns a scalar as the number, boolean or date that YAML reads it as, or else as text."""
     if len(node.value) > 100:
         return node.value
     try:

@@ -12,7 +12,7 @@ from shared.user_input.words import fold_text, nearest, word_keys
 _NO_COUNTRIES = {"AC", "CP", "CQ", "DG", "EA", "EU", "EZ", "IC", "QO", "TA", "UN", "XA", "XB", "ZZ"}
 """Regions to which Unicode's CLDR gives a code, but which no invoice may name."""
 _NOT_STATED = {"na", "nc", "so"}
-"""N/A is not Namibia, n.c. not New Caledonia, and s.o. not Somalia."""
+"""Abbreviations that are not country codes: N/A is not Namibia, n.c. not New Caledonia, s.o. not Somalia."""
 _OTHER_NAMES = {
     "AT": ("A",),
     "CH": ("Svizra", "Swiss"),
@@ -27,12 +27,12 @@ _OTHER_NAMES = {
     "TR": ("Turkey",),
     "US": ("United States of America",),
 }
-"""What stands in addresses although it is no official name, such as the D of D-10115 Berlin."""
+"""Unofficial country names that appear in addresses, such as the D of D-10115 Berlin."""
 
 
 @cache
 def country_names(language: str) -> dict[str, str]:
-    """The name of every country by its code, in the order of the names."""
+    """Maps every country's code to its name in `language`, sorted by name."""
     from babel import Locale
 
     territories: dict[str, str] = dict(Locale(language).territories)
@@ -41,8 +41,7 @@ def country_names(language: str) -> dict[str, str]:
 
 
 def read_country(text: str) -> str:
-    """The code of "ch", "CHE", "Schweiz" or "Suisse". Raises UnreadableValue: a part of a name is never
-    enough."""
+    """Reads "ch", "CHE", "Schweiz" or "Suisse" as "CH". Raises UnreadableValue, also for a partial name."""
     if (code := text.strip().upper()) in country_names("en"):
         return code
     if found := next(filter(None, map(_codes_by_name().get, word_keys(text) - _NOT_STATED)), None):
@@ -53,17 +52,17 @@ def read_country(text: str) -> str:
 
 
 def check_real_country(code: str) -> str:
-    """Raises ValueError unless a country has this code. It is for what is entered: a party that was stored
-    earlier may have any two letters, and must still open."""
+    """Returns `code`, or raises ValueError if no country has it. Use this only for new input: a stored
+    invoice party may have any two letters, and must still load."""
     if code not in country_names("en"):
         raise ValueError(f"no country has the code {code}; write its ISO 3166 code, like CH or GB")
     return code
 
 
 def list_missing_parts(address: Mapping[str, str], seller_country: str = "") -> list[str]:
-    """What a billing address lacks for an invoice. A Swiss one needs its postal code: an address without a
-    country counts as Swiss, and "Hong Kong" alone must not be charged Swiss VAT. A German seller
-    must give the full address (§ 14 UStG)."""
+    """Lists the fields that a billing address lacks for an invoice. A Swiss address needs a postal code,
+    because an address without a country counts as Swiss, and "Hong Kong" alone must not be charged Swiss VAT.
+    A German seller must give the full address (§ 14 UStG)."""
     needed = ["postal_code", "town"] if address.get("country", "CH") == "CH" else ["town"]
     if seller_country == "DE":
         needed = ["street", "postal_code", "town"] if address.get("country") == "DE" else ["street", *needed]

@@ -20,9 +20,9 @@ DateOrder = Literal["day-first", "month-first"]
 _LONGEST = 100
 _YEAR_FIRST = re.compile(r"(\d{4})([-/. ])(\d\d?)\2(\d\d?)|(\d{4})(\d\d)(\d\d)", re.ASCII)
 _DOTTED = re.compile(r"(\d\d?)\. ?(\d\d?)\. ?(\d{4}|\d\d)\.?", re.ASCII)
-"""With points the day always comes first."""
+"""Matches a date with dots, such as 1.2.2027, in which the day always comes first."""
 _EITHER_ORDER = re.compile(r"(\d\d?)(?:/(\d\d?)/(\d{4}|\d\d)|[- ](\d\d?)[- ](\d{4}))", re.ASCII)
-"""Dashes need the whole year: 27-02-01 may begin with it."""
+"""Matches a date whose day may come first or second. Dashes need a 4-digit year, as 27-02-01 is ambiguous."""
 _MONTH_LAST = re.compile(r"(?P<year>\d{4})[-/. ](?P<month>\d\d?|[a-z]+)", re.ASCII)
 _MONTH_FIRST = re.compile(r"(?P<month>\d\d?|[a-z]+)(?:[-/ ]|[.,] ?)(?P<year>\d{4})", re.ASCII)
 _SHORT_MONTHS = {
@@ -47,11 +47,12 @@ _TIME = re.compile(
 _CENTRAL_EUROPE = {"cet": 1, "mez": 1, "cest": 2, "mesz": 2}
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _SERIAL_ZERO = date(1899, 12, 30)
-"""From where spreadsheets count days."""
+"""The date from which spreadsheets count their serial day numbers."""
 
 
 def find_date_order(texts: Iterable[str]) -> DateOrder | None:
-    """How a column writes 03/04/2027; None unless some cell shows it and no cell shows the other order."""
+    """Infers whether a column's dates put the day or the month first. None if no cell tells, or cells
+    disagree."""
     orders: set[DateOrder] = set()
     for text in texts:
         if found := _EITHER_ORDER.fullmatch(_split_time(text)[0]):
@@ -64,7 +65,7 @@ def find_date_order(texts: Iterable[str]) -> DateOrder | None:
 
 
 def mentions_date(text: str) -> bool:
-    """Whether there seems to be a date in it, even a partial one: "left on 3.11.26", "11/26" or "3 nov"."""
+    """Whether `text` seems to contain a date, even a partial one: "left on 3.11.26", "11/26" or "3 nov"."""
     folded = fold_text(plain_text(text))
     if not re.search(r"\d", folded):
         return False
@@ -73,7 +74,7 @@ def mentions_date(text: str) -> bool:
 
 
 def read_date(text: str, *, order: DateOrder | None = None) -> date:
-    """Raises UnreadableValue; AmbiguousValue for 03/04/2027 without an `order`."""
+    """Reads a date. Raises UnreadableValue, or AmbiguousValue for 03/04/2027 without an `order`."""
     day, clock = _split_time(text)
     if clock is not None and _read_clock(clock) != time():
         raise UnreadableValue("date", text, "has a time of day; write the date alone, like 2027-02-01")
@@ -81,7 +82,8 @@ def read_date(text: str, *, order: DateOrder | None = None) -> date:
 
 
 def read_local_date(text: str, zone_name: str, *, order: DateOrder | None = None) -> date:
-    """Like `read_date`, but a time that names its zone, such as UTC, gives its date in `zone_name`."""
+    """Like `read_date`, but also accepts a time with a zone, such as UTC, and returns its date in
+    `zone_name`."""
     _, clock = _split_time(text)
     if clock is None or not (clock["name"] or clock["sign"]):
         return read_date(text, order=order)
@@ -89,8 +91,8 @@ def read_local_date(text: str, zone_name: str, *, order: DateOrder | None = None
 
 
 def read_month(text: str) -> date:
-    """The first date of a month such as 2027-01, 1/2027 or janvier 2027. The year has four digits, since
-    Jan 27 may be a day. Raises UnreadableValue."""
+    """Reads a month such as 2027-01, 1/2027 or janvier 2027, and returns its first day. The year must have
+    four digits, since Jan 27 may be a day. Raises UnreadableValue."""
     folded = fold_text(plain_text(text)) if len(text) <= _LONGEST else ""
     found = _MONTH_LAST.fullmatch(folded) or _MONTH_FIRST.fullmatch(folded)
     month = found["month"] if found else "0"
@@ -103,8 +105,8 @@ def read_month(text: str) -> date:
 
 
 def read_sheet_month(text: str, zone_name: str, order: DateOrder | None) -> date:
-    """Like `read_month`, in a column that holds only months: there, 09/26 and 26-May are no days. A date, a
-    time or a range stands for the month that it lies in. Raises UnreadableValue."""
+    """Like `read_month`, but for a column of months, in which 09/26 and 26-May cannot be days. A date, a time
+    or a range is read as the month that contains it. Raises UnreadableValue."""
     folded = fold_text(plain_text(text)) if len(text) <= _LONGEST else ""
     for pattern, with_full_year in _SHORT_MONTHS.items():
         folded = re.sub(pattern, with_full_year, folded)
@@ -120,7 +122,7 @@ def read_sheet_month(text: str, zone_name: str, order: DateOrder | None) -> date
 
 
 def _find_months(text: str, zone_name: str, order: DateOrder | None) -> list[date]:
-    """The months that a month, a date or a time may stand for."""
+    """Returns the first day of each month that `text`, which is a month, a date or a time, could mean."""
     with suppress(UnreadableValue):
         return [read_month(text)]
     written, clock = _split_time(text)
@@ -143,9 +145,9 @@ def _find_months(text: str, zone_name: str, order: DateOrder | None) -> list[dat
 def read_moment(
     text: str, zone_name: str, *, order: DateOrder | None = None, earlier_if_repeated: bool = False
 ) -> Instant:
-    """An instant, in the zone `zone_name` unless the text has an offset; a date alone is its midnight.
+    """Reads a date and time, in `zone_name` unless the text has an offset. A date alone means midnight.
 
-    Raises UnreadableValue, also for a time that the clocks skip, and AmbiguousValue for one that they repeat.
+    Raises UnreadableValue, also for a time skipped by daylight saving, and AmbiguousValue for a repeated one.
     """
     day, clock = _split_time(text)
     if clock is None and re.fullmatch(r"1\d{9}(\d{3})?", day, re.ASCII):  # Unix time, in s or ms
@@ -263,7 +265,7 @@ def _existing_days(readings: Iterable[tuple[str, int, int]]) -> Iterable[date]:
 
 @cache
 def _read_names() -> tuple[dict[str, int], frozenset[str]]:
-    """The months by each of their names, and the names of weekdays, whole and abbreviated."""
+    """Returns the month numbers by name, and the set of weekday names. Both include abbreviations."""
     from babel.dates import get_day_names, get_month_names
 
     months, weekdays = {"mrz": 3, "maerz": 3, "fev": 2, "avr": 4}, set[str]()
@@ -276,7 +278,7 @@ def _read_names() -> tuple[dict[str, int], frozenset[str]]:
 
 
 def read_year_range(text: str, most: int) -> range:
-    """The years in "2027" or "2027-2030", at `most` so many. Raises UnreadableValue."""
+    """Reads "2027" or "2027-2030" as a range of up to `most` years. Raises UnreadableValue."""
     if found := re.fullmatch(r"(20\d\d)(?: ?(?:-|\.\.|to|bis|à|al?) ?(20\d\d))?", plain_text(text), re.ASCII):
         years = range(int(found[1]), int(found[2] or found[1]) + 1)
         if 1 <= len(years) <= most:

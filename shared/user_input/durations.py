@@ -31,8 +31,8 @@ _ISO = re.compile(r"p([\d.]+w)?([\d.]+d)?(?:t([\d.hms]+))?", re.ASCII)
 
 
 def read_duration(text: str, unit_ms: int | None = None) -> int:
-    """A duration in ms. A bare number counts in `unit_ms`, and 1:30 is hours and minutes where that is a
-    minute or more. Raises UnreadableValue."""
+    """Reads a duration, and returns it in ms. A bare number is in units of `unit_ms`. "1:30" means hours and
+    minutes if `unit_ms` is at least a minute, and is ambiguous otherwise. Raises UnreadableValue."""
     rest = re.sub(" ?([¼½¾])", lambda found: _FRACTIONS[found[1]], plain_text(text)).lower()
     if not 0 < len(rest) <= _LONGEST:
         raise _unreadable(text)
@@ -56,8 +56,8 @@ def read_duration(text: str, unit_ms: int | None = None) -> int:
 
 
 def read_seconds(text: str) -> float:
-    """A duration in seconds, for options that scripts fill in: 1.500 and 1e3 are read as a program means
-    them. Raises UnreadableValue."""
+    """Reads a duration in seconds for an option that scripts may set, so 1.500 and 1e3 are read as plain
+    floats. Raises UnreadableValue."""
     with suppress(ValueError):
         if 0 <= float(text) * SECOND < inf:
             return float(text)

@@ -1,8 +1,7 @@
-"""Decode the text of emails: charsets and encoded words (RFC 2047), tolerantly; check what a header may
-contain.
+"""Tolerantly decode the charsets and encoded words (RFC 2047) of emails, and check header values.
 
-An encoded word is ASCII until somebody decodes it. Whoever checks a value for line ends must therefore also
-check what its encoded words contain, and the encoded words in those.
+An encoded word is plain ASCII until it is decoded. A check for line breaks in a value must therefore also
+look inside its encoded words, and inside the encoded words nested in those.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from collections.abc import Iterable
 from io import BytesIO
 
 CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\u2028\u2029]")
-"""What no header may contain: control characters, and the separators of lines and paragraphs."""
+"""The characters that no header may contain: control characters, and line and paragraph separators."""
 
 WORD = re.compile(r"=\?([^?]{1,60})\?([bBqQ])\?((?:[^?]|\?(?!=)){0,2000})\?=")
 _BETWEEN = re.compile(r"(\?=)[ \t\r\n]+(?==\?[^?]{1,60}\?[bBqQ]\?)")
@@ -31,16 +30,16 @@ _CODECS = {
     "iso2022_jp": "iso2022_jp_ext",
     "euc_kr": "cp949",
 }
-"""The charsets under whose name email programs send a larger one, and the codecs that read that one."""
+"""Maps charsets that email programs declare to the codecs of the supersets that they really send."""
 _CHARSET = re.compile("utf|iso|cp|koi|mac|gb|big5|shift|euc|hz|tis")
-"""How the names of Python's codecs begin that are charsets of emails, unlike idna and rot13."""
+"""Matches the names of Python codecs that are real email charsets, unlike idna and rot13."""
 _NESTED = 8
 _NOT_BASE64 = re.sub(rb"[A-Za-z0-9+/]", b"", bytes(range(256)))
 
 
 def decode_text(data: bytes, charset: str) -> str:
-    """Decode `data`, replacing what the charset does not have. Without a known charset it is read as UTF-8 if
-    it is valid, else as windows-1252. Never raises."""
+    """Decode `data`, replacing bytes that are invalid in `charset`. If the charset is unknown, try UTF-8 and
+    then windows-1252. Never raises."""
     codec = _find_codec(charset)
     if codec is None:
         try:
@@ -64,12 +63,12 @@ def _find_codec(charset: str) -> str | None:
 
 
 def decode_base64(data: bytes) -> bytes:
-    """Decode base64 with anything between its characters, and with any ending."""
+    """Decode base64, ignoring foreign characters and missing or wrong padding."""
     return decode_base64_pieces([data])
 
 
 def decode_base64_pieces(pieces: Iterable[bytes]) -> bytes:
-    """Like `decode_base64`, with only one piece in memory at a time. They may be cut anywhere."""
+    """Like `decode_base64`, but read the input piece by piece to save memory. Pieces may be cut anywhere."""
     decoded, rest = BytesIO(), b""
     for piece in pieces:
         clean = rest + piece.translate(None, _NOT_BASE64)
@@ -82,7 +81,7 @@ def decode_base64_pieces(pieces: Iterable[bytes]) -> bytes:
 
 
 def decode_words(value: str) -> str:
-    """Decode the encoded words in `value`, once; control characters in them stay. Never raises."""
+    """Decode one level of encoded words in `value`, keeping any control characters. Never raises."""
     value = _BETWEEN.sub(r"\1", value)
     out: list[str] = []
     previous: tuple[str, bytes] | None = None
@@ -122,8 +121,8 @@ def contains_control(value: str) -> bool:
 
 
 def sanitize_header(text: str, most: int = 300) -> str:
-    """Make `text` safe for any header: one line of at most `most` characters without control characters, also
-    when it is decoded."""
+    """Make `text` safe for any header: one line of at most `most` characters, with no control characters even
+    after its encoded words are decoded."""
     text = text[: most * 4].encode("utf-8", "replace").decode()
     text = " ".join(CONTROL.sub(" ", text).split())[:most].strip()
     if "=?" in text and contains_control(text):

@@ -1,4 +1,4 @@
-"""What the readers of values and tables raise."""
+"""The exceptions that the readers of values and tables raise."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ class UnreadableValue(ValueError):
 
 
 class AmbiguousValue(UnreadableValue):
-    """`typed` means different things to different people. Each of the `readings` can be typed instead."""
+    """`typed` can be read in two ways. `readings` has an unambiguous spelling for each."""
 
     def __init__(self, kind: str, typed: str, readings: tuple[str, str]) -> None:
         super().__init__(kind, typed, f"can mean {readings[0]} or {readings[1]}; write the one that you mean")
@@ -23,7 +23,8 @@ class AmbiguousValue(UnreadableValue):
 
 
 class TooManyDecimals(UnreadableValue):
-    """`typed` has fractions of a cent. A caller that shows the rounding may take `rounded`, in cents."""
+    """`typed` has fractions of a cent. A caller may use `rounded` (in cents) if it shows the user the
+    rounding."""
 
     def __init__(self, typed: str, rounded: int) -> None:
         super().__init__("amount", typed, "has more than two decimals; round it, like 1200.00")
@@ -31,4 +32,5 @@ class TooManyDecimals(UnreadableValue):
 
 
 class TableUnreadable(ValueError):
-    """The file is not the expected table. The message follows the file's name, and says what to do."""
+    """The file is not the expected table. The message is worded to follow the file's name, and gives
+    advice."""

@@ -25,17 +25,17 @@ _NO_NAME = re.compile(
     r"^(?:to|until|bis|au|al)\b|\b(?:half|halb\w*|demi\w*|mezz[ao]\w*|morning|afternoon|noon|\w*mittags?"
     r"|matin|midi|mattina|pomeriggio)\b|½"
 )
-"""A range of dates, or a part of a day without its hours."""
+"""Matches words that are not a holiday's name, but mean a date range or a part of a day without its hours."""
 
 
 def find_order(lines: Iterable[str]) -> DateOrder | None:
-    """How the lines write 03/04/2027, if one of them tells."""
+    """Infers whether the dates in `lines` put the day or the month first. Returns None if unclear."""
     return find_date_order(re.findall(r"\b\d\d?[/-]\d\d?[/-]\d{2,4}\b", "\n".join(lines)))
 
 
 def read_holiday(line: str, order: DateOrder | None = None) -> Holiday:
-    """The holiday in "31.12.2027", "2027-12-24 8-12 Christmas Eve" or "Christmas: 25 December 2027". What
-    follows a # is ignored. Raises UnreadableValue, also for a name that may hide hours or another date."""
+    """Reads a holiday like "31.12.2027", "2027-12-24 8-12 Christmas Eve" or "Christmas: 25 December 2027".
+    Ignores text after a #. Raises UnreadableValue, also if the name may hide hours or another date."""
     words = plain_text(line.partition("#")[0][:_LONGEST].replace(";", "; ")).split()
     for typed, rest in _splits(words):
         try:
@@ -57,7 +57,7 @@ def read_holiday(line: str, order: DateOrder | None = None) -> Holiday:
 
 
 def _has_numbers(name: str, day: date) -> bool:
-    """Whether a name has other numbers than those of "2. Weihnachtstag", or of "1. Mai" on that day."""
+    """Whether a holiday's name has digits other than in "2. Weihnachtstag" or its own date ("1. Mai")."""
     if found := re.search(r"\d\d?(?:\.|er|st|nd|rd|th|°|o)? ?[a-z]+", name):
         with suppress(UnreadableValue):
             if re.fullmatch(r"[12]\. ?\w+tag", found[0]) or read_day(f"{found[0]} {day.year}") == day:
@@ -66,19 +66,19 @@ def _has_numbers(name: str, day: date) -> bool:
 
 
 def _splits(words: list[str]) -> Iterator[tuple[str, str]]:
-    """What may be the date, at the beginning or at the end, with the rest."""
+    """Yields (possible date, remaining text) for each way to split words off the start or the end."""
     counts = range(1, min(len(words), _DATE_WORDS_MOST) + 1)
     yield from ((" ".join(words[:count]), " ".join(words[count:])) for count in counts)
     yield from ((" ".join(words[-count:]), " ".join(words[:-count])) for count in counts)
 
 
 def format_holiday(holiday: Holiday, name: str = "") -> str:
-    """A line that `read_holiday` reads."""
+    """Formats a holiday as a line that `read_holiday` can read, with `name` as a comment."""
     day, hours = date_and_hours(holiday)
     line = f"{day} {format_hours(hours)}".strip()
     return f"{line}  # {name}" if name else line
 
 
 def date_and_hours(holiday: Holiday) -> tuple[date, tuple[Interval, ...]]:
-    """The date of a holiday and its business hours, which most have none of."""
+    """Returns a holiday's date and its business hours, which are empty for a full holiday."""
     return (holiday.date, holiday.hours) if isinstance(holiday, HolidayHours) else (holiday, ())

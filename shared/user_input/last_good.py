@@ -12,8 +12,8 @@ from shared.user_input.yaml_text import ConfigurationInvalid
 
 
 def last_good(path: Path, load: Callable[[Path], object], home: Path) -> tuple[Path, tuple[str, ...]]:
-    """The file to use, and the mistakes in `path`. If it has any, that is a copy of its last version which
-    `load` accepted. Raises ConfigurationInvalid if there has been none."""
+    """Returns (file to use, mistakes in `path`). If `path` has mistakes, the file to use is a copy of the
+    last version that `load` accepted. Raises ConfigurationInvalid if there is no such copy."""
     copy = home / f".{path.name}.{crc32(bytes(path.absolute())):08x}.good"
     try:
         load(path)

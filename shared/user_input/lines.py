@@ -12,12 +12,12 @@ from shared.topics import MAX_RECORD_BYTES
 from shared.user_input.text_files import BOM, TextUnreadable, find_encoding
 
 MAX_LINE_BYTES = MAX_RECORD_BYTES
-"""No topic takes a longer event."""
+"""The maximum length of a line, since no topic accepts a longer event."""
 
 
 def read_lines(file: IO[bytes]) -> Iterator[bytes]:
-    """The lines in UTF-8, also where Notepad has added a byte order mark or PowerShell has written UTF-16.
-    Lines in UTF-8 keep their bytes, and so their digest. Raises TextUnreadable."""
+    """Yields the file's lines as UTF-8, even with Notepad's byte order mark or PowerShell's UTF-16. Lines
+    that are already UTF-8 keep their exact bytes, and so their digest. Raises TextUnreadable."""
     lines = iter(partial(file.readline, MAX_LINE_BYTES + 1), b"")
     first = next(lines, b"")
     encoding = find_encoding(first[:4])

@@ -33,26 +33,26 @@ _CENT = Decimal("0.01")
 
 
 class ExactNumber(str):
-    """A number that a spreadsheet stored as one: its point is always a decimal point."""
+    """A spreadsheet cell that is stored as a number, not as text, so its point is always a decimal point."""
 
     __slots__ = ()
 
 
 class ExactCents(ExactNumber):
-    """Its cell shows two decimals, so that its owner takes it for the rounded amount."""
+    """A number from a cell that displays two decimals, so the user sees it as the rounded amount."""
 
     __slots__ = ()
 
 
 class MergedNumber(ExactNumber):
-    """Its cell is merged with the one above: it may count for each of the rows, or for all together."""
+    """A number from a cell merged with the one above. It could apply to each row, or to all rows together."""
 
     __slots__ = ()
 
 
 class _Number(NamedTuple):
-    """`mark` is the decimal mark that its form proves. In 1,000 there is none, but an `unclear` one: `value`
-    is then the smaller reading."""
+    """A parsed number. `mark` is its decimal mark, if the spelling proves one. For an ambiguous number such
+    as 1,000, `unclear` holds the separator and `value` is the smaller reading."""
 
     value: Decimal
     mark: DecimalMark | None
@@ -60,19 +60,19 @@ class _Number(NamedTuple):
 
 
 def find_decimal_mark(texts: Iterable[str]) -> DecimalMark | None:
-    """The decimal mark of a column; None unless some cell shows it and no cell shows the other."""
+    """Infers a column's decimal mark. Returns None if no cell shows it, or if cells disagree."""
     typed = (_without_currency(text).rstrip("% ") for text in texts if not isinstance(text, ExactNumber))
     marks = {number.mark for number in map(_parse, typed) if number and number.mark}
     return marks.pop() if len(marks) == 1 else None
 
 
 def is_number(text: str) -> bool:
-    """Whether it is a number and nothing else, be it an ambiguous one."""
+    """Whether `text` is a number and nothing else. An ambiguous number such as 1,000 counts."""
     return _parse(plain_text(text)) is not None
 
 
 def read_decimal(text: str, *, decimal_mark: DecimalMark | None = None) -> Decimal:
-    """Raises UnreadableValue; AmbiguousValue for 1,000 without a `decimal_mark`."""
+    """Reads a number. Raises UnreadableValue, or AmbiguousValue for 1,000 without a `decimal_mark`."""
     number = _parse(plain_text(text))
     if number is None:
         raise UnreadableValue("number", text, "is not a number; write it like 1200.5")
@@ -80,7 +80,7 @@ def read_decimal(text: str, *, decimal_mark: DecimalMark | None = None) -> Decim
 
 
 def read_whole_number(text: str, *, decimal_mark: DecimalMark | None = None) -> int:
-    """Raises UnreadableValue; AmbiguousValue for 1,000 without a `decimal_mark`."""
+    """Reads an integer. Raises UnreadableValue, or AmbiguousValue for 1,000 without a `decimal_mark`."""
     value = read_decimal(text, decimal_mark=decimal_mark)
     if value != int(value):
         raise UnreadableValue("number", text, "is not a whole number; write it without decimals")
@@ -88,8 +88,8 @@ def read_whole_number(text: str, *, decimal_mark: DecimalMark | None = None) -> 
 
 
 def read_percent(text: str, *, decimal_mark: DecimalMark | None = None) -> Decimal:  # noqa: ARG001
-    """99.5 for "99,5 %". Nobody groups the thousands of a percentage, so 99,999 has three decimals. Raises
-    UnreadableValue."""
+    """Reads a percentage: "99,5 %" gives 99.5. Percentages have no thousands separators, so 99,999 has three
+    decimals. Raises UnreadableValue."""
     number = _parse(re.sub(r"(?i) ?(%|per ?cento?|prozent|pour ?cent)$", "", plain_text(text)))
     if number is None:
         raise UnreadableValue("percent", text, "is not a percentage; write it like 99.5")
@@ -97,15 +97,15 @@ def read_percent(text: str, *, decimal_mark: DecimalMark | None = None) -> Decim
 
 
 def read_amount(text: str, currency: str | None = None, *, decimal_mark: DecimalMark | None = None) -> Amount:
-    """An amount in `currency`, which the text may name. Raises UnreadableValue where it names another one, or
-    any where `currency` is None: it would be lost."""
+    """Reads an amount of money in `currency`, which the text may name. Raises UnreadableValue if the text
+    names another currency, or names one although `currency` is None, because the currency would be lost."""
     number, named = _parse(_without_currency(text)), find_currency(text)
     if number is None:
         raise UnreadableValue("amount", text, "is not an amount of money; write it like 1200.00")
     if named not in (None, currency):
         problem = f"is not in {currency}" if currency else "names a currency"
         raise UnreadableValue("currency", text, f"{problem}; write the number alone, like 1200.00")
-    # Money has two decimals: three of them are a slip, or the habit of whoever typed this one cell.
+    # Money has two decimals, so three are a typo, or thousands grouped differently in this one cell.
     value = _resolve("amount", text, number, None if number.unclear == decimal_mark else decimal_mark)
     if isinstance(text, ExactCents):
         value = value.quantize(_CENT, ROUND_HALF_UP)
@@ -152,7 +152,8 @@ def _parse(text: str) -> _Number | None:
     if len(text) > _LONGEST:
         return None
     if scientific := _SCIENTIFIC.fullmatch(text):
-        # Spreadsheets round what they show like this. It is whole only if its digits reach the cents.
+        # Spreadsheets round the numbers that they show this way. Accept one only if its digits reach the
+        # cents.
         is_whole = len(scientific["decimals"]) - int(scientific["exponent"]) >= 2
         return _Number(Decimal(text.replace(",", ".")), None) if is_whole else None
     negative = _SIGNED.fullmatch(text)

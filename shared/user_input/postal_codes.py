@@ -18,10 +18,10 @@ _FORMS = {
 
 
 def fits_country(postal_code: str, country: str) -> bool:
-    """Whether the code has the country's form. Any code fits a country whose form is not listed here."""
+    """Whether the postal code has the country's format. Any code fits a country whose format is not known."""
     return bool(re.fullmatch(_FORMS.get(country, ".*"), postal_code.upper()))
 
 
 def infer_country(postal_code: str) -> str | None:
-    """The country, if no other has codes of this form: CA for M5X 1A9."""
+    """Returns the country if only it uses this postal code's format (CA for M5X 1A9), else None."""
     return next((country for country in _UNIQUE if fits_country(postal_code, country)), None)

@@ -38,18 +38,18 @@ _HEADING = re.compile(
 _SUBJECT_FIELD = re.compile(rf"^\*?(?:{_SUBJECT})[ \xa0]?:(.*)", re.MULTILINE)
 _TARGET = r"<(?:(?<!\n\n<)|(?=[^<> ]*+>.))\n?(?:https?|mailto|tel):[^<> ]*+>"
 _ADDED = re.compile(rf"{_TARGET}|\[(?:cid:|image: |https?:)[^\[\]\n]*+\]")
-"""Links' targets and pictures' names, which come from HTML. A link that is a paragraph counts as text."""
+"""Matches link targets and image names that come from HTML. A link alone in a paragraph counts as text."""
 _EMBEDDED = re.compile(r"\[cid:([^\s@\[\]]++)@[^\s\[\]]++\]")
 """Outlook's placeholder for a picture. Only the file's name in it means something to a reader."""
 _SCANNED = re.compile(r"https://[\w.-]+/(?:v\d/)?(?:\w*\?u(?:rl)?=(http[^\s&]+)|__((?:(?!__;)\S)+))[^\s>)]*")
-"""A link that a mail server has wrapped in one to its own scanner, as Safe Links and Proofpoint do."""
+"""Matches a link that a mail server has redirected through its scanner, as Safe Links and Proofpoint do."""
 _HYPHEN = re.compile(r"-(?:(?!\d)|(?<=\w-))")
 """Hyphens, bullets and rules, but no minus sign."""
 _IGNORED = " \t\r*_|'\"‘’‚“”„«»–—•·\xa0\xad\u2009\u200b\u202f\ufeff"
 _QUOTE_LEAST = 40
-"""Fewer characters, such as "Merci", may equal a line of an earlier email by chance."""
+"""The shortest match that counts as a quote. Shorter text, such as "Merci", may repeat by chance."""
 _INSERTED_LEAST = 300
-"""Inside or below another quote, fewer characters may be an answer that repeats an earlier sentence."""
+"""The shortest match that counts inside or below another quote. A shorter one may be a repeated answer."""
 
 
 class Passage(NamedTuple):
@@ -76,8 +76,9 @@ class _Section:
 
 
 class QuotedHistory:
-    """The emails of a ticket so far. Pass each one, the oldest first, to `remember` or to `fold`.
-    `letterhead` is the line that only the HTML of our emails begins with. It is ignored in quotes."""
+    """Remembers a ticket's emails, to fold quotes of them. Pass each, oldest first, to `remember` or `fold`.
+    `letterhead` is the first line of our emails' HTML part, which their text lacks. It is ignored in
+    quotes."""
 
     def __init__(self, earlier: Iterable[str] = (), letterhead: str = "") -> None:
         self._letterhead = _read_keys(f"\n{letterhead}\n")[0]
@@ -103,9 +104,9 @@ class QuotedHistory:
                 is_unmarked = True
             quoted = [i for i, n in enumerate(section.body) if is_unmarked or lines[n].startswith(">")]
             known, has_opening = self._find_known(section, quoted, is_marked=not is_unmarked)
-            # Above a forwarded email, the heading is news: it says who wrote that one.
+            # The heading above a forwarded email stays visible, because it says who wrote that email.
             is_repeated = has_opening or 0 < len(known) == len(quoted)
-            # So is a new subject above a known text, as when an alert about another server is forwarded.
+            # So does a new subject above a known text, as when an alert about another server is forwarded.
             is_same = not section.subject or self._subjects.get(section.text, {""}) & {"", section.subject}
             folded |= dict.fromkeys(section.heading, is_repeated and bool(is_same))
             # The question above an answer between two marked lines stays visible.
@@ -126,7 +127,8 @@ class QuotedHistory:
                         self._places[start] = section, at
 
     def _find_known(self, section: _Section, quoted: list[int], *, is_marked: bool) -> tuple[set[int], bool]:
-        """Those of a section's `quoted` lines that fold, and whether they include an email's opening."""
+        """Return the `quoted` lines that repeat an earlier email, and whether they include that email's
+        opening."""
         keys = [section.keys[i] for i in quoted]
         text, offsets = "".join(keys), [0, *accumulate(map(len, keys))]
         known: list[int] = []
@@ -159,17 +161,17 @@ class QuotedHistory:
 
 
 def read_new_text(text: str, earlier: Iterable[str], letterhead: str = "") -> str:
-    """What an email adds to the `earlier` emails of its ticket: its text without the folded passages."""
+    """Return an email's text without the passages that only quote the `earlier` emails of its ticket."""
     return join_passages(QuotedHistory(earlier, letterhead).fold(text), is_folded=False)
 
 
 def join_passages(passages: Iterable[Passage], *, is_folded: bool) -> str:
-    """The text of the folded passages, or that of the shown ones."""
+    """Join the text of the folded passages if `is_folded`, otherwise of the visible ones."""
     return "\n\n".join(one.text for one in passages if one.is_folded == is_folded)
 
 
 def _list_starts(text: str, at: int, key: str) -> tuple[str, str, str]:
-    """The keys by which a line is looked up. The first two are the same wherever its paragraph is wrapped."""
+    """Return three lookup keys for a line. The first two do not depend on where its paragraph is wrapped."""
     return text[at : at + 128], text[at : at + 32], key
 
 
@@ -178,7 +180,7 @@ def _has_line(place: tuple[_Section, int] | None, key: str) -> bool:
 
 
 def _read_keys(text: str) -> list[str]:
-    """The lines of a text that begins with a line break, in the form in which they are compared."""
+    """Return the lines of `text`, normalised for comparison. `text` must begin with a line break."""
     compared = _SCANNED.sub(_unwrap_link, _ADDED.sub(lambda found: "\n" * found[0].count("\n"), text))
     compared = _HYPHEN.sub("", compared.replace("…", "..."))
     for character in _IGNORED:
@@ -205,7 +207,7 @@ def _unwrap_link(found: re.Match[str]) -> str:
 
 
 def _list_passages(lines: list[str], folded: dict[int, bool], is_unmarked: bool) -> list[Passage]:
-    """An email's passages. `folded` lacks the lines without text, which go with the line above them."""
+    """Group an email's lines into passages. Blank lines are not in `folded`, and go with the line above."""
     flags, flag = [], False
     for n, line in enumerate(lines):
         flag = folded.get(n, flag and (is_unmarked or line[:1] == ">" or not line.strip()))

@@ -13,7 +13,7 @@ from shared.terms.wording.sections import Block, Table
 
 
 def describe_support(locale: TermsLocale, support: SupportTerms, zone: str, since: date) -> Iterator[Block]:
-    """The times to respond and to resolve, and the hours in which they run, in the time zone `zone`."""
+    """Yields the SLA page's text on response and resolution times, and on the support hours in `zone`."""
     yield _deadlines(locale, "response", support.first_response)
     yield locale.paragraph("acknowledgement")
     if support.resolution is not None:
@@ -40,7 +40,7 @@ def describe_support(locale: TermsLocale, support: SupportTerms, zone: str, sinc
 
 
 def describe_quota(locale: TermsLocale, quota: QuotaTerms) -> Iterator[Block]:
-    """The hours of support that a subscription includes."""
+    """Yields the SLA page's text on the hours of support that a subscription includes."""
     if quota.per_hour:
         rows = tuple((currency, locale.number(amount)) for currency, amount in sorted(quota.per_hour.items()))
         head = locale.text("head_currency"), locale.text("head_amount")
@@ -73,9 +73,9 @@ def _deadlines(locale: TermsLocale, kind: str, rows: FirstResponseTerms, if_null
 
 
 def _holidays(locale: TermsLocale, support: SupportTerms, since: date) -> Iterator[Table]:
-    """The closed dates, a row for each year; then the dates with hours of their own."""
+    """Yields a table of closed dates with a row for each year, then a table of dates with special hours."""
     hours: dict[date, str] = {}
-    for holiday in support.holidays:  # of two for one date the later counts
+    for holiday in support.holidays:  # if a date is listed twice, the later entry wins
         if isinstance(holiday, HolidayHours):
             hours[holiday.date] = locale.opening_hours(holiday.hours)
         else:

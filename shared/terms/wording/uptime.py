@@ -11,7 +11,7 @@ from shared.terms.wording.sections import Block
 
 
 def describe_promise(locale: TermsLocale, uptime: UptimeTerms, zone: str) -> Iterator[Block]:
-    """The target, the period in which it holds, and when that is judged."""
+    """Yields the SLA page's text on the uptime target, its period, and when a period is judged."""
     period, hours = locale.text(f"of_{uptime.period}"), uptime.close_after_hours
     yield locale.paragraph("target", uptime.period, percent=locale.share(uptime.target_percent))
     yield locale.paragraph("definition", "whole" if uptime.whole_period else "", period=period)
@@ -23,7 +23,7 @@ def describe_promise(locale: TermsLocale, uptime: UptimeTerms, zone: str) -> Ite
 
 
 def describe_downtime(locale: TermsLocale, uptime: UptimeTerms, bridge_hours: int) -> Iterator[Block]:
-    """What an outage is, and how much of it counts."""
+    """Yields the SLA page's text on what an outage is, and how much of it counts as downtime."""
     variant = "_".join(one for one in (uptime.measure, uptime.targets) if one in ("requests", "worst"))
     yield locale.paragraph("outage", variant)
     bridge = locale.minutes(bridge_hours * 60)
@@ -34,7 +34,7 @@ def describe_downtime(locale: TermsLocale, uptime: UptimeTerms, bridge_hours: in
 def describe_maintenance(
     locale: TermsLocale, maintenance: Maintenance, zone: str = BUILT_IN.zone
 ) -> Iterator[Block]:
-    """Whether, and how far, downtime during maintenance is excluded."""
+    """Yields the SLA page's text on whether, and how far, downtime during maintenance is excluded."""
     if not maintenance.excluded:
         yield locale.paragraph("maintenance", "counts")
         return
@@ -47,7 +47,7 @@ def describe_maintenance(
 
 
 def describe_termination(locale: TermsLocale, uptime: UptimeTerms) -> Iterator[Block]:
-    """After how many failing periods the customer may terminate; nothing where there is no such right."""
+    """Yields the SLA page's text on the customer's right to terminate after missed periods, if any."""
     for rule in uptime.termination:
         count = "one" if rule.missed == 1 else "all" if rule.missed == rule.of else "some"
         periods = locale.text(f"in_{count}_{uptime.period}", missed=rule.missed, of=rule.of)
