@@ -36,7 +36,7 @@ _BUSINESS_DAYS = re.compile(
 
 
 def read_time_of_day(text: str) -> str:
-    """The "17:00" of 17.00, 17h, 17 Uhr or 5 pm."""
+    """Reads a time of day such as 17.00, 17h, 17 Uhr or 5 pm, and returns it as "17:00"."""
     if found := _TIME.fullmatch(fold_text(plain_text(text))):
         hour, minute, half = int(found[1]), found[2] or "00", found[3]
         time = f"{hour % 12 + 12 * (half == 'p') if half else hour:02}:{minute}"
@@ -46,7 +46,7 @@ def read_time_of_day(text: str) -> str:
 
 
 def read_business_hours(text: str) -> tuple[Interval, ...]:
-    """The intervals in "8.00-12.00, 13h-17h"; none for a closed day."""
+    """Reads business hours such as "8.00-12.00, 13h-17h". A closed day gives no intervals."""
     folded = fold_text(plain_text(text))
     if folded in _CLOSED:
         return ()
@@ -75,12 +75,12 @@ def read_business_hours(text: str) -> tuple[Interval, ...]:
 
 
 def format_hours(hours: Iterable[Sequence[str]]) -> str:
-    """Intervals as "08:00-12:00, 13:00-17:00"."""
+    """Formats intervals as "08:00-12:00, 13:00-17:00"."""
     return ", ".join(f"{start}-{end}" for start, end in hours)
 
 
 def read_day(text: str, order: DateOrder | None = None) -> date:
-    """A date. In ISO 8601 it may be of any year, because first terms may apply "from the beginning"."""
+    """Reads a date. An ISO 8601 date may have any year, as the first terms may apply "from the beginning"."""
     with suppress(ValueError):
         if re.fullmatch(r"\d{4}-\d\d-\d\d", text):
             return date.fromisoformat(text)
@@ -105,8 +105,8 @@ def _read_units(text: str, unit_ms: int, units: str) -> int:
 
 
 def read_allowance(text: str) -> str:
-    """The time until a deadline, "30m", "4h", "2bd" or "nbd", from "30 min", "4 hours", "2 business days" or
-    "next business day"."""
+    """Reads the time allowed until a deadline. "30 min", "4 hours", "2 business days" and "next business day"
+    give "30m", "4h", "2bd" and "nbd"."""
     if _NEXT_BUSINESS_DAY.fullmatch(fold_text(text)):
         return NEXT_BUSINESS_DAY
     if found := _BUSINESS_DAYS.fullmatch(fold_text(text)):
@@ -150,19 +150,19 @@ def is_in_hours(text: str) -> bool:
 
 
 def read_hours_of_fee(text: str) -> Decimal:
-    """The hours in "10", "1.5 h" or "3 days"."""
+    """Reads a credit given in hours of the fee, such as "10", "1.5 h" or "3 days", and returns the hours."""
     if is_number(text):
         return read_decimal(text)
     return Decimal(format_decimal(round(Decimal(read_duration(text, HOUR)) / HOUR, 9)))
 
 
 def read_times(text: str) -> Decimal:
-    """The 10 of "10x" or "10 times"."""
+    """Reads a multiplier such as "10x" or "10 times"."""
     return read_decimal(re.sub(r"(?i)^[x×] ?| ?(?:[x×]|times|-?fach|mal|fois|volte)$", "", text))
 
 
 def read_whole_percent(text: str) -> int:
-    """The 75 of "75 %"."""
+    """Reads a whole percentage: "75 %" gives 75."""
     percent = read_percent(text)
     if percent != int(percent):
         raise UnreadableValue("number", text, "is not a whole percentage; write it like 75")
@@ -170,14 +170,14 @@ def read_whole_percent(text: str) -> int:
 
 
 def read_whole_percents(text: str) -> list[int]:
-    """The percentages in "75 %, 90 %, 100 %"."""
+    """Reads a list of whole percentages, such as "75 %, 90 %, 100 %"."""
     if found := re.search(r"(?<![\d,])(\d+),(\d)(?![\d,])", text):  # 87,5 is hardly 87 and 5
         raise UnreadableValue("number", found[0], "is not a whole percentage; write it like 75")
     return [read_whole_percent(one) for one in re.split(r"[\s,;/%]+", text) if one]
 
 
 def read_price(text: str) -> Decimal:
-    """An amount in the terms. It counts in each subscription's currency, so any may be named."""
+    """Reads an amount in the terms. A currency in the text is ignored, as each subscription's applies."""
     try:
         return read_decimal(text)
     except AmbiguousValue:
@@ -187,10 +187,10 @@ def read_price(text: str) -> Decimal:
 
 
 def format_prices(prices: Mapping[str, Decimal | str]) -> str:
-    """Amounts by currency as "CHF 1000, EUR 1100"."""
+    """Formats amounts by currency as "CHF 1000, EUR 1100"."""
     return ", ".join(f"{currency} {format_decimal(Decimal(one))}" for currency, one in prices.items())
 
 
 def format_decimal(value: Decimal) -> str:
-    """A number without needless zeros, which could make it look like 1.000."""
+    """Formats a number without trailing zeros, since 1.000 could be misread as a thousand."""
     return f"{value.normalize():f}"

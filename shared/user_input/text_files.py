@@ -8,7 +8,7 @@ from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE, BOM_UTF32_BE, BOM_UTF32
 BOM = "\ufeff"
 
 _BOMS = {
-    BOM_UTF32_LE: "utf-32-le",  # it begins like that of UTF-16
+    BOM_UTF32_LE: "utf-32-le",  # first, as it begins with the UTF-16 mark
     BOM_UTF32_BE: "utf-32-be",
     BOM_UTF8: "utf-8",
     BOM_UTF16_LE: "utf-16-le",
@@ -22,17 +22,17 @@ _LIKELY = re.compile(
     r"|(?<![A-Za-z])[–—“„‘§•·]|(?<=[aeiou])š"
     r"|[”®™…²](?![A-Za-z])|€(?![a-z])|(?<=[A-Z])[ÂÊÎÔÛËÏÌÒÙÁÍÓÚÑŒ](?![a-z])|(?<![A-Za-z])[ÎŒŠ](?=[a-z])"
 )
-"""What Western European text has beyond ASCII, where it usually stands."""
+"""Matches the non-ASCII characters that are common in Western European text, in their usual positions."""
 _OTHER_SCRIPT = re.compile(r"[^\0-\x7f]{4}|[a-z][³¹¿¯¥][a-z]|[\udc80-\udcff]")
-"""What Cyrillic, Chinese or Polish look like when they are read as Western European."""
+"""Matches the garbage that results when Cyrillic, Chinese or Polish is decoded as Western European."""
 
 
 class TextUnreadable(ValueError):
-    """The file is no text. The message follows the file's name, and says what to do."""
+    """The file is not readable text. The message is worded to follow the file's name, and gives advice."""
 
 
 def find_encoding(data: bytes) -> str:
-    """The encoding that the file most likely has. Its byte order mark decodes to `BOM`."""
+    """Guesses a file's encoding. Decoding with the result keeps a byte order mark, as the character `BOM`."""
     if marked := next((name for bom, name in _BOMS.items() if data.startswith(bom)), None):
         return marked
     head = data[:_SAMPLE_BYTES]
@@ -43,7 +43,7 @@ def find_encoding(data: bytes) -> str:
 
 
 def decode_text(data: bytes) -> str:
-    """The text, without a byte order mark. Raises TextUnreadable rather than garble a name."""
+    """Decodes a file and drops its byte order mark. Raises TextUnreadable rather than garble a name."""
     encoding = find_encoding(data)
     if encoding.startswith("utf"):
         try:
@@ -75,8 +75,8 @@ def _is_utf8(data: bytes) -> bool:
 
 
 def _find_old_encoding(data: bytes) -> str:
-    """Excel saves "CSV", "CSV (Macintosh)" and "CSV (MS-DOS)" each in its own. The one that gives the most
-    likely letters wins; in a tie, the line ends tell a Mac."""
+    """Guesses the legacy encoding of Excel's "CSV", "CSV (Macintosh)" or "CSV (MS-DOS)". The encoding that
+    gives the most plausible letters wins. In a tie, Mac line endings select the Mac encoding."""
     sample = b" ".join(found[0] for found, _ in zip(_ACCENTED.finditer(data), range(1_000), strict=False))
     is_mac = b"\r" in data and b"\n" not in data
     candidates = ("mac_roman", "cp1252", "cp850") if is_mac else ("cp1252", "mac_roman", "cp850")

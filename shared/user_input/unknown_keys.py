@@ -1,4 +1,4 @@
-"""Keys that are not known where they were written."""
+"""Finds and explains unknown keys in documents that people write."""
 
 from __future__ import annotations
 
@@ -9,19 +9,19 @@ from msgspec import Struct
 from shared.user_input.words import nearest
 
 KeyPath = tuple[str | int, ...]
-"""Keys and indexes, from the top of a document."""
+"""The path to a value: the keys and list indexes from the root of a document."""
 
 
 def explain_unknown_key(key: str, known: Collection[str]) -> str:
-    """What to tell somebody who wrote `key` where only the `known` keys are allowed."""
+    """Returns the error message for an unknown `key`, with the `known` keys and the most similar one."""
     close, allowed = nearest(key, known), ", ".join(sorted(known))
     advice = f"did you mean `{close}`? Allowed" if close else "allowed"
     return f"is not known here; {advice}: {allowed}"
 
 
 def find_unknown_keys(written: object, decoded: object, at: KeyPath = ()) -> Iterator[tuple[KeyPath, str]]:
-    """Yields the path of each key that decoding has dropped, with its explanation. Decoders ignore such keys,
-    as they must for events on the log."""
+    """Yields (path, error message) for each key in `written` that decoding has dropped. Decoders ignore
+    unknown keys, as they must for events on the log."""
     if isinstance(written, list) and isinstance(decoded, tuple | list):
         for index, (one, other) in enumerate(zip(written, decoded, strict=False)):
             yield from find_unknown_keys(one, other, (*at, index))

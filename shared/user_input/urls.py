@@ -17,12 +17,12 @@ _URL = re.compile(
 _AUTHORITY = re.compile(r"(?:\[(?P<address>[^\]]+)\]|(?P<host>[^:]+))(?::(?P<port>[0-9]{1,5}))?")
 _HOST = re.compile(r"(?=.{1,253}$)[a-z0-9_][a-z0-9_-]{0,62}(\.[a-z0-9_][a-z0-9_-]{0,62})*\.?")
 _KEPT = "%/?:@!$&'()*+,;=[]|"
-"""What a browser, too, sends as it is."""
+"""The characters in a path that are not percent-encoded, because browsers also send them unchanged."""
 
 
 class WebAddress(NamedTuple):
-    """`scheme` and `port` are None, and `path` is empty, where they were not typed. The path has its query,
-    and is percent-encoded."""
+    """A parsed host or URL. `scheme` and `port` are None, and `path` is empty, if they were not typed. `path`
+    includes the query string, and is percent-encoded."""
 
     scheme: Literal["http", "https"] | None
     host: str
@@ -56,7 +56,7 @@ def read_url(text: str) -> WebAddress:
 
 
 def encode_path(path: str) -> str:
-    """`path` with its blanks and what is not ASCII percent-encoded, as a browser sends them."""
+    """Percent-encodes the spaces and non-ASCII characters in `path`, as a browser does."""
     return re.sub("[^!-~]+", lambda found: quote(found[0]), path)
 
 
@@ -66,7 +66,7 @@ def _read_host(authority: re.Match[str]) -> str | None:
             return format_ipv6(authority["address"])
         host = authority["host"].lower()
         if not host.isascii():
-            import idna  # Python's own codec is of 2003, and takes straße.example for strasse.example
+            import idna  # Python's codec is IDNA 2003, which turns straße into strasse
 
             # Label by label, since IDNA 2008 forbids what browsers allow: underscores and symbols.
             labels = idna.uts46_remap(authority["host"], std3_rules=False).split(".")

@@ -33,8 +33,8 @@ _LANGUAGES = {
 
 
 def plain_text(text: str) -> str:
-    """A value with the dashes, apostrophes and spaces of a keyboard. Unicode's own NFKC would not do: it
-    turns 1½ into 11⁄2, and 10² into 102."""
+    """Replaces typographic dashes, apostrophes and spaces with their ASCII forms. Unicode's NFKC would not
+    do, because it turns 1½ into 11⁄2, and 10² into 102."""
     return " ".join(clean_text(text).translate(_PLAIN_SIGNS).split())
 
 
@@ -47,7 +47,7 @@ def fold_text(text: str) -> str:
 
 
 def spellings(text: str) -> set[str]:
-    """`text` as people type it without accents: "Müller" is "muller" and "mueller"."""
+    """Returns the lower-case spellings of `text` without accents: "Müller" gives "muller" and "mueller"."""
     return {fold_text(text), fold_text(clean_text(text).lower().translate(_SPELLED_UMLAUTS))}
 
 
@@ -64,14 +64,14 @@ def matches(query: str, text: str) -> bool:
 
 
 def nearest(word: str, candidates: Iterable[str]) -> str | None:
-    """The candidate that `word` is most likely a slip for; None if none is close."""
+    """Returns the candidate that `word` most likely misspells, or None if none is close."""
     folded = {fold_text(one): one for one in candidates}
     close = get_close_matches(fold_text(word[:200]), folded, n=1)
     return folded[close[0]] if close else None
 
 
 def read_choice(text: str, choices: Mapping[Choice, Iterable[str]]) -> Choice:
-    """The choice that `text` names, by itself or by one of its other words. Raises UnreadableValue."""
+    """Returns the key of `choices` that `text` names, directly or by a synonym. Raises UnreadableValue."""
     keys = word_keys(text)
     for choice, words in choices.items():
         if any(not keys.isdisjoint(word_keys(word)) for word in (choice, *words)):
@@ -80,6 +80,6 @@ def read_choice(text: str, choices: Mapping[Choice, Iterable[str]]) -> Choice:
 
 
 def read_language(text: str) -> str:
-    """One of our languages, from "de", "de-CH", "Deutsch" or "allemand". Raises UnreadableValue."""
+    """Reads "de", "de-CH", "Deutsch" or "allemand" as a supported language's code. Raises UnreadableValue."""
     tag = re.fullmatch(r"([A-Za-z]{2})[-_][A-Za-z]{2}", clean_text(text))
     return read_choice(tag[1] if tag else text, _LANGUAGES)

@@ -1,4 +1,4 @@
-"""A YAML file as a tree of nodes that know their lines, within limits that no alias gets around."""
+"""Parses a YAML file into nodes with line numbers, under size limits that aliases cannot bypass."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from shared.user_input.words import nearest
 from shared.user_input.yaml_text import ODD_SPACES, ConfigurationInvalid, normalize_text, replace_tabs
 
 MAX_VALUES = 500_000
-"""Keys, values, lists and mappings. An alias counts as all that it stands for."""
+"""The maximum number of keys, values, lists and mappings in a file, with all aliases expanded."""
 MAX_DEPTH = 30
 
 TAG = "tag:yaml.org,2002:"
@@ -25,24 +25,24 @@ _TAGS = {
 }
 _FAST_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _SHORT = 30_000
-"""Characters that PyYAML's own parser reads in a moment."""
+"""Texts with fewer characters than this are quick to parse even with PyYAML's pure-Python parser."""
 _MISTAKES_MOST = 100
 _OPENING_QUOTES, _QUOTES = "“„‘‚”", "“”‘’"
 _IN_QUOTES = re.compile("[“„”]([^“”]*)[“”]|[‘‚]([^‘]*)[‘’]")
 
 
 class Document(Struct):
-    """The mapping in the file `name`, with merge keys resolved, and the mistakes found in it so far."""
+    """A parsed YAML file: its root mapping with merge keys resolved, and the mistakes found in it so far."""
 
     name: str
     root: yaml.MappingNode
     anchor_holders: set[str]
-    """Keys at the top that have an anchor which is used under another key."""
+    """The top-level keys that contain an anchor which is used under another key."""
     mistakes: set[tuple[int, str]] = set()
     warnings: list[str] = []
     """A line for each value that was read, but may not mean what its author thinks."""
     warning_names: dict[str, str] = {}
-    """The name of each line in `warnings`, by which a user accepts that warning."""
+    """Maps each line in `warnings` to the name with which a user can accept that warning."""
 
     def warn(self, at: Sequence[str | int], reason: str, name: str = "") -> None:
         """Records a warning about the value at the path `at`. Its `name` ends the line, in brackets."""
@@ -52,7 +52,7 @@ class Document(Struct):
         self.warning_names[warning] = name
 
     def refuse(self, at: Sequence[str | int], reason: str, *, missing: bool = False) -> None:
-        """Notes a mistake at a path. If its last key is `missing`, the line is that of the mapping."""
+        """Records a mistake at the path `at`. For a `missing` key, reports the enclosing mapping's line."""
         if len(self.mistakes) > _MISTAKES_MOST:
             return
         line, path = find_line(self.root, at)
@@ -61,7 +61,7 @@ class Document(Struct):
         self.mistakes.add((line, f"{format_path(path)}: {reason}" if path else reason))
 
     def only_holds_anchors(self, key: str, known: Collection[str]) -> bool:
-        """Whether an unknown key at the top, such as `defaults:`, is there for its anchors, and no typo."""
+        """Whether an unknown top-level key, such as `defaults:`, exists to hold anchors and is not a typo."""
         return key in self.anchor_holders and nearest(key, known) is None
 
     def check(self) -> None:
@@ -74,8 +74,8 @@ class Document(Struct):
 
 
 def parse_document(text: str, name: str, expected: str, max_values: int = MAX_VALUES) -> Document:
-    """Parses `text`, the content of the file `name`, which must be a mapping with `expected` ("targets and
-    locations"). Raises ConfigurationInvalid where it is none, or exceeds a limit."""
+    """Parses `text`, the content of the file `name`. Raises ConfigurationInvalid if it is not a YAML mapping,
+    or exceeds a limit. `expected` names the mapping's keys for that error ("targets and locations")."""
     text = normalize_text(text, name)
     try:
         try:
@@ -110,10 +110,10 @@ def _compose(text: str, name: str, loader: Any, max_values: int) -> tuple[yaml.N
 
 
 def _check_limits(text: str, name: str, loader: Any, max_values: int) -> None:
-    """Counts what the file stands for, before anything is built of it."""
+    """Raises ConfigurationInvalid if the text is too large or deep with aliases expanded. Builds no nodes."""
     count, deepest = 0, 0
     opened: list[tuple[str | None, int, int]] = []
-    anchors: dict[str | None, tuple[int, int]] = {}  # the values and the levels that each stands for
+    anchors: dict[str | None, tuple[int, int]] = {}  # each anchor's number of values and its depth
     for event in iter(loader(text).get_event, None):
         kind = type(event)
         if kind is yaml.ScalarEvent:
@@ -196,7 +196,7 @@ def _tidy_mapping(node: yaml.Node, at: KeyPath, seen: set[int]) -> Iterator[tupl
 
 
 def _unquote(node: yaml.ScalarNode) -> bool:
-    """Reads quotes that a word processor has curled as quotes. False where YAML has cut their text short."""
+    """Strips typographic quotes around a scalar. Returns False if an opening quote is never closed."""
     node.value = text = node.value.strip(f" {ODD_SPACES}")
     if found := _IN_QUOTES.fullmatch(text):
         node.value, node.style = found[1] or found[2] or "", '"'
@@ -204,8 +204,8 @@ def _unquote(node: yaml.ScalarNode) -> bool:
 
 
 def find_line(root: yaml.Node, at: Sequence[str | int]) -> tuple[int, list[str | int]]:
-    """Finds the line of `at`, a path of keys and indexes. Returns it with the part of the path that the file
-    has; steps that it does not have are passed over."""
+    """Returns the line number of the path `at`, and the part of the path that exists in the file. Steps that
+    do not exist are skipped."""
     return find_node(root, at)[1:]
 
 
@@ -234,10 +234,10 @@ def format_path(path: Sequence[str | int]) -> str:
 
 
 def as_written(values: Mapping[str, object]) -> dict[str, Any]:
-    """`values` with each scalar as the text that a file would have for it."""
+    """Returns `values` with each scalar converted to the text that it would have in a file."""
     return dict(yaml.load(json.dumps(values, default=str), yaml.BaseLoader))  # noqa: S506 - all text
 
 
 def read_bundled(path: Path) -> Any:
-    """The values of a file that ships with Garant, and so needs none of the checks of `parse_document`."""
+    """Loads a YAML file that ships with Garant, and so needs none of the checks of `parse_document`."""
     return yaml.safe_load(path.read_bytes())

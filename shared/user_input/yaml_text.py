@@ -12,23 +12,25 @@ from shared.user_input.text_files import TextUnreadable, decode_text
 
 MAX_FILE_BYTES = 5_000_000
 MAX_LINE_LENGTH = 1_000_000
-"""In characters. Programs write a whole JSON document on one line."""
+"""The maximum number of characters in a line. It is high because programs write JSON on a single line."""
 
 _CONTROL = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ud800-\udfff\ufffe\uffff]")
 ODD_SPACES = "\u00a0\u2007\u2009\u202f"
 _ODD_SPACE = re.compile(f"[{ODD_SPACES}]")
 _ODD_SEPARATOR = re.compile(rf"""^[ \t-]*(?:[\w"'<-]+:)? *[{ODD_SPACES}]|^[^"']*[{ODD_SPACES}]# """)
-"""Where YAML needs a space: in the indentation, after a dash or a key, and before a comment."""
+"""Matches a Unicode space where YAML needs a plain one: in the indentation, after a dash or a key, and before
+a comment."""
 _ACCENTED = re.compile("[A-Za-z][\u0300-\u036f]{1,3}")
-"""Normalizing the whole text instead takes quadratic time on a long run of accents."""
+"""Matches a letter with combining accents. Normalizing the whole text can take quadratic time."""
 _FENCED = re.compile(r"```\w*(\n.*)```", re.DOTALL)
-"""Copied from a README or a chat together with its code fence."""
+"""Matches a file that was copied from a README or a chat together with its Markdown code fence."""
 _TAB_INDENT = re.compile(r"^ *\t[ \t]*[^\s#]", re.MULTILINE)
 _SPACE_INDENT = re.compile(r"^ [ \t]*[^\s#]", re.MULTILINE)
 
 
 class ConfigurationInvalid(OperatorError):
-    """The file cannot be used; `mistakes` has a line for each: "file:line: path: what is allowed"."""
+    """A configuration file is invalid. `mistakes` has one line for each: "file:line: path: what is
+    allowed"."""
 
     def __init__(self, mistakes: Sequence[str]) -> None:
         super().__init__("\n".join(mistakes))
@@ -36,8 +38,8 @@ class ConfigurationInvalid(OperatorError):
 
 
 def read_file(path: Path, hint: str = "") -> str:
-    """Reads a file in any usual encoding. Raises ConfigurationInvalid, whose message ends with
-    `hint` where the file cannot be read."""
+    """Reads a file in any usual encoding. Raises ConfigurationInvalid. If the file cannot be opened or read,
+    the message ends with `hint`."""
     try:
         with path.open("rb") as file:
             data = file.read(MAX_FILE_BYTES + 1)
@@ -79,8 +81,8 @@ def normalize_text(text: str, name: str) -> str:
 
 
 def replace_tabs(text: str, name: str) -> str:
-    """`text` with spaces for its tabs. Raises ConfigurationInvalid where some lines are indented with tabs
-    and others with spaces: what belongs to what would depend on the editor's tab width."""
+    """Replaces the tabs in `text` with spaces. Raises ConfigurationInvalid if some lines are indented with
+    tabs and others with spaces, because the nesting would then depend on the editor's tab width."""
     is_json = text.lstrip().startswith("{")
     if not is_json and (tab := _TAB_INDENT.search(text)) and _SPACE_INDENT.search(text):
         problem = "is indented with a tab, and other lines with spaces; use spaces throughout"

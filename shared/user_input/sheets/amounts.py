@@ -1,4 +1,5 @@
-"""Amounts in a sheet, where the column, the currency and the vendor's country can tell what 8,000 means."""
+"""Reads amounts in a sheet, and resolves an ambiguous 8,000 by its column, currency and the vendor's
+country."""
 
 from __future__ import annotations
 
@@ -11,15 +12,15 @@ from shared.user_input.numbers import DecimalMark, ExactNumber, find_currency, r
 from shared.user_input.words import plain_text
 
 Separator = Literal["thousands", "decimal"]
-"""What the comma of 8,000 or the point of 8.000 is."""
+"""The meaning of the ambiguous comma in 8,000, or of the point in 8.000."""
 
 
 def read_sheet_amount(
     text: str, mark: DecimalMark | None, currency: str, country: str, separator: Separator | None = None
 ) -> Amount:
-    """An amount in the currency that it names, or else in `currency`. `mark` is what `find_decimal_mark` says
-    of its column, and `country` is the vendor's. `separator` is a person's answer for the amounts that these
-    leave open. Raises UnreadableValue, and AmbiguousValue where somebody has to be asked."""
+    """Reads an amount in the currency that `text` names, or else in `currency`. `mark` is the column's
+    decimal mark, and `country` is the vendor's. `separator` is the user's answer for amounts that are still
+    ambiguous. Raises UnreadableValue, or AmbiguousValue if the user has to be asked."""
     named = find_currency(text)
     try:
         return read_amount(text, named, decimal_mark=mark)
@@ -33,7 +34,8 @@ def read_sheet_amount(
 
 @cache
 def _guess_separator(sign: str, mark: DecimalMark | None, currency: str, country: str) -> Separator | None:
-    """Yen have no decimals, and dinars three. "£8.000" in Britain is a slip for either 8.00 or 8,000."""
+    """Guesses what `sign` means in an amount like 8,000, or returns None if unsure. Yen have no decimals, and
+    dinars have three. "£8.000" in Britain could be a typo for either 8.00 or 8,000."""
     from babel import Locale, UnknownLocaleError
     from babel.numbers import get_currency_precision, get_decimal_symbol, get_group_symbol
 

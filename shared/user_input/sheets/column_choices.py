@@ -1,4 +1,4 @@
-"""Stops an import at a column that may matter, until somebody says what it is or that it can be ignored."""
+"""Stops an import at an unknown column that may matter, until the user maps it to a field or ignores it."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from shared.user_input.sheets.tables import Grid, Table, sample_columns, select_
 from shared.user_input.words import fold_text
 
 _CHOSEN = -1
-"""The rank of a column that a person has named. It comes before every header that we recognise."""
+"""The rank of a column that the user has mapped. It takes precedence over every recognised header."""
 
 
 class ColumnsUndecided(TableUnreadable):
-    """Somebody has to say what some columns are. `examples` has a few values under each of their headers."""
+    """The user must say what some columns mean. `examples` maps each such header to a few of its values."""
 
     def __init__(self, problem: str, values: Mapping[str, Sequence[str]], fields: Collection[str]) -> None:
         self.examples = {header: [cell[:40] for cell in cells[:3]] for header, cells in values.items()}
@@ -41,14 +41,16 @@ def decide_columns(
     combined: Collection[str] = (),
     fits: Mapping[str, Callable[[str], bool]] | None = None,
 ) -> Table:
-    """The table with our `columns`. `chosen` says which of them a header means, or "" to ignore it.
+    """Reads `grid` as a table with the expected `columns`. `chosen` maps a header to a column, or "" to
+    ignore.
 
-    `may_matter` judges each column that would be ignored, by its header and all its different values. The
-    file needs one column of each group in `required`. Where several headers mean one column, the likeliest is
-    read; but a person must choose for those in `unique`, and the caller reads all of those in `combined`.
-    `fits` tests a cell of the columns whose headers are ambiguous: "Stato" is a state or a country. A person
-    is asked if no cell fits.
-    Raises ColumnsUndecided where a person can answer, and otherwise TableUnreadable.
+    `may_matter` gets the header and distinct values of each column that would be ignored, and says whether to
+    ask the user. The file needs one column of each group in `required`. If several headers match a column,
+    the likeliest is read, except that the user must choose for columns in `unique`, and the caller reads them
+    all for columns in `combined`. `fits` tests the cells under ambiguous headers ("Stato" is a state or a
+    country), and the user is asked if no cell fits.
+
+    Raises ColumnsUndecided if the user can resolve the problem, and TableUnreadable otherwise.
     """
     values = sample_columns(grid, most=sys.maxsize)
     chosen = {_find_header(typed, values): name for typed, name in chosen.items()}
@@ -83,7 +85,8 @@ def decide_columns(
     for header in ignored:
         if header not in settled and may_matter(header, values[header]):
             doubtful.append(header)
-            values[header].sort(key=lambda cell: not may_matter("", [cell]))  # the examples show the reason
+            # show the suspicious values first
+            values[header].sort(key=lambda cell: not may_matter("", [cell]))
     ask("has unknown columns that may change what is imported", doubtful)
     return replace(select_columns(grid, found), ignored_columns=ignored)
 

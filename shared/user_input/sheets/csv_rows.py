@@ -1,4 +1,4 @@
-"""The rows of a CSV file, whichever its separator and whatever stands above its header."""
+"""Splits a CSV file into rows, detecting its delimiter and skipping any lines above its header."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from msgspec import Struct
 from shared.user_input.errors import TableUnreadable
 
 MAX_TITLE_ROWS = 100
-"""How far down a header is looked for."""
+"""How many rows at the top of a file are searched for the header."""
 _DELIMITERS = ";,\t|"
 
 
@@ -24,7 +24,7 @@ class CsvRow(Struct, frozen=True):
 
 
 def split_lines(text: str) -> list[str]:
-    """The lines with their ends. Unlike `str.splitlines`, it knows only those of Unix, Windows and Mac."""
+    """Returns the lines with their endings. Unlike `str.splitlines`, splits only at LF, CRLF and CR."""
     return io.StringIO(text, newline="").readlines()
 
 
@@ -34,8 +34,8 @@ def find_header(
     within: int = MAX_TITLE_ROWS,
     enough: int | None = None,
 ) -> tuple[int, str] | None:
-    """The index of the first line that names the most known columns, and its delimiter; None if no line names
-    any. The search ends at a line with `enough` of them."""
+    """Returns (line index, delimiter) of the header: the first line that names the most known columns, or
+    None if no line names any. The search stops early at a line that names `enough` columns."""
     best, most = None, 0
     for index in range(min(within, len(lines))):
         for delimiter in _DELIMITERS:
@@ -52,13 +52,13 @@ def find_header(
 
 
 def split_rows(lines: Sequence[str], start: int, delimiter: str) -> list[CsvRow]:
-    """The rows from the line with the index `start` on. Raises TableUnreadable."""
+    """Parses `lines` into rows, starting at the index `start`. Raises TableUnreadable."""
     return list(iterate_rows(lines, start, delimiter))
 
 
 def iterate_rows(lines: Sequence[str], start: int, delimiter: str) -> Iterator[CsvRow]:
     """Like `split_rows`, but holds the cells of one row at a time."""
-    # Unless it is strict, a quote that is never closed swallows all rows after it.
+    # Without `strict`, a quote that is never closed would swallow all rows after it.
     reader = csv.reader(lines[start:], delimiter=delimiter, strict=True, skipinitialspace=True)
     while (first := start + reader.line_num) < len(lines):
         try:

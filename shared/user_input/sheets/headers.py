@@ -1,4 +1,4 @@
-"""Which of our columns a table's header names."""
+"""Matches the cells of a table's header to the columns that an import expects."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ _WITH_UNIT = re.compile(r"(.+?)(?: ?[(\[](?:in |en )?([^()\[\]]+)[)\]]| (?:in |e
 
 
 class Column(NamedTuple):
-    """One of our columns at `place` in the header. `unit` is the EUR of "Price (EUR)". Where two headers name
-    it, the lower `rank` counts: its own name comes before its other names."""
+    """An expected column, found at index `place` in the header. `unit` is the EUR of "Price (EUR)". If two
+    headers match the column, the lower `rank` wins: the column's own name ranks before its aliases."""
 
     name: str
     place: int
@@ -30,7 +30,7 @@ class Column(NamedTuple):
 
 
 class KnownColumns:
-    """`columns` has the other headers by which each of our columns goes."""
+    """Recognises the expected columns in a header row. `columns` maps each column's name to its aliases."""
 
     def __init__(self, columns: Mapping[str, Sequence[str]]) -> None:
         names = [(rank, name, one) for name in columns for rank, one in enumerate((name, *columns[name]))]
@@ -39,15 +39,15 @@ class KnownColumns:
         }
 
     def count(self, header: Sequence[str]) -> int:
-        """How many of our columns it names."""
+        """Returns how many of the expected columns `header` names."""
         return len({column.name for column in self.match_all(header)})
 
     def find(self, header: Sequence[str]) -> dict[str, Column]:
-        """Our columns by name. Raises TableUnreadable where one is there twice."""
+        """Returns the expected columns found in `header`. Raises TableUnreadable if one is there twice."""
         return {name: columns[0] for name, columns in self.find_all(header).items()}
 
     def find_all(self, header: Sequence[str]) -> dict[str, list[Column]]:
-        """Like `find`, with every header that could mean a column, the likeliest first."""
+        """Like `find`, but lists every header cell that matches each column, the likeliest first."""
         found: dict[str, list[Column]] = {}
         for column in self.match_all(header):
             if column.name in found and found[column.name][0].rank == column.rank:
@@ -56,7 +56,7 @@ class KnownColumns:
         return dict(sorted(found.items(), key=lambda item: item[1][0].place))
 
     def match_all(self, header: Sequence[str]) -> list[Column]:
-        """The column of each cell that names one, the likeliest first."""
+        """Returns a Column for each header cell that matches an expected column, the likeliest first."""
         matched = (self._match(cell, place) for place, cell in enumerate(header) if 0 < len(cell) <= _LONGEST)
         return sorted(filter(None, matched), key=lambda one: one.rank)
 
@@ -73,8 +73,8 @@ class KnownColumns:
 
 
 def in_any_order(headers: str) -> tuple[str, ...]:
-    """Comma-separated headers for `KnownColumns`, with their words in every order, and with or without words
-    such as "of". "Netto Betrag" then matches both "Nettobetrag" and "Betrag (netto)"."""
+    """Expands comma-separated headers into aliases with their words in every order, with or without words
+    such as "of". In `KnownColumns`, "Netto Betrag" then matches both "Nettobetrag" and "Betrag (netto)"."""
     orders: list[tuple[str, ...]] = []
     for header in headers.split(", "):
         words = re.split("[ ’]", header)
@@ -83,13 +83,14 @@ def in_any_order(headers: str) -> tuple[str, ...]:
 
 
 def find_unit(header: str) -> str:
-    """The EUR of "MRR (EUR)", or ""."""
+    """Returns the unit in a header, such as the EUR of "MRR (EUR)", or "" if there is none."""
     found = _WITH_UNIT.fullmatch(plain_text(header[-_LONGEST:]))
     return unit if found and _is_unit(unit := found[2] or found[3]) else ""
 
 
 def _is_unit(text: str) -> bool:
-    """Any other addition, such as "Price (gross)", may change what the column means."""
+    """Whether a header's suffix is a unit. Any other suffix, as in "Price (gross)", may change its
+    meaning."""
     if fold_text(text).removesuffix(".") in (*UNITS, "%", "utc"):
         return True
     try:

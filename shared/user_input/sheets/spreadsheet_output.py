@@ -1,4 +1,4 @@
-"""Text that we write into a spreadsheet's cell, and read from it again."""
+"""Escapes text for a spreadsheet's cell, and removes the escaping again on import."""
 
 from __future__ import annotations
 
@@ -10,17 +10,18 @@ _NOT_TEXT = re.compile(
     r"|(?:true|false|(?:jan|feb|mar|apr|ma[iy]|jun|jul|aug|sept?|o[ck]t|nov|de[cz])[ -]?\d{1,4})$",
     re.IGNORECASE,
 )
-"""What a spreadsheet would run as a formula, or turn into another number, a date or a truth value. A plain
-customer number such as 10042 comes to no harm."""
+"""Matches text that a spreadsheet would run as a formula, or turn into another number, a date or a boolean. A
+plain customer number such as 10042 is safe, and does not match."""
 
 
 def as_text_cell(text: str) -> str:
-    """`text` as a CSV cell that stays text: =1+1 is not calculated, and the id 00123 keeps its zeros."""
+    """Escapes `text` so that a CSV cell stays text: =1+1 is not calculated, and the id 00123 keeps its
+    zeros."""
     return f"'{text}" if _NOT_TEXT.match(text) else text
 
 
 def from_text_cell(cell: str) -> str:
-    """The text in a cell, without what `as_text_cell` or another program's ="00123" has added."""
+    """Returns a cell's text without the escaping of `as_text_cell`, or of other programs (="00123")."""
     if cell.startswith('="') and cell.endswith('"') and len(cell) > 2:
         return cell[2:-1]
     return cell[1:] if cell.startswith("'") and _NOT_TEXT.match(cell[1:]) else cell

@@ -1,4 +1,4 @@
-"""A table that somebody has saved as CSV or xlsx, as rows with the cells of the columns that we know."""
+"""Reads a CSV or xlsx table into rows that hold the cells of the expected columns."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ MAX_TABLE_BYTES = 10_000_000
 MAX_ROWS = 50_000
 MAX_COLUMNS = 256
 MAX_LINE = 20_000
-"""In characters."""
+"""The maximum number of characters in a line of a CSV file."""
 
 _OTHER_FORMATS = {b"\xd0\xcf\x11\xe0": "an old or encrypted Excel workbook", b"%PDF": "a PDF"}
 _SPREADSHEET_ROWS = 2**20
-"""Spreadsheets save every row that once had a format, up to their last one."""
+"""The most rows that a spreadsheet can have. Spreadsheets save even empty rows that once had a format."""
 _SAMPLES = 20
 _LINE_STEPS = 5
 _TOTALS = re.compile(
@@ -47,19 +47,19 @@ _Samples = defaultdict[int, dict[str, None]]
 
 
 class Row(Struct, frozen=True):
-    """`line` is where it begins, and `cells` has every column of the table. Those in `missing` are empty only
-    because the line ended before them. A row with a `problem` must be refused: its cells may have moved."""
+    """A table row that begins on `line`, with a cell for every column. The cells in `missing` are empty only
+    because the line ended early. A row with a `problem` must be refused, as its cells may have shifted."""
 
     line: int
     cells: dict[str, str]
     problem: str | None = None
     missing: frozenset[str] = frozenset()
     alternatives: dict[str, tuple[str, ...]] = {}
-    """For a column that several headers could mean, the cells under those that are not read."""
+    """For each column that several headers match, the cells under the headers that were not chosen."""
 
 
 class Table(Struct, frozen=True):
-    """`columns` are those of ours that the file has; `ignored_columns` are its others, as it names them."""
+    """A parsed table. `columns` are the expected columns that it has, `ignored_columns` its other headers."""
 
     columns: tuple[str, ...]
     ignored_columns: tuple[str, ...]
@@ -67,17 +67,17 @@ class Table(Struct, frozen=True):
     headers: dict[str, tuple[str, ...]] = {}
     """The file's headers that could mean each of the `columns`. The first is the one that is read."""
     samples: dict[str, set[str]] = {}
-    """The first few different values under each header that is unknown."""
+    """The first few distinct values under each unknown header."""
 
     def column(self, name: str) -> list[str]:
-        """The cells of a column that are not empty, from the rows without a problem."""
+        """Returns a column's non-empty cells, skipping rows that have a problem."""
         return [row.cells[name] for row in self.rows if row.problem is None and row.cells.get(name)]
 
 
 class Grid:
-    """A header, and a function that gives the rows below it with their lines. A workbook has no `delimiter`.
-    `labels` are the columns' `names`, or like "column 3" where a name is missing or repeated. The header is
-    on `line`."""
+    """A raw table: a header on `line`, and a function `rows` that gives (line, cells) for each row below it.
+    `delimiter` is None for a workbook. `labels` are the columns' `names`, made unique with "column 3" and the
+    like if a name is missing or repeated."""
 
     def __init__(
         self,
@@ -102,7 +102,7 @@ def read_table(
     required: Collection[str] = (),
     skip: Collection[str] = (),
 ) -> Table:
-    """The table in a file. `columns` has the other headers by which each of our columns goes.
+    """Reads a CSV or xlsx file. `columns` maps each expected column's name to its aliases.
 
     Titles, empty rows, a repeated header and a last row of totals are left out, as are the columns with a
     header in `skip`. Raises TableUnreadable.
@@ -127,9 +127,9 @@ def read_grid(
     any_header: bool = False,
     or_fullest: bool = False,
 ) -> Grid:
-    """Finds the header: the row that names the most `columns`. Where no row is plainly one, `any_header`
-    takes the first row with the most words. Where no row names any column, `or_fullest` takes the first
-    row with the most filled cells. Raises TableUnreadable."""
+    """Reads a CSV or xlsx file, taking the row that names the most `columns` as its header. With
+    `any_header`, an unclear header falls back to the first row with the most words. With `or_fullest`, if no
+    row names a column, the header is the first row with the most filled cells. Raises TableUnreadable."""
     if len(data) > MAX_TABLE_BYTES:
         raise TableUnreadable(f"is larger than {MAX_TABLE_BYTES // 1_000_000} MB; split it")
     if kind := next((kind for start, kind in _OTHER_FORMATS.items() if data.startswith(start)), None):
@@ -158,7 +158,7 @@ def read_grid(
 
 
 def select_columns(grid: Grid, found: _Found) -> Table:
-    """The table with the `found` columns. Raises TableUnreadable."""
+    """Reads the rows of `grid` into a table that has only the `found` columns. Raises TableUnreadable."""
     (rows, filled), names = _read_rows(grid, found), grid.names
     headers = {name: tuple(grid.labels[column.place] for column in found[name]) for name in found}
     unknown = filled.keys() - {column.place for columns in found.values() for column in columns}
@@ -167,7 +167,7 @@ def select_columns(grid: Grid, found: _Found) -> Table:
 
 
 def sample_columns(grid: Grid, most: int = _SAMPLES) -> dict[str, list[str]]:
-    """The first `most` different values by label, of each column that has a header or a value."""
+    """Returns the first `most` distinct values of each column that has a header or a value, by label."""
     _, filled = _read_rows(grid, {}, most)
     places = (place for place, name in enumerate(grid.names) if name or place in filled)
     return {grid.labels[place]: list(filled.get(place, ())) for place in places}
@@ -229,7 +229,7 @@ def _read_xlsx(
     best = max(candidates, key=lambda grid: (bool(grid.rows()), known.count(grid.header)), default=None)
     if best is None:
         return None
-    # A second sheet of the same kind holds rows that their owner expects to be read.
+    # Refuse a second sheet with the same kind of table, because the user expects its rows to be read, too.
     needed = max(len(required), 2, known.count(best.header) // 2)
     tables = [
         title
@@ -244,14 +244,15 @@ def _read_xlsx(
 
 
 def _count_known(cells: Sequence[str], known: KnownColumns, budget: WorkBudget) -> int:
-    """How many of our columns a row would name as the header. Folding a name costs by the letter."""
+    """Counts the expected columns that a row names, and charges the work to `budget` by the letter."""
     names = cells[:MAX_COLUMNS]
     budget.spend(len(cells) // 30 + sum(len(name[:100]) + 4 for name in names if name) // 2)
     return known.count(names)
 
 
 def _read_rows(grid: Grid, found: _Found, most: int = _SAMPLES) -> tuple[list[Row], _Samples]:
-    """The rows, and up to `most` values from each place that has any. Only our columns are kept whole."""
+    """Returns the rows with only the `found` columns, and up to `most` sample values for each column
+    index."""
     rows: list[Row] = []
     header, filled = grid.header, _Samples(dict)
     last: Sequence[str] = ()
@@ -314,7 +315,7 @@ def _find_cell_problem(name: str, cell: str) -> str | None:
 
 
 def _with_unit(cell: str, unit: str) -> str:
-    """The header's unit goes into each cell without one, where the readers of values will see it."""
+    """Appends the header's unit to a cell that lacks one, so that the value's reader sees the unit."""
     if unit.upper() == "UTC":
         return _in_utc(cell)
     # Only into numbers: the s of "Server(s)" is no unit.
@@ -333,7 +334,8 @@ def _in_utc(cell: str) -> str:
 
 
 def _find_moved_cells(cells: Sequence[str], header: Sequence[str], delimiter: str) -> str | None:
-    """1,200.00 without quotes is two cells. It shows in a cell too many, even if that one is empty."""
+    """Returns a problem if a row has too many cells, as when an unquoted 1,200.00 is split in two. A split
+    number is detected even if the extra cell is empty."""
     named = max(place for place, name in enumerate(header, 1) if name)
     is_split = (
         delimiter == ","
@@ -346,7 +348,7 @@ def _find_moved_cells(cells: Sequence[str], header: Sequence[str], delimiter: st
 
 
 def begins_like_total(label: str) -> bool:
-    """Whether a label such as "Total (5 customers)" may be that of a row of totals."""
+    """Whether a label begins like that of a totals row, as "Total (5 customers)" does."""
     return bool(re.match(rf"{_TOTALS.pattern}\b", fold_text(label)))
 
 
