@@ -1,1 +1,1 @@
-"""All that knows format 1, the first release: its data is converted once, and its names lead to today's."""
+"""Support for format 1, the first release: converts its data once, and maps its old names to today's."""

@@ -1,7 +1,7 @@
-"""The folder of an agent of format 1, with the results that Kafka has not got yet.
+"""Converts the folder of a format 1 probe agent, which holds the results not yet published to Kafka.
 
-Its spool has today's files and checksums, but each record is one event in JSON. `declared.json` is left
-behind: an agent now declares its targets at every start.
+The old spool has the same files and checksums as today's, but each record is one event in JSON.
+`declared.json` is not copied, because today's agent declares its targets at every start.
 """
 
 from __future__ import annotations
@@ -29,15 +29,15 @@ from shared.security.private_files import make_private_folder, write_atomically
 
 
 def is_old_agent_folder(folder: Path) -> bool:
-    """Whether an agent of format 1 has used `folder`, and no later one has results waiting in it."""
+    """Whether a format 1 agent has used `folder`, and no newer agent has unpublished results in it."""
     if has_unconverted_records(folder / "spool"):
         return True
     return (folder / "declared.json").exists() and not _has_records(folder)
 
 
 def convert_agent_folder(old: Path, new: Path) -> int:
-    """Copies what waits in `old` to `new`, all or nothing, and returns the number of results. Once that is
-    done, another call changes nothing, even if an agent has published them since. Raises OperatorError."""
+    """Copies the unpublished results from `old` to `new`, all or nothing, and returns their number. A
+    repeated call changes nothing, even if an agent has published the results since. Raises OperatorError."""
     if new.resolve().is_relative_to(old.resolve()):
         raise OperatorError(f"{old} is to stay as it is. Name a new folder outside it.")
     try:
@@ -58,7 +58,7 @@ def convert_agent_folder(old: Path, new: Path) -> int:
 
 @contextmanager
 def _without_agent(folder: Path, flags: int) -> Iterator[None]:
-    """Holds the lock that agents of both formats take."""
+    """Holds the folder's lock, to keep out agents of both formats. Raises OperatorError if it is taken."""
     if not flags & os.O_CREAT and not (folder / "lock").exists():
         yield
         return
@@ -94,9 +94,9 @@ def _write_spool(old: Path, new: Path, receipt: str) -> None:
 
 
 def _list_files(folder: Path) -> list[tuple[Path, int]]:
-    """The spool's files in order, each with the offset from which its records wait."""
+    """Returns the spool's files in order, each with the byte offset of its first unpublished record."""
     spool, start = folder / "spool", 0
-    # Unlike glob, iterdir does not take a folder that it may not read for an empty one.
+    # iterdir raises an error for an unreadable folder, whereas glob would treat it as empty.
     files = sorted(one for one in spool.iterdir() if one.suffix == ".spool") if spool.exists() else []
     with suppress(FileNotFoundError, ValueError):  # some results are published again, which does no harm
         name, offset = (spool / "position").read_text("ascii").split()
@@ -134,7 +134,7 @@ def _read_events(folder: Path) -> Iterator[TargetDeclared | ProbeResult]:
 
 
 def _group_by_slot(events: Iterator[TargetDeclared | ProbeResult]) -> Iterator[WaitingEvent]:
-    """Only neighbours are joined, so that no result overtakes a declaration."""
+    """Merges consecutive results of one slot into one event, without moving any past a declaration."""
     for slot, neighbours in groupby(events, lambda one: one.slot if isinstance(one, ProbeResult) else None):
         results = []
         for one in neighbours:

@@ -1,4 +1,4 @@
-"""The old commands that check and restore a backup: they take those of format 1, and archives."""
+"""The old commands `garant backup check` and `restore`, which accept format 1 backups and archives."""
 
 from __future__ import annotations
 

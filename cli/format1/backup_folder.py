@@ -1,4 +1,4 @@
-"""Recognises a backup of format 1, without the libraries that reading it takes."""
+"""Recognises a backup of format 1, without importing the libraries that are needed to read it."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ from pathlib import Path
 
 
 def list_cuts(folder: Path) -> list[str]:
-    """Returns the names of the moments that a backup can restore, oldest first."""
+    """Returns the names of a backup's cuts (the points in time that it can restore), oldest first."""
     return sorted(path.stem for path in (folder / "cuts").glob("*.json"))
 
 
 def is_old_backup(location: str) -> bool:
-    """An archive that was written into the same folder since is newer, and counts instead."""
+    """Whether `location` holds a format 1 backup and no archive, which would be newer and take priority."""
     return bool(list_cuts(Path(location))) and not Path(location, "manifest.json").exists()

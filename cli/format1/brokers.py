@@ -1,4 +1,4 @@
-"""The brokers of a conversion: the one that the settings name, or those that `garant up` would start."""
+"""Opens the old and new Kafka for a conversion: the configured broker, or local ones as in `garant up`."""
 
 from __future__ import annotations
 
@@ -17,17 +17,17 @@ from garant.time import DAY
 from shared.settings import KafkaSettings
 
 _DELETE_NOTHING = {"log.initial.task.delay.ms": str(365 * DAY)}
-"""Or the broker could delete expired probe results while they are read."""
+"""Broker properties that postpone retention, so that expired probe results are not deleted while read."""
 
 
 def is_kafka_named() -> bool:
-    """Whether the installation's Kafka runs by itself."""
+    """Whether the settings name a Kafka broker, instead of leaving `garant up` to start its own."""
     return "bootstrap" in KafkaSettings().model_fields_set
 
 
 @contextmanager
 def open_old_kafka(home: Path, new_home: Path) -> Iterator[OldKafka]:
-    """A broker writes to its files even when it is only read, so that of `garant up` runs on a copy."""
+    """Yields the old topics. A local broker runs on a copy of its data, because even reading changes it."""
     if is_kafka_named():
         yield OldKafka(connect_kafka())
         return
@@ -40,7 +40,7 @@ def open_old_kafka(home: Path, new_home: Path) -> Iterator[OldKafka]:
     copy = new_home / "old-kafka"
     shutil.rmtree(copy, ignore_errors=True)
     try:
-        # The broker builds its indexes again. After a kill each of them would take 10 MB.
+        # Skip the indexes, which the broker rebuilds. After a kill, each of them takes 10 MB.
         shutil.copytree(home / "kafka" / "log", copy / "log", ignore=shutil.ignore_patterns("*index"))
         with _run_kafka(copy) as settings:
             yield OldKafka(settings, is_copy=True)
@@ -50,7 +50,7 @@ def open_old_kafka(home: Path, new_home: Path) -> Iterator[OldKafka]:
 
 @contextmanager
 def open_new_kafka(new_home: Path) -> Iterator[KafkaSettings]:
-    """The broker that gets the converted topics."""
+    """Yields the settings of the broker for the converted topics. Starts one if none is configured."""
     if is_kafka_named():
         yield connect_kafka()
     else:

@@ -27,7 +27,7 @@ from shared.runtime.checkout import link_docs
 from shared.settings import KafkaSettings
 
 _SUCCESSORS = {"billing": "billing", "support": "support", "notify": "support", "status": "status"}
-"""The database into which each old one goes."""
+"""The new database into which each old service's database is converted."""
 _FOLDER = click.Path(file_okay=False, path_type=Path)
 _OLD_FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 
@@ -124,7 +124,8 @@ def _setting(service: str) -> str:
 
 
 def _find_database(service: str, home: Path) -> str:
-    """A database that is forgotten must not pass for none: its emails and invoices would go out again."""
+    """Returns the URL of an old service's database. Raises NotConverted if there is none, because an
+    overlooked database would cause its emails and invoices to be sent again."""
     file = home / f"{service}.db"
     if url := os.environ.get(_setting(service)):
         return url
@@ -159,7 +160,7 @@ def _choose_prefix(given: str | None, *, shares_broker: bool) -> str:
 
 
 def _list_settings(plan: Plan, outcome: Outcome) -> dict[str, str]:
-    """What the new services need, without the addresses of servers: those may have passwords."""
+    """Returns the new services' environment variables, except server URLs, which may contain passwords."""
     settings = {"GARANT_HOME": str(plan.new_home)}
     if is_kafka_named() or plan.new_prefix != KafkaSettings().prefix:
         settings |= {"GARANT_KAFKA_PREFIX": plan.new_prefix, **outcome.partitions}

@@ -1,7 +1,7 @@
-"""Writes a converted history as an archive, from which it is restored like any other.
+"""Writes a converted history as an archive, which can then be restored like any other archive.
 
-Format 1 kept probe results for 400 days. Kafka deletes them sooner now, so the archive is what keeps them,
-and it has a snapshot of the uptime projection from which the SLA service goes on without them.
+Format 1 kept probe results for 400 days. Today's topic deletes them sooner, so the archive preserves them. It
+also has a snapshot of the uptime projection, from which the SLA service continues without those results.
 """
 
 from __future__ import annotations
@@ -42,7 +42,8 @@ from shared.topics import JOURNAL, PROBE_RESULTS, UPTIME_CHANGES, UPTIME_STATE, 
 def write_converted_archive(
     history: ConvertedHistory, storage: Storage, began_at: str, report: Report
 ) -> Manifest:
-    """The same history gives the same files. Raises NotConverted, StorageFailed, and what reading raises."""
+    """Writes the archive and returns its manifest. The same history always gives the same files. Raises
+    NotConverted, StorageFailed, and any error from reading the old topics."""
     ranges = history.old.ranges
     counts = {
         Spread.TARGETS: len(ranges[PROBE_RESULTS]),
@@ -56,7 +57,8 @@ def write_converted_archive(
     skipped = compare_inputs(read, ranges.__getitem__, 0).missing
     uptime = {number: _UptimeReplay(number, read(UPTIME_CHANGES, number)) for number in ranges[PROBE_RESULTS]}
     partitions = []
-    for topic in sorted(HISTORY, key=lambda one: one is not PROBE_RESULTS):  # they may cause further changes
+    # Probe results come first, because replaying them may add uptime changes.
+    for topic in sorted(HISTORY, key=lambda one: one is not PROBE_RESULTS):
         report(f"converting {topic.name}")
         for number in range(counts[topic.spread]):
             first, end = ranges[topic][number] if topic in ranges else (0, 0)
@@ -87,8 +89,8 @@ def write_converted_archive(
 
 
 class _UptimeReplay:
-    """The uptime projection of a partition. `unpublished` has the changes that the old SLA service had not
-    published when it stopped."""
+    """Replays one partition's probe results through the uptime projection. `unpublished` collects the uptime
+    changes that the old SLA service had not published when it stopped."""
 
     def __init__(self, number: int, changes: Iterable[Record]) -> None:
         self.unpublished: list[ArchivedRecord] = []
@@ -98,7 +100,7 @@ class _UptimeReplay:
         self._last_events = [one.event for one in by_cause.get(self._last_cause, ())]
 
     def apply(self, record: ArchivedRecord) -> ArchivedRecord:
-        """Returns the record."""
+        """Applies a probe record to the projection, and returns the record unchanged."""
         with suppress(Undecodable):
             result = decode_probe_event(record.value or b"")
             events = apply_probe_event(self._state.states, result, record.timestamp)
@@ -130,7 +132,7 @@ class _UptimeReplay:
 def _note_dead_letters(
     history: ConvertedHistory, number: int, skipped: Iterable[MissingEntry]
 ) -> Iterator[ArchivedRecord]:
-    """Today the journal has an entry without effect for each dead letter; `garant verify` would miss it."""
+    """Yields a no-op journal entry for each dead letter, as `garant verify` expects of today's journal."""
     dead = [one for one in skipped if one.journal_partition == number and one.skipped and not one.type_name]
     if not dead:
         return

@@ -1,7 +1,7 @@
-"""The records of format 1 as they are written today, each at its old partition and offset.
+"""Converts the records of format 1 to today's format, keeping each record's partition and offset.
 
-A digest covers the journal's bytes, which change. So the SLA service's events are computed again, and each
-must say what the old one said.
+The SLA service's events carry a digest of the journal's bytes, which the conversion changes. So these events
+are computed again, and each must have the same meaning as the old event.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ Position = tuple[int, int, int]
 
 
 class ConvertedHistory:
-    """`outputs` has the SLA service's events by their journal position."""
+    """The old topics, converted as they are read. `outputs` has the recomputed SLA events by position."""
 
     def __init__(self, old: OldTopics, outputs: dict[Position, bytes]) -> None:
         self.old = old
@@ -46,15 +46,16 @@ class ConvertedHistory:
                 yield _with_value(record, convert_event(record.value))
 
     def _convert_output(self, old: bytes) -> bytes:
-        """A record that the journal does not cause stays, for `garant verify` to name."""
+        """Returns the recomputed event for an old record of the SLA service. A record that the journal does
+        not explain only gets today's format, so that `garant verify` can report it."""
         renamed = convert_event(old)
         new = self._outputs.get(position) if (position := _position(renamed)) else None
         return new if new is not None and _meaning(new) == _meaning(renamed) else renamed
 
 
 def convert_history(old: OldTopics) -> ConvertedHistory:
-    """Replays the journal. Raises NotConverted if it is not of format 1, is incomplete, or has another
-    meaning today."""
+    """Replays the old journal and returns the converted history. Raises NotConverted if the history is not of
+    format 1, is incomplete, or would have a different effect today."""
     for topic, ranges in old.ranges.items():
         for number, (first, _) in ranges.items():
             if first > 0 and topic.kept_ms is None:
@@ -86,7 +87,8 @@ def _replay(old: OldTopics, partition: int) -> Iterator[tuple[Position, bytes]]:
 
 
 def _check_same_meaning(old: OldTopics, outputs: dict[Position, bytes]) -> None:
-    """Of several records with one position, one is enough: billing has quarantined the others."""
+    """Raises NotConverted if the recomputed `outputs` contradict the old SLA service's events. If several old
+    records share a journal position, one match is enough: billing has quarantined the others."""
     confirmed: set[Position] = set()
     differing: dict[Position, bytes] = {}
     for topic in _OUTPUTS:
@@ -99,8 +101,8 @@ def _check_same_meaning(old: OldTopics, outputs: dict[Position, bytes]) -> None:
                     confirmed.add(position)
                 elif position in outputs or topic is REJECTED:
                     differing[position] = value
-    # The old service may have stopped before it published the events of its last entries, but it never left
-    # out a rejection and went on.
+    # The old service may have stopped before it published the events of its last entries. But it never
+    # skipped a rejection of an earlier entry, so a missing rejection is a difference.
     reached = {partition: offset for partition, offset, _ in sorted(confirmed)}
     for position, data in outputs.items():
         if position[1] < reached.get(position[0], 0) and type_of(data) == EventRejected.__name__:
@@ -124,13 +126,13 @@ def _position(value: bytes) -> Position | None:
 
 
 def _meaning(value: bytes) -> dict[str, Any]:
-    """An event without its digest, and without the words of a rejection."""
+    """Returns an event's fields for comparison, without `journal` (position and digest) and `reason`."""
     fields = msgspec.json.decode(value, type=dict[str, Any])
     return {name: one for name, one in fields.items() if name not in ("journal", "reason")}
 
 
 def _with_value(record: ArchivedRecord, value: bytes) -> ArchivedRecord:
-    """`ce_id` stays, so that a consumer that has seen the old record knows the new one."""
+    """Returns the record with a new value and type name. `ce_id` is kept, for consumers to deduplicate."""
     if value == record.value:
         return record
     headers = tuple(

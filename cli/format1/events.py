@@ -1,6 +1,6 @@
-"""Events, journal entries and lines of replay files of format 1, as they are written today.
+"""Converts events, journal entries and lines of replay files from format 1 to today's format.
 
-What needs no change keeps its bytes, and so does what cannot be read: it is rejected today as it was then.
+A value that needs no change keeps its bytes. So does an unreadable value, which both formats reject.
 """
 
 from __future__ import annotations
@@ -30,7 +30,8 @@ _LONGEST = {
     "DowntimeCorrected": {"reason": _MAX_TEXT, "author": _MAX_TEXT},
     "SubscriptionStarted": {"language": 35},
 }
-"""Texts that had no limit. A longer one would make the whole event invalid today, and change credits."""
+"""Today's maximum length of each text field that had no limit in format 1, by event type. A longer text would
+make the whole event invalid, which would change credits."""
 _DECIMALS = ("target_percent", "below_percent", "percent_of_fee", "chf_per_hour")
 _MAX_DECIMALS = 9
 _UNREADABLE = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
@@ -61,7 +62,7 @@ def convert_event(value: bytes) -> bytes:
 
 
 def _fit_texts(fields: dict[str, Raw], longest: dict[str, int]) -> dict[str, object]:
-    """Returns those of the texts that must change."""
+    """Returns the texts that are too long or contain NUL, truncated and with NUL replaced, by field name."""
     changes: dict[str, object] = {}
     for name, limit in longest.items():
         text = _decode(fields.get(name, b"null"))
@@ -71,7 +72,7 @@ def _fit_texts(fields: dict[str, Raw], longest: dict[str, int]) -> dict[str, obj
 
 
 def _with_plain_numbers(value: object, name: str = "") -> object:
-    """Terms could have "1E+3", or any number of decimals. Today they would be rejected for that."""
+    """Rewrites numbers in the terms that are rejected today, such as "1E+3" or more than nine decimals."""
     if isinstance(value, dict):
         return {key: _with_plain_numbers(one, key) for key, one in value.items()}
     if isinstance(value, list):

@@ -12,18 +12,18 @@ from cli.format1.backup_folder import is_old_backup
 
 
 def readable_archive(context: click.Context, _: click.Parameter, location: str | None) -> str | None:
-    """A parameter's callback. Returns `location`, or for a backup of format 1 that of its converted copy."""
+    """A click callback that returns `location`, or a converted copy's location if it is a format 1 backup."""
     if location is None or context.resilient_parsing or not is_old_backup(location):
         return location
     return convert_backup(context, Path(location))
 
 
 archive_option = partial(click.option, "--archive", metavar="LOCATION", callback=readable_archive)
-"""The option of the commands that can read an archive. Call it with the command's own `help`."""
+"""The `--archive` option of the commands that read an archive. Call it with the command's own `help`."""
 
 
 def convert_backup(context: click.Context, folder: Path, cut: str | None = None) -> str:
-    """Returns the location of an archive with the backup's history, which lasts until the command ends."""
+    """Converts a backup to a temporary archive, deleted when the command ends, and returns its location."""
     # Only the archive needs pyarrow.
     from cli.archive.storage import Storage
     from cli.format1.converted_archive import write_converted_archive

@@ -1,7 +1,7 @@
-"""The topics that a conversion fills.
+"""Creates and fills the new topics of a conversion.
 
-From before the first database is written until the last record is, a further topic marks them as unfinished.
-It keeps services from starting, and it alone allows the next run to delete them and begin again.
+A marker topic exists from before the first database is written until the last record is written. It keeps
+services from starting. Only while it exists may a later run delete the new topics and start over.
 """
 
 from __future__ import annotations
@@ -27,14 +27,14 @@ _WITHIN_S = 120.0
 
 
 def holds_history(kafka: KafkaSettings) -> bool:
-    """Whether the topics have records that no conversion may replace."""
+    """Whether the topics have records and are not marked as unfinished, so they must not be replaced."""
     if kafka.prefix + UNFINISHED in _list_topics(kafka):
         return False
     return any(end for found in partition_offsets(kafka, *TOPICS).values() for _, end in found.values())
 
 
 def mark_unfinished(kafka: KafkaSettings) -> None:
-    """Only for topics without a history."""
+    """Creates the marker topic of an unfinished conversion. Call this only if `holds_history` is false."""
     name = kafka.prefix + UNFINISHED
     if name not in _list_topics(kafka):
         with open_admin(kafka) as admin:
@@ -43,9 +43,10 @@ def mark_unfinished(kafka: KafkaSettings) -> None:
 
 
 def fill_topics(kafka: KafkaSettings, storage: Storage, manifest: Manifest, report: Report) -> None:
-    """Replaces the unfinished topics with the archive's. Raises like `restore_archive`."""
+    """Recreates the topics from the archive and deletes the marker. Raises `restore_archive`'s errors."""
     ours = {kafka.topic(topic) for topic in TOPICS}
-    _delete_topics(kafka, ours)  # a restore that was killed also leaves their settings changed
+    # Delete the topics first: a restore that was killed also leaves their settings changed.
+    _delete_topics(kafka, ours)
     create_topics(kafka, TOPICS)
     _wait_for(kafka, ours.issubset)
     restore_archive(kafka, storage, manifest, report, create_topics=False)

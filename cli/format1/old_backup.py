@@ -22,7 +22,7 @@ from shared.topics import Topic
 
 
 class _Line(Struct, frozen=True):
-    """Bytes that are no text are in the fields with base64."""
+    """One Kafka record in a backup file. Bytes that are not text are in the `...64` fields, as base64."""
 
     offset: int
     timestamp: int
@@ -69,7 +69,8 @@ _decode_line = msgspec.json.Decoder(_Line).decode
 
 
 class OldBackup:
-    """The cut with this `name`, or the newest. Raises NotConverted and ArchiveDamaged."""
+    """Reads the old topics from one cut (point in time) of a backup: the cut `name`, or else the newest.
+    Raises NotConverted and ArchiveDamaged."""
 
     def __init__(self, folder: Path, name: str | None = None) -> None:
         names = list_cuts(folder)
@@ -105,7 +106,7 @@ class OldBackup:
             raise self._damaged(f"the files of {topic.name}/{partition} do not give its digest")
 
     def check_unchanged(self) -> None:
-        """A cut never changes."""
+        """Does nothing, because a backup's contents never change."""
 
     def _range(self, topic: Topic, partition: int) -> tuple[int, int]:
         part = self._partitions[topic.name, partition]

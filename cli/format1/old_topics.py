@@ -15,7 +15,7 @@ from shared.settings import KafkaSettings
 from shared.topics import BILLING_CREDITS, JOURNAL, PROBE_TARGETS, Topic
 
 OLD_TOPICS = tuple(topic for topic in HISTORY if topic not in (BILLING_CREDITS, PROBE_TARGETS))
-"""Without those of snapshots, which are computed again."""
+"""The topics to convert. Snapshot topics are left out, because snapshots are computed again."""
 _GROUPS = ("uptime", "promises", "billing", "support", "notify")
 Ranges = Mapping[Topic, Mapping[int, tuple[int, int]]]
 
@@ -25,21 +25,21 @@ class NotConverted(OperatorError):
 
 
 class OldTopics(Protocol):
-    """Its methods raise an OperatorError where something cannot be read."""
+    """A reader of the format 1 topics. Its methods raise an OperatorError if something cannot be read."""
 
     @property
     def ranges(self) -> Ranges:
-        """The first offset and the end of each partition."""
+        """The first offset and the end offset of each partition, by topic and partition number."""
 
     def read(self, topic: Topic, partition: int, start: int = 0) -> Iterator[ArchivedRecord]:
         """Yields the records of a partition from offset `start` on."""
 
     def check_unchanged(self) -> None:
-        """Raises NotConverted if records have come since `ranges` was taken, or may still come."""
+        """Raises NotConverted if records have arrived since `ranges` was read, or may still arrive."""
 
 
 class OldKafka:
-    """The topics on a broker. Raises NotConverted if there are none."""
+    """Reads the format 1 topics from a broker. Raises NotConverted if one of them is missing."""
 
     def __init__(self, settings: KafkaSettings, *, is_copy: bool = False) -> None:
         self._settings, self._is_copy = settings, is_copy
@@ -52,7 +52,7 @@ class OldKafka:
 
     def read(self, topic: Topic, partition: int, start: int = 0) -> Iterator[ArchivedRecord]:
         first, end = self.ranges[topic][partition]
-        if start >= end:  # it would take a connection
+        if start >= end:  # nothing to read, so do not open a connection
             return iter(())
         return KafkaPartition(self._settings, topic, partition, first, end).read(start, end)
 

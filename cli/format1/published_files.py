@@ -1,4 +1,4 @@
-"""Files that were written for `garant publish` of format 1."""
+"""Converts the lines of event files that were written for format 1's `garant publish`."""
 
 from __future__ import annotations
 
@@ -10,6 +10,6 @@ _OLD_TYPE = re.compile(rf'"type"\s*:\s*"({"|".join(RENAMED_EVENTS)})"'.encode())
 
 
 def rename_event(line: bytes) -> bytes:
-    """Returns the line with its event's name of today. A text that is too long is not cut, as it is in a
-    history: whoever publishes it is told, and can shorten it."""
+    """Converts the line to today's format if its event has an old name. Any other line stays unchanged, so
+    that its publisher gets an error for a text that is too long, and can shorten it."""
     return convert_event(line) if _OLD_TYPE.search(line) else line

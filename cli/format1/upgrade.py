@@ -29,12 +29,12 @@ from shared.runtime.failpoints import failpoint
 from shared.topics import JOURNAL, PROBE_RESULTS, SLA_STATE
 
 _LAST_OFFSETS = 100
-"""A partition may end in the markers of transactions: its last record is looked for among so many offsets."""
+"""How many final offsets are searched for a partition's last record, as transaction markers may follow it."""
 _BEGIN_ANEW = "Choose another --to-home, --to-prefix, --to-archive and databases, or delete what is there."
 
 
 class Plan(Struct, frozen=True):
-    """Where the installation is, and where the new one goes. Databases are URLs by service."""
+    """Where the old installation is, and where the new one goes. Databases are URLs by service name."""
 
     home: Path
     databases: dict[str, str]
@@ -46,7 +46,8 @@ class Plan(Struct, frozen=True):
 
 
 class Outcome(Struct, frozen=True):
-    """`partitions` has the settings that the new topics need. Once `is_in_use`, totals may have grown."""
+    """The result of an upgrade. `partitions` has the partition counts as environment variables. `is_in_use`
+    means that the new installation has already run, so its totals may have grown."""
 
     totals: list[Total]
     partitions: dict[str, str]
@@ -58,8 +59,8 @@ class Outcome(Struct, frozen=True):
 
 
 def upgrade(plan: Plan, report: Report) -> Outcome:
-    """Converts what is not converted yet. Unless the outcome agrees, the new topics stay unfinished. Raises
-    OperatorError, and the errors of Kafka's clients."""
+    """Converts whatever is not converted yet. If the old and new totals differ, the new topics stay marked as
+    unfinished. Raises OperatorError, and the errors of Kafka's clients."""
     if (run := read_run(plan.home)) is not None:
         raise NotConverted(f"Garant still runs in {plan.home} (pid {run.pid}). Stop it first.")
     with (
@@ -131,5 +132,5 @@ def _check_holds(new: TopicSource, history: ConvertedHistory, name: str) -> None
 
 
 def _is_in_use(new: TopicSource) -> bool:
-    """Whether the SLA service has started: only it writes these snapshots."""
+    """Whether the new SLA service has ever run, judging by the snapshots that no other process writes."""
     return any(kept[-1].stop for kept in new.ranges(SLA_STATE).values())

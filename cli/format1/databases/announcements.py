@@ -1,5 +1,5 @@
-"""Finds today's keys of what the status page has announced. Those of maintenance and of corrections have
-changed: without the new ones, subscribers would hear again of the last three days."""
+"""Converts the keys by which the status page remembers its announcements. Format 1 had other keys for
+maintenance and corrections. Without the new keys, subscribers would get the last three days' news again."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ _ANY_ZONE_MS = 14 * HOUR
 
 
 def find_new_keys(announced: Mapping[str, int], events: Iterable[object]) -> dict[str, int]:
-    """Returns the keys for those of the `events` that were announced. Like `announced`, which has
-    the old keys, it says when (ms)."""
+    """Maps today's key of each announced event in `events` to the time of its announcement (ms). `announced`
+    is the same mapping with the old keys."""
     corrected = [
         (*_parse_correction(key), at) for key, at in announced.items() if key.startswith("corrected/")
     ]
@@ -27,7 +27,7 @@ def find_new_keys(announced: Mapping[str, int], events: Iterable[object]) -> dic
                 if (key := f"maintenance/{public_id('maintenance', event.maintenance)}/{phase}") in announced:
                     keys[f"{key}/{event.announced_at:d}"] = announced[key]
         elif isinstance(event, DowntimeCorrected):
-            # Only the page's file says which components have the target. A key too many does no harm.
+            # Only the page's file says which components have the target, so try all. Extra keys do no harm.
             for component, start, end, at in corrected:
                 if event.starts_at < end and start < event.ends_at:
                     keys[f"corrected/{component}/{event.at:d}/{event.starts_at:d}-{event.ends_at:d}"] = at
@@ -35,7 +35,7 @@ def find_new_keys(announced: Mapping[str, int], events: Iterable[object]) -> dic
 
 
 def _parse_correction(key: str) -> tuple[str, int, int]:
-    """Returns the component, and the instants between which the corrected day or month lies."""
+    """Returns an old key's component, and bounds (ms) that enclose its day or month in any time zone."""
     _, component, period, _ = key.split("/")
     is_month = len(period) == len("2026-06")
     first = date.fromisoformat(f"{period}-01" if is_month else period)

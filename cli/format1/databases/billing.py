@@ -19,13 +19,14 @@ _COUNTERS = {"subscription.facts": SUBSCRIPTION_EVENTS.name}
 
 
 def convert_billing(sources: Mapping[str, OldDatabase], new: NewDatabase, history: ConvertedHistory) -> None:
-    """Raises NotConverted where the ledger has a credit that `history` lacks."""
+    """Fills billing's new database. Raises NotConverted if the ledger has a credit that `history` lacks."""
     old, records = sources["billing"], map_credits(history)
     new.copy(old, "counters", lambda row: {"name": _COUNTERS.get(row["name"], row["name"])})
     for table in ("subscriptions", "positions", "invoices", "invoice_lines", "quota_warnings"):
         new.copy(old, table)
     new.copy(old, "subscription_facts", convert_stored_event)
-    new.copy(old, "voids", lambda _: {"after_end": False})  # no voided term was ever invoiced again by itself
+    # Format 1 never invoiced a voided billing period again automatically.
+    new.copy(old, "voids", lambda _: {"after_end": False})
     new.copy(old, "ledger_entries", partial(_convert_entry, records, {}))
     new.copy(old, "quarantine", partial(_convert_quarantined, records, set()))
     for table in ("outbox", "cap_checks", "releases"):
@@ -36,7 +37,7 @@ def convert_billing(sources: Mapping[str, OldDatabase], new: NewDatabase, histor
 
 
 def _convert_entry(records: Mapping[str, str], causes: dict[str, Values], row: Values) -> Values:
-    if row["kind"] != "credit":  # only the credit itself had a cause and a period
+    if row["kind"] != "credit":  # in format 1, only the credit's own entry had a cause and a period
         return causes[row["credit"]]
     if row["record"] not in records:
         raise NotConverted(
@@ -49,7 +50,7 @@ def _convert_entry(records: Mapping[str, str], causes: dict[str, Values], row: V
 
 def _convert_quarantined(records: Mapping[str, str], seen: set[str], row: Values) -> Values:
     record = records.get(row["record"], row["record"])
-    if record in seen:  # the two differed only in the journal's digest
+    if record in seen:  # the old records differed only in the journal's digest
         return {}
     seen.add(record)
     return {"record": record, "digest": sha256(record.encode()).hexdigest()}

@@ -1,7 +1,7 @@
 """Converts each database once, however often the conversion is killed and repeated.
 
-First every new database gets a revision that no service starts on. One transaction then replaces it with the
-tables, their rows, and the digests of the old databases, by which a repetition knows that it is done.
+First, every new database gets a placeholder schema revision, on which no service starts. One transaction then
+replaces it with the tables, their rows and the old databases' digests, which show a rerun that it is done.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ from shared.runtime.unconverted import UNFINISHED
 
 
 class Conversion(Struct, frozen=True):
-    """How the database of `config` is made from those of the old services `sources`."""
+    """How to fill one new database (`config`) from the databases of the old services in `sources`."""
 
     config: DatabaseConfig
     sources: tuple[str, ...]
@@ -64,10 +64,10 @@ _converted_from = Table(
 
 def convert_databases(old: Mapping[str, str], new: Mapping[str, str], history: ConvertedHistory) -> None:
     """Fills the `new` databases from the `old` ones; both are URLs by service. A service that never ran is
-    left out of `old`, and then needs no new database. One that is converted already is left alone.
+    left out of `old`, and needs no new database. A database that is already converted is left alone.
 
-    Raises NotConverted where an old database is in use, has another schema or does not belong to
-    `history`, and where a new one has other data.
+    Raises NotConverted if an old database is in use, has another schema or does not belong to `history`, or
+    if a new database holds other data.
     """
     _check_urls(old, new)
     with open_old_databases(old) as sources, ExitStack() as stack:
@@ -109,7 +109,7 @@ def _check_urls(old: Mapping[str, str], new: Mapping[str, str]) -> None:
 
 
 def _setting(service: str) -> str:
-    """During the upgrade, the service's own setting names the old database."""
+    """Returns the variable that names the new database. The service's usual one still names the old."""
     return f"GARANT_UPGRADE_{service.upper()}_DATABASE_URL"
 
 
@@ -139,7 +139,7 @@ def _transaction(engine: Engine, service: str) -> Iterator[Connection]:
 
 
 def _is_converted(connection: Connection, service: str, digests: Mapping[str, str]) -> bool:
-    """Returns False for a database that may be filled. Raises NotConverted for one with other data."""
+    """True if the database is converted, False if it is empty. Raises NotConverted if it has other data."""
     tables = inspect(connection).get_table_names()
     which = f"The new {service} database {redacted_url(connection.engine.url)}"
     advice = f"It was not changed. {_ask_for_empty(service)}"

@@ -1,4 +1,4 @@
-"""What the databases need to know of the converted topics."""
+"""Reads and checks the converted topics for the conversion of the databases."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ OTHER_TOPICS = (
 
 
 def read_events(history: ConvertedHistory, topic: Topic, decode: Callable[[bytes], T]) -> Iterator[T]:
-    """Yields the events of a topic. Services pass over what cannot be read, and so does this."""
+    """Yields the events of a topic, skipping unreadable records as the services do."""
     for partition in history.old.ranges[topic]:
         for record in history.read(topic, partition):
             with suppress(Undecodable):
@@ -29,7 +29,7 @@ def read_events(history: ConvertedHistory, topic: Topic, decode: Callable[[bytes
 
 
 def map_credits(history: ConvertedHistory) -> dict[str, str]:
-    """Returns today's record of each credit, by the text that the old billing service stored of it."""
+    """Maps each credit's JSON, as the old billing service stored it, to the credit's converted record."""
     records = {}
     for partition in history.old.ranges[CREDITS]:
         for old, new in zip(
@@ -42,7 +42,7 @@ def map_credits(history: ConvertedHistory) -> dict[str, str]:
 
 
 def check_positions(old: OldDatabase, history: ConvertedHistory) -> None:
-    """Raises NotConverted where a service has read more of a topic than `history` has."""
+    """Raises NotConverted if the old service has consumed more records of a topic than `history` has."""
     ends = {
         partition_name(topic.name, number): end
         for topic, ranges in history.old.ranges.items()

@@ -1,4 +1,4 @@
-"""Adds to a converted ledger what billing records today, and format 1 did not."""
+"""Adds the events and entries to a converted ledger that billing records today but format 1 did not."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ _PRICE_NOTE = "before the upgrade, a new price counted from the next term"
 
 
 def publish_ledger(connection: Connection) -> None:
-    """Puts what was approved and settled into the outbox of billing.credits. An audit compares that topic
-    with the ledger, and a lost database learns from it which credits are used up."""
+    """Queues an event for billing.credits for each approval and settlement in the ledger. Audits compare that
+    topic with the ledger, and after a database loss it shows which credits are used up."""
     c = ledger_entries.c
     keys = dict(connection.execute(select(c.sequence, c.settlement_key).where(c.kind == "settlement")).all())
     for subscription in connection.scalars(select(c.subscription).distinct().order_by(c.subscription)).all():
@@ -48,8 +48,8 @@ def publish_ledger(connection: Connection) -> None:
 
 
 def close_price_changes(connection: Connection) -> None:
-    """Settles the price changes inside terms that are invoiced. In format 1 they counted from the next term
-    on; today's next invoice would charge or refund every one of them, by the day."""
+    """Marks price changes within already invoiced billing periods as settled. In format 1 a new price applied
+    from the next period, but today's next invoice would charge or refund each change pro rata."""
     now = wall_clock()
     for page in read_subscription_pages(connection, list_subscription_ids(connection)):
         for id, changes in read_changes_of_all(connection, page).items():

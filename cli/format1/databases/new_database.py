@@ -19,7 +19,7 @@ FIRST_REVISION = "0001"
 
 
 class NewDatabase:
-    """The transaction in which the database of `config` is filled."""
+    """Migrates and fills one new database, inside the open transaction of `connection`."""
 
     def __init__(self, connection: Connection, config: DatabaseConfig) -> None:
         self.connection, self._config, self._schema = connection, config, MetaData()
@@ -44,12 +44,12 @@ class NewDatabase:
         while batch := list(islice(remaining, at_once)):
             self.connection.execute(table.insert(), batch)
         if self.connection.dialect.name == "postgresql" and (key := table.autoincrement_column) is not None:
-            # A sequence does not notice rows that bring their own numbers.
+            # Advance the sequence, which does not notice rows that are inserted with explicit ids.
             sequence = func.pg_get_serial_sequence(name, key.name)
             self.connection.execute(select(func.setval(sequence, func.max(key))))
         failpoint("upgrade.database.copying")
 
 
 def convert_stored_event(row: Values) -> Values:
-    """The change of a row of an outbox. Its event must have the same bytes as on the converted topic."""
+    """Returns the converted `event` column of a row. Its bytes must equal those on the converted topic."""
     return {"event": convert_event(row["event"].encode()).decode()}

@@ -30,22 +30,22 @@ from shared.database import (
 )
 
 Values = dict[str, Any]
-"""A row, by the names of its columns."""
+"""A database row, as a dictionary from column name to value."""
 
 _LEADERS = text(
     "SELECT count(*) FROM pg_locks l JOIN pg_database d ON d.oid = l.database"
     " WHERE d.datname = current_database() AND locktype = 'advisory' AND classid = x'67617261'::int"
 )
-"""Each of the old services holds such a lock for as long as it runs."""
+"""Counts the PostgreSQL advisory locks that the old services hold for as long as they run."""
 
 
 def rows_per_batch(columns: Iterable[Column[Any]]) -> int:
-    """Few where a row may hold a whole email."""
+    """Returns how many rows to handle at once: few if a binary column may hold a whole email."""
     return 10 if any(isinstance(one.type, LargeBinary) for one in columns) else 500
 
 
 class OldDatabase:
-    """The database of `service` at one instant. That of a service which never ran has no rows."""
+    """A read-only snapshot of an old service's database. It has no rows if the service never ran."""
 
     def __init__(self, service: str, connection: Connection | None = None) -> None:
         self.service, self._connection, self._schema = service, connection, MetaData()
@@ -77,13 +77,13 @@ class OldDatabase:
         return list(self._connection.execute(text(statement)))
 
     def digest(self) -> str:
-        """Returns a digest of all rows. It is a sum, since their order depends on the server's collation."""
+        """Returns a digest of all rows. It sums their hashes, since row order depends on the collation."""
         rows = (ascii((table, row)) for table in OLD_TABLES[self.service] for row in self.rows(table))
         return f"{sum(int.from_bytes(sha256(row.encode()).digest()) for row in rows) % 2**256:064x}"
 
     def find_difference(self) -> str | None:
-        """Says how the schema differs from that of format 1. The revision alone does not tell: later
-        releases began to count anew."""
+        """Describes how the schema differs from format 1's, or returns None if it does not. Columns are
+        compared too, because later releases restarted the revision numbers."""
         if self._connection is None or not self.exists:
             return None
         revision = ", ".join(MigrationContext.configure(self._connection).get_current_heads())
@@ -101,14 +101,14 @@ class OldDatabase:
 
 
 def parse_old_url(service: str, url: str) -> URL:
-    """Raises DatabaseUnusable."""
+    """Parses the URL of an old service's database. Raises DatabaseUnusable if the URL is invalid."""
     return parsed_url(url, DatabaseConfig(service, f"the old {service} database's URL", Path(), "its data"))
 
 
 @contextmanager
 def open_old_databases(urls: Mapping[str, str]) -> Iterator[dict[str, OldDatabase]]:
-    """Opens all four, by service. Raises NotConverted where one cannot be read, is in use, or has
-    another schema."""
+    """Yields all four old databases by service name. Raises NotConverted if a database cannot be read, is in
+    use, or has another schema."""
     if unknown := urls.keys() - OLD_TABLES.keys():
         raise NotConverted(f"Format 1 has no database {min(unknown)}; name {', '.join(OLD_TABLES)}.")
     with ExitStack() as stack:
@@ -149,8 +149,8 @@ def _connect_postgres(stack: ExitStack, url: URL) -> Connection:
 
 
 def _connect_sqlite(stack: ExitStack, path: Path) -> Connection:
-    """Even a read-only connection writes beside the file, unless it takes the file as immutable. But then it
-    ignores the write-ahead log, where a killed service has left its last transactions: that needs a copy."""
+    """Opens a SQLite file as immutable, because even a read-only connection writes files beside it. That mode
+    ignores the write-ahead log, so if a killed service left transactions there, a copy is opened instead."""
     log = Path(f"{path}-wal")
     if not log.exists() or not log.stat().st_size:
         return _connect_uri(stack, f"{path.as_uri()}?mode=ro&immutable=1")

@@ -8,8 +8,8 @@ from msgspec import Struct
 
 
 class OldTable(Struct, frozen=True):
-    """`kept` are the columns that have the same name in the table `successor`, separated by blanks.
-    `dropped` has such lists of the columns that it lacks, each with the reason."""
+    """How a format 1 table maps to its `successor` table. `kept` lists the columns that keep their names,
+    separated by spaces. `dropped` maps such lists of removed columns to the reason for removing them."""
 
     successor: str | None
     kept: str = ""
@@ -18,7 +18,7 @@ class OldTable(Struct, frozen=True):
 
     @property
     def new_names(self) -> dict[str, str]:
-        """The columns of the successor, by their old names."""
+        """Maps each old column name to its name in the successor table. Dropped columns are left out."""
         return {name: name for name in self.kept.split()} | dict(self.renamed)
 
     @property

@@ -1,6 +1,6 @@
-"""Moves the emails of support and notify into one outbox, with the notifications that they belong to.
+"""Moves the emails of the old support and notify services into one outbox, with their notifications.
 
-Emails keep their ids, and notifications get the ids that support would give them: so none is written again.
+Emails keep their ids, and notifications get the ids that support would give them, so none is written twice.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ def convert_ticket_emails(support: OldDatabase, new: NewDatabase) -> None:
 def convert_notifications(
     notify: OldDatabase, new: NewDatabase, history: ConvertedHistory, positions: dict[str, int]
 ) -> None:
-    """`positions` are those from which support reads on."""
+    """Copies notify's notifications and emails. `positions` are where support resumes reading the topics."""
     occasions = {row["occasion"]: notify.rename("occasions", row) for row in notify.rows("occasions")}
     notifications: dict[str, Values] = {}
     new_ids: dict[str, str] = {}
@@ -54,8 +54,10 @@ def convert_notifications(
                 continue
             state = _NOTIFICATION_STATES[occasions[occasion]["state"]]
             if state in PENDING and not is_handled(positions, topic, event.journal):
-                continue  # support notes it when it reads the event, and only then has the email's figures
-            # One occasion had all the thresholds that an entry crossed. Its email is that of the last.
+                # Support will record the notification when it reads the event. Only then does it have the
+                # figures for the email.
+                continue
+            # Notify had one occasion for all thresholds that an entry crossed. Its email is about the last.
             id = f"{occasion}/{event.percent}" if isinstance(event, events.QuotaWarned) else occasion
             changes = {"notification": id, "state": state, "event": encode(event).decode()}
             notifications[id], new_ids[occasion] = occasions[occasion] | changes, id
@@ -68,7 +70,7 @@ def convert_notifications(
 
 
 def _name_occasion(event: events.EmittedEvent) -> str:
-    """Returns the id under which notify knew an event; "" where it notified nobody of such events."""
+    """Returns the old notify service's id for an event, or "" if it sent no emails about such events."""
     match event:
         case events.QuotaWarned() if not isinstance(event, events.QuotaRestored):
             entry = event.journal.partition, event.journal.offset
@@ -84,7 +86,7 @@ def _name_occasion(event: events.EmittedEvent) -> str:
 
 def _read_emails(old: OldDatabase) -> Iterator[Values]:
     for row in old.rows("letters"):
-        if row["purpose"] == "marker":  # it went to ourselves, to test the relay
+        if row["purpose"] == "marker":  # an email to our own address, to test the relay
             continue
         email = old.rename("letters", row) | dict.fromkeys(("ticket", "account", "notification"))
         if row["state"] in ("sending", "doubtful", "forgotten"):

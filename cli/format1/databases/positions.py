@@ -1,4 +1,4 @@
-"""Where support goes on reading the topics that it and notify have read."""
+"""Works out where today's support service resumes the topics that the old support and notify had read."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ _EVENTS_PER_ENTRY = 1 << 20
 
 
 def merge_positions(support: OldDatabase, notify: OldDatabase) -> dict[str, int]:
-    """Returns the rows of support's table `positions`.
+    """Returns the rows of support's table `positions`, as an offset for each partition name.
 
-    Deadlines and quotas are read on from where the slower of the two old services was. What the faster one
-    had done is not done twice: a ticket knows that it was acknowledged, and a notification has its id.
+    Deadlines and quotas resume where the slower of the two old services stopped. The faster one's work is not
+    repeated, because a ticket records its acknowledgement and a notification has a unique id.
     """
     of_support = {row["place"]: row["offset"] for row in support.rows("positions")}
     of_notify = {}
@@ -32,7 +32,7 @@ def merge_positions(support: OldDatabase, notify: OldDatabase) -> dict[str, int]
 
 
 def is_handled(positions: dict[str, int], topic: Topic, position: JournalPosition) -> bool:
-    """Whether support, with these `positions`, passes over the event at a journal position."""
+    """Whether support, resuming from `positions`, skips the event at `position` as already handled."""
     number = position.offset * _EVENTS_PER_ENTRY + position.index
     return number <= positions.get(f"{topic.name}/journal/{position.partition}", -1)
 

@@ -47,7 +47,7 @@ def _decode_components(row: Values) -> Values:
 
 
 def _fill_languages(stored: str) -> dict[Any, str]:
-    """Format 1 did this as it showed a text, and tried the languages in this order."""
+    """Returns a stored text in every language, filling gaps in the order that format 1 used for display."""
     texts = json.decode(stored)
     return in_every_language({one: texts[one] for one in LANGUAGES if one in texts})
 
@@ -58,10 +58,10 @@ def _convert_update(incidents: Mapping[str, Values], row: Values) -> Values:
 
 
 def _find_request_digest(incident: Values, update: Values) -> str | None:
-    """Returns today's digest of the request that wrote an update, so that a repetition is recognised.
+    """Returns today's digest of the request that wrote an update, so that a retry is recognised.
 
-    Only the old digest tells which fields the request had. It cannot be matched where the incident got other
-    components later; then a repetition is refused as a conflict.
+    The request is reconstructed by trying field values until one set matches the old digest. Returns None if
+    none does, as when the incident's components changed later. A retry is then refused as a conflict.
     """
     choices = {
         "text": [json.decode(update["text"])],
@@ -85,7 +85,8 @@ def _old_digest(kind: bytes, fields: Values) -> str:
 
 
 def _read_notifications(old: OldDatabase) -> Iterator[Values]:
-    """They keep their ids, by which support recognises those that notify had already."""
+    """Yields the queued notifications with their old ids, so that support recognises any that notify had
+    already received."""
     for row in old.rows("mails"):
         if row["refused"] is None:
             yield old.rename("mails", row) | {

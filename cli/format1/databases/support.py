@@ -24,7 +24,7 @@ def convert_support(sources: Mapping[str, OldDatabase], new: NewDatabase, histor
     old, notify = sources["support"], sources["notify"]
     tickets, positions = derive_ticket_values(old), merge_positions(old, notify)
     counters = {_COUNTERS.get(row["name"], row["name"]): row["last"] for row in old.rows("counters")}
-    # Today a ticket with an id of its own uses up a number, too.
+    # Today every ticket uses up a number, even if its id was chosen by the caller.
     counters["tickets"] = max(counters.get("tickets", 0), len(tickets))
     new.insert("counters", ({"name": name, "last": last} for name, last in counters.items()))
     new.copy(notify, "began", lambda _: {"name": "notifications.begin"})
@@ -52,6 +52,6 @@ def _convert_message(row: Values) -> Values:
         "state": _MESSAGE_STATES.get(state, state),
         "reason": ERASED if reason == "forgotten" and row["text"] is None else reason,
         "automatic": kind if kind in get_args(AutomaticKind) else None,
-        # The time was not recorded. Without one, the sender would count as verified by our mail server.
+        # Format 1 did not record when. Without a time, the sender would count as verified by our server.
         "decided_at": row["ingested_at"] if state in ("released", "discarded") else None,
     }

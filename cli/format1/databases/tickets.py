@@ -1,4 +1,4 @@
-"""Works out what a ticket's row has today from the events and emails of format 1."""
+"""Derives today's columns of the `tickets` table from the events and emails of format 1."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def derive_ticket_values(old: OldDatabase) -> dict[str, Values]:
 
 
 def _read_last_emails(old: OldDatabase) -> tuple[Counter[str], Counter[str]]:
-    """Returns when we last answered in each ticket, and when its customer last wrote (ms)."""
+    """Returns two times (ms) by ticket id: when staff last answered, and when the customer last wrote."""
     answered_at, asked_at, threads = Counter[str](), Counter[str](), read_threads(old)
     for row in old.rows("messages", "ticket", "state", "reason", "taken_at"):
         reason = row["reason"].removeprefix("released: ")

@@ -1,4 +1,4 @@
-"""Counts the same things in the old databases and in the new ones."""
+"""Compares counts and sums between the old and the new databases, to check a conversion."""
 
 # ruff: noqa: S608 (the queries are put together from constants)
 from __future__ import annotations
@@ -16,7 +16,7 @@ from shared.database import open_read_only, read_transaction
 
 
 class Total(NamedTuple):
-    """A figure of the old databases and of the new ones, as text."""
+    """A count or sum, formatted as text, in the old databases (`before`) and in the new ones (`after`)."""
 
     what: str
     before: str
@@ -24,7 +24,8 @@ class Total(NamedTuple):
 
 
 class _Figure(NamedTuple):
-    """Queries whose rows are a count, or a count, a currency and a sum. `new` is empty where it is `old`."""
+    """The SQL queries for one total in the old and the new database. Each row is a count, optionally with a
+    currency and a sum. An empty `new` means that the query `old` serves both."""
 
     what: str
     old: str
@@ -41,7 +42,7 @@ def _sum(amounts: str) -> str:
 
 
 def _sum_credits(entries: str = "TRUE", sign: str = "", having: str = "sum(amount) <> 0") -> str:
-    """Price changes are in today's ledger too, but are no credits."""
+    """Returns SQL that counts and sums the ledger's credits by currency, leaving out price changes."""
     return _sum(
         f"SELECT currency, {sign}sum(amount) AS amount FROM ledger_entries"
         f" WHERE coalesce(cause, '') <> 'price' AND {entries} GROUP BY credit, currency HAVING {having}"
@@ -110,8 +111,8 @@ _FIGURES = {
 
 
 def compare_totals(old: Mapping[str, str], new: Mapping[str, str]) -> list[Total]:
-    """Returns the figures of the databases that `convert_databases` got. Both sides are equal until today's
-    services start. Raises OperatorError, also where a conversion is not finished."""
+    """Returns the totals of the `old` and `new` databases (URLs by service). They are equal until the new
+    services start. Raises OperatorError, for example if a conversion is unfinished."""
     totals = []
     with open_old_databases(old) as sources:
         for service in (one for one in _FIGURES if one in new):
@@ -129,7 +130,7 @@ def compare_totals(old: Mapping[str, str], new: Mapping[str, str]) -> list[Total
 
 
 def _describe(rows: Iterable[Any]) -> str:
-    """Such as "12", or "3 (CHF 120.00, EUR 40.00)"."""
+    """Adds up a query's rows, and formats the result like "12" or "3 (CHF 120.00, EUR 40.00)"."""
     count, sums = 0, Counter[str]()
     for number, *money in rows:
         count += number

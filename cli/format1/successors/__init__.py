@@ -1,1 +1,1 @@
-"""The commands, settings and routes of format 1 lead to their successors. `table.py` has them all."""
+"""Redirects the commands, settings and routes of format 1 to their successors, which `table.py` lists."""

@@ -12,8 +12,8 @@ from cli.format1.successors.table import COMMANDS, FLAGS
 
 
 class Translation(NamedTuple):
-    """The command `lines` to run in order, with these `settings`. `notice` names the new form without the
-    values that were given, which may be personal or secret."""
+    """An old command's replacement: the command `lines` to run in order, with `settings` in the environment.
+    `notice` tells the user the new form, without the given values, which may be personal or secret."""
 
     lines: list[list[str]]
     settings: dict[str, str]
@@ -36,8 +36,8 @@ _HELP = {_Word("--help", is_option=True), _Word("-h", is_option=True)}
 
 
 def translate_command(arguments: Sequence[str]) -> Translation | None:
-    """Returns None unless the command line is an old one. Raises click.UsageError, which says what to use,
-    where it has no successor."""
+    """Translates an old command line, and returns None for any other. Raises click.UsageError, which says
+    what to use instead, if the old command has no successor."""
     words = list(_split(arguments))
     matches = [(row, rest) for row in COMMANDS if (rest := _match(row, words)) is not None]
     if not matches:
@@ -62,7 +62,7 @@ def translate_command(arguments: Sequence[str]) -> Translation | None:
 
 
 def describe_successor(row: Command, used: Sequence[str]) -> str:
-    """Returns the new form, with what has become of the `used` options."""
+    """Describes the new command for the user, with the replacements for the old options in `used`."""
     parts = [_show(row.new), *([f"then {_show(row.then)}"] if row.then else [])]
     parts += [
         f"with {new} for {old}" if new else f"without {old}"
@@ -77,7 +77,7 @@ def _show(command: str) -> str:
 
 
 def _split(arguments: Sequence[str]) -> Iterator[_Word]:
-    """Keeps each value with its option, so that a text like "--id" is never taken for one."""
+    """Splits arguments into words. An option keeps its value, so a value like "--id" is not misread."""
     remaining = iter(arguments)
     for text in remaining:
         name, equals, value = text.partition("=")
@@ -93,10 +93,10 @@ def _split(arguments: Sequence[str]) -> Iterator[_Word]:
 
 
 def _match(row: Command, words: list[_Word]) -> list[_Word] | None:
-    """Returns the words that `row.old` leaves over; None if it does not match."""
+    """Returns the words that remain after matching `row.old`, or None if the row does not match."""
     wanted = list(_split(row.old.split()))
     names = [word for word in wanted if not word.is_option]
-    if not names:  # an option that each group had
+    if not names:  # the row is an option that every command group had
         return [] if words[1:] == wanted else None
     if words[: len(names)] != names:
         return None

@@ -43,13 +43,13 @@ def run_command_line(app: click.Group, arguments: list[str]) -> None:
 
 
 def _apply_settings(line: list[str]) -> list[str]:
-    """Returns the command line with the options that were settings."""
+    """Translates old environment variables. Returns `line`, with `--workers` added if one of them set it."""
     workers = os.environ.get(WORKERS.old) if line[:2] == ["run", "status-web"] else None
     messages = translate_settings(os.environ, [WORKERS] if workers else [])
     if workers:
-        line = [*line[:2], "--workers", workers, *line[2:]]  # of two, click takes the later one
+        line = [*line[:2], "--workers", workers, *line[2:]]  # an explicit --workers comes later and wins
         messages.append(f"note: {WORKERS.old} is now the option --workers.")
-    # The upgrade needs the old settings, and a shell that completes a word must get no message.
+    # Stay silent during the upgrade, which needs the old settings, and during shell completion.
     if line[:2] != ["platform", "upgrade"] and "_GARANT_COMPLETE" not in os.environ:
         for message in messages:
             click.echo(message, err=True)

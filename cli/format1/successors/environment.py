@@ -1,4 +1,4 @@
-"""Gives today's settings the values of those of format 1."""
+"""Copies the values of format 1's environment variables to the variables that replaced them."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from cli.format1.successors.table import RELAY, SETTINGS
 
 
 def translate_settings(environment: MutableMapping[str, str], handled: Collection[Setting] = ()) -> list[str]:
-    """Sets the successor of each old variable, unless it is set. Returns lines for the operator, which name
-    what was translated and what has no effect, and never a value. The old variables stay."""
-    # Settings are read whatever their case, and an empty one is as good as none.
+    """Copies each old variable to its successor, unless the successor is set. The old variables stay. Returns
+    messages for the operator that name the translated and the ignored variables, never their values."""
+    # Settings are case-insensitive, and an empty value counts as unset.
     values = {name.upper(): value for name, value in environment.items() if value}
     has_own_relay = "GARANT_SUPPORT_SMTP_HOST" in values or "GARANT_SUPPORT_MAIL_PROVIDER" in values
     takes_relay = "GARANT_NOTIFY_SMTP_HOST" in values and not has_own_relay

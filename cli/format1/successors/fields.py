@@ -16,8 +16,8 @@ _OLD_VALUES = OLD_VALUES | dict.fromkeys(EVENT_NAME_FIELDS, _OLD_EVENTS)
 
 
 def translate_body(route: Route, body: bytes) -> bytes:
-    """Returns a request's body with today's fields. What cannot be read, or has a field under both of its
-    names, stays as it is, for the service to refuse."""
+    """Returns a request's body with today's field names. An unreadable body, or a field that is given under
+    both of its names, is left unchanged for the service to refuse."""
     try:
         fields = json.loads(body)
     except (ValueError, RecursionError):
@@ -33,7 +33,7 @@ def translate_body(route: Route, body: bytes) -> bytes:
 
 
 def translate_answer(route: Route, pages: Sequence[bytes]) -> bytes:
-    """Returns the pages as one answer, with the old fields beside today's."""
+    """Merges the pages of a JSON response into one body, and adds the old fields beside today's."""
     answer, *following = map(json.loads, pages)
     for page in following:
         if isinstance(answer, list):

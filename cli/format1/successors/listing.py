@@ -1,4 +1,4 @@
-"""`garant old-names`: prints the table."""
+"""`garant old-names`: prints the names of format 1 with their successors."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from cli.terminal.output import print_json
 def old_names(text: str, as_json: bool) -> None:
     """List what has become of the commands, settings, chart values and routes of format 1.
 
-    With TEXT, only the old names that contain it. What is not listed has kept its name.
+    With TEXT, list only the old names that contain TEXT. Anything not listed has kept its name.
     """
     rows = [(kind, old, now) for kind, old, now in _list_rows() if text.lower() in f"{kind} {old}".lower()]
     if as_json:

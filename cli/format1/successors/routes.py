@@ -28,12 +28,12 @@ class Format1Settings(Settings):
     model_config = SettingsConfigDict(env_prefix="GARANT_FORMAT1_", extra="ignore", env_ignore_empty=True)
 
     answers: bool = False
-    """Whether routes that have kept their paths answer with the old fields, too, and with whole lists. A
-    request to one of them does not show which release its sender was written for."""
+    """Whether routes whose paths are unchanged also return the old fields, and whole lists instead of pages.
+    This is a setting because a request to such a route does not show which release its client expects."""
 
 
 def add_old_routes(service: str, api: ASGIApp) -> ASGIApp:
-    """Returns `api` with the old routes of `service`. Raises SettingsInvalid."""
+    """Wraps `api` so that it also serves the format 1 routes of `service`. Raises SettingsInvalid."""
     old_answers = Format1Settings().answers
     rows = [
         row for row in ROUTES if row.service == service and (old_answers or row.body or not row.has_stayed)
@@ -58,7 +58,7 @@ def add_old_routes(service: str, api: ASGIApp) -> ASGIApp:
 
 
 class RouteTable:
-    """Rows, ready to be matched with requests."""
+    """Finds the old route, if any, that an HTTP request matches."""
 
     def __init__(self, rows: list[Route]) -> None:
         self._patterns = []
@@ -68,7 +68,7 @@ class RouteTable:
             self._patterns.append((row, method, compile_path(path)[0], parse_qsl(query)))
 
     def find(self, scope: Scope) -> tuple[Route, dict[str, str]] | None:
-        """Returns the first row that matches, with the variable parts of the path."""
+        """Returns the first route that matches the request, with its path parameters, or None."""
         for row, method, path, query in self._patterns:
             if method == scope["method"] and (match := path.fullmatch(scope["path"])):
                 given = QueryParams(scope["query_string"])
@@ -98,7 +98,7 @@ def _readdress(scope: Scope, address: str, parts: Mapping[str, str]) -> Scope:
 
 
 class _Exchange:
-    """One request and its answer. Errors, and answers to requests that are not old, pass through as is."""
+    """Translates one request and its response. Errors and responses to new-style requests are unchanged."""
 
     def __init__(self, row: Route, receive: Receive, send: Send, *, is_old: bool) -> None:
         self._row, self._receive, self._send, self._is_old = row, receive, send, is_old
@@ -122,7 +122,8 @@ class _Exchange:
         await self._send({"type": "http.response.body", "body": body})
 
     async def _read(self) -> Message:
-        """Reads only when the service does, which has checked the token by then and limits the time."""
+        """The ASGI `receive` function that translates the request's body. The body is read only when the
+        service asks for it, so that the service's token check and timeout apply."""
         if not self._translates_body:
             return await self._receive()
         self._translates_body, body = False, bytearray()

@@ -1,5 +1,5 @@
-"""The kinds of rows in the table. Where `new` is empty there is no successor, and `note` says what to use;
-otherwise `note` says how the successor differs."""
+"""The row types of `table.py`, which maps old names to new ones. If `new` is empty, there is no successor and
+`note` says what to use instead. Otherwise `note` says how the successor differs."""
 
 from __future__ import annotations
 
@@ -8,22 +8,23 @@ from typing import NamedTuple
 
 
 class Command(NamedTuple):
-    """An option in `old` limits the row to command lines that have it, with that value if one is given."""
+    """An old command and its successor. If `old` includes an option, the row matches only command lines with
+    that option, and with the same value if `old` gives one."""
 
     old: str
     new: str = ""
     replace: Mapping[str, str] = {}
-    """What takes the place of an option or argument. VALUE is the option's value; GARANT_...=VALUE sets a
-    setting."""
+    """Maps an old option or argument to its replacement, in which VALUE stands for the option's value. A
+    replacement like GARANT_...=VALUE sets an environment variable."""
     note: str = ""
     then: str = ""
     """A second command, which runs if the first succeeds. It gets no option but --dry-run."""
     drops_subscription: bool = False
-    """The successor takes the subscription, the first argument, from the credit's id."""
+    """Whether to drop the first argument, a subscription, which the successor reads from the credit's id."""
 
 
 class Setting(NamedTuple):
-    """An environment variable, or a value of the chart."""
+    """An old environment variable or Helm chart value, and its successor."""
 
     old: str
     new: str = ""
@@ -31,22 +32,23 @@ class Setting(NamedTuple):
 
 
 class Route(NamedTuple):
-    """`old` is a method and a path, `new` a path. A query in `old` limits the row to requests with it."""
+    """An old HTTP route (`old`: method and path) and its successor (`new`: a path). If `old` includes a
+    query, the row matches only requests with that query."""
 
     service: str
     old: str
     new: str = ""
     answer: Mapping[str, str] = {}
-    """Today's name of each old field. Dots lead into objects and lists, by their old names."""
+    """Maps each old response field to today's name. A dotted path of old names selects a nested field."""
     note: str = ""
     body: Mapping[str, str] = {}
     """Today's name of each old field of the request."""
     adds: Mapping[str, str] = {}
-    """Fields of the request that the old path implied."""
+    """Fields to add to the request's body, because the old path implied them."""
     paged: bool = False
-    """The old answer was the whole list."""
+    """Whether today's route returns in pages a list that the old route returned whole."""
     console_page: str = ""
-    """Where a browser is sent, if the console's address is known."""
+    """The console page to which a removed route redirects, if the console's address is configured."""
 
     @property
     def has_stayed(self) -> bool:

@@ -1,4 +1,4 @@
-"""Every name of format 1 that has changed, with its successor. What is not here has kept its name."""
+"""Every name of format 1 that has changed, with its successor. Anything not listed has kept its name."""
 
 from __future__ import annotations
 
@@ -115,7 +115,7 @@ OWN_COMMANDS = {
     "backup check": "cli.format1.backup_commands:check",
     "backup restore": "cli.format1.backup_commands:restore",
 }
-"""These run in place of their successors, which cannot choose the cut of an old backup."""
+"""Old commands with their own implementation, because their successors lack the option `--cut`."""
 
 
 def _renamed(old: str, new: str, note: str = "") -> Setting:
@@ -131,9 +131,9 @@ def _removed(prefix: str, names: str, note: str) -> list[Setting]:
 
 
 RELAY = _moved("NOTIFY_SMTP_", "SUPPORT_SMTP_", "HOST PORT USER PASSWORD TLS CA_FILE")
-"""These apply together or not at all: one relay must never get the password of another."""
+"""The old SMTP settings. They are translated all or none, so that no relay gets another's password."""
 WORKERS = Setting("GARANT_STATUS_WORKERS", note="Use `garant run status-web --workers N`")
-"""It still gives that option its default."""
+"""The old setting that supplies the default of `garant run status-web --workers`."""
 _NO_TIMING = "The timing is built in now: remove it"
 
 SETTINGS = (
@@ -180,7 +180,8 @@ SETTINGS = (
     *_moved("UP_", "", "PROBES PROBE_PORT SLA_PORT BILLING_PORT SUPPORT_PORT STATUS_PORT STATUS_API_PORT"),
     *_moved("UP_", "", "DEMO_HTTP_PORT DEMO_TCP_PORT"),
     *_moved("UP_", "DEMO_", "SMTP_PORT IMAP_PORT"),
-    # Whoever moved these two had their usual ports taken, on which the console and the portal listen now.
+    # Whoever changed these two ports had the defaults in use elsewhere, and those defaults belong to the
+    # console and the portal today.
     _renamed("UP_NOTIFY_PORT", "CONSOLE_PORT", "The console has taken over that port"),
     _renamed("UP_MAILBOX_PORT", "PORTAL_PORT", "The portal has taken over that port"),
     *_moved("MAILBOX_", "DEMO_", "SMTP_PORT IMAP_PORT"),
@@ -202,7 +203,7 @@ DEFAULTS = {
     "GARANT_SUPPORT_IMAP_TLS": ("implicit", "auto"),
     "GARANT_SUPPORT_SMTP_TLS": ("none", "auto"),
 }
-"""The old default and today's, which applies."""
+"""The settings whose defaults have changed, each with (old default, today's default). Today's applies."""
 
 CHART_VALUES = (
     Setting("probe.elsewhere", "probe.externalAgents"),
@@ -212,7 +213,7 @@ CHART_VALUES = (
         for parent in ("secrets", "externalSecrets.keys", "kafka.security.certSecrets")
     ),
 )
-"""The chart's schema refuses these, and old names in a service's `settings`."""
+"""The old Helm chart values. The chart's schema refuses them, and old names in a service's `settings`."""
 
 
 def _stayed(
@@ -278,7 +279,7 @@ ROUTES = (
         "GET /accounts/{id}/letters-to",
         note="Use GET /contacts?account={id}: those with `notifications` get them at their first address",
     ),
-    # A program would act on all that it is given, so it gets no wider list than it asked for.
+    # Refuse these instead of returning a wider list, because a client may act on every email it gets.
     *(
         Route("support", f"GET /letters?state={old}", note=f"Such emails are among GET /outbox?state={new}")
         for old, new in _EMAIL_STATES.items()
@@ -309,6 +310,6 @@ OLD_VALUES = {
     "state": {"pending": "open", "no-recipient": "no address", "joined": "threaded", "sent-by-us": "own"},
     "reason": {"over-limit": "beyond-cap"},
 }
-"""By old field of an answer: the old word for each of today's."""
+"""For each old response field, maps today's values to the values that format 1 returned."""
 EVENT_NAME_FIELDS = ("type", "said")
-"""Old fields of answers that hold names of events."""
+"""The old response fields whose values are event names."""
