@@ -1,6 +1,6 @@
-"""Logins at the Kafka of `garant up`, where other users of the machine run the public processes.
+"""Kafka logins for `garant up`, for when its public processes run as separate operating system users.
 
-Without them, whoever took over such a process could publish terms or delete the journal.
+Without logins, an attacker who took over a public process could publish terms or delete the journal.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ KAFKA_PASSWORDS = {"portal": PORTAL_KAFKA_PASSWORD, "receiver": "kafka/receiver-
 
 
 def require_logins(home: Path, kafka: KafkaSettings) -> dict[str, str]:
-    """Creates passwords for the services, the portal and the receiver. Returns the broker's properties
-    that ask for them."""
+    """Creates Kafka passwords for the services, the portal and the receiver. Returns the broker properties
+    that require these logins."""
     own = create_password(home / LOCAL_KAFKA_PASSWORD)
     public = [
         f'user_{user(kafka, one)}="{create_password(home / at)}"' for one, at in KAFKA_PASSWORDS.items()
@@ -45,7 +45,7 @@ def require_logins(home: Path, kafka: KafkaSettings) -> dict[str, str]:
 
 
 def create_portal_secrets(home: Path) -> tuple[str, str]:
-    """Returns the portal's token and its password at Kafka, and creates those that `home` lacks."""
+    """Returns the portal's API token and Kafka password, creating either in `home` if it is missing."""
     token = service_token(PORTAL_TOKEN, SecretStr(os.environ.get(PORTAL_TOKEN.setting, "")), home)
     return token, create_password(home / PORTAL_KAFKA_PASSWORD)
 

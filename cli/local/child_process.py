@@ -25,8 +25,8 @@ class ForkedProcess:
     def __init__(
         self, arguments: Sequence[str], env: Mapping[str, str], log: Path, errors: Path | None = None
     ) -> None:
-        """`env` is added to the environment. Output is appended to `log`, and so is standard error unless
-        `errors` names another file."""
+        """Forks and runs the command, with `env` added to the environment. Its output is appended to `log`,
+        and so is its standard error unless `errors` names another file."""
         tie = ends_with_starter()
         self._status: int | None = None
         self.pid = os.fork()
@@ -39,7 +39,7 @@ class ForkedProcess:
                 os._exit(status)
 
     def poll(self) -> int | None:
-        """Returns the exit status, negative for a signal; None while the process runs."""
+        """Returns the exit status (negative if a signal ended the process), or None while it runs."""
         if self._status is None:
             ended, status = os.waitpid(self.pid, os.WNOHANG)
             if ended:
@@ -75,13 +75,13 @@ def _run_garant(arguments: Sequence[str], env: Mapping[str, str], log: Path, err
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     for number, file in ((1, log), (2, errors)):
         os.dup2(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), number)
-    os.closerange(3, 1024)  # files of the starter, above all its lock
+    os.closerange(3, 1024)  # close the parent's files, above all its lock
     if _libc is not None:
         _libc.prctl(_PR_SET_NAME, f"garant {arguments[-1]}".encode())
     os.environ.update(env)
     sys.argv = ["garant", *arguments]
     try:
-        resolve_name("cli.main:run")()  # a program of its own begins here, as after an exec
+        resolve_name("cli.main:run")()  # run the entry point, as a newly started program would
     except SystemExit as end:
         return end.code if isinstance(end.code, int) else int(end.code is not None)
     except BaseException:
@@ -94,10 +94,11 @@ def _run_garant(arguments: Sequence[str], env: Mapping[str, str], log: Path, err
 
 
 def ends_with_starter() -> Callable[[], None]:
-    """Returns a function for the child to call, for instance as `preexec_fn`. On Linux the kernel then sends
-    SIGTERM to the child when this process ends, even by `kill -9`. On other systems the child keeps running.
+    """Returns a function that ties a child's life to this process. The child calls it, as `preexec_fn` for
+    example. Linux then sends the child SIGTERM when this process ends, even by `kill -9`. Other systems do
+    not.
 
-    This depends on the thread that forked, so start such children from the main thread.
+    The signal follows the end of the thread that forked, so start such children from the main thread.
     """
     starter = os.getpid()
 

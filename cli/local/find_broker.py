@@ -15,8 +15,8 @@ from shared.settings import KafkaSettings
 
 
 def find_kafka(**login: Any) -> KafkaSettings:
-    """Returns how to reach Kafka: the one in `GARANT_KAFKA_BOOTSTRAP`, or else that of the `garant up` which
-    runs in GARANT_HOME, or else the one at `GARANT_BROKER_PORT`. `login` replaces the environment's."""
+    """Returns the settings for the broker in `GARANT_KAFKA_BOOTSTRAP`, or else the broker of the `garant up`
+    running in GARANT_HOME, or else the one at `GARANT_BROKER_PORT`. `login` overrides the login settings."""
     settings = KafkaSettings(**login)
     if "bootstrap" in settings.model_fields_set:
         return settings
@@ -26,12 +26,12 @@ def find_kafka(**login: Any) -> KafkaSettings:
 
 
 def connect_kafka() -> KafkaSettings:
-    """Returns the same once the broker answers. Raises BrokerUnreachable and BrokerRefused."""
+    """Returns `find_kafka()`'s settings once the broker answers. Raises BrokerUnreachable, BrokerRefused."""
     settings = find_kafka()
     wait_for_broker(settings, report=report_waiting)
     return settings
 
 
 def report_waiting(text: str) -> None:
-    """Tells the user of a command on standard error why it waits."""
+    """Prints on standard error why the command is waiting."""
     click.echo(text, err=True)

@@ -1,4 +1,4 @@
-"""Downloads the Java archives in a lock file, once for all installations of this user."""
+"""Downloads the jars that a lock file lists, into a cache that all of this user's installations share."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def fetch_jars(lock: Path, console: Console, folder: Path | None = None) -> list
     settings, jars = LocalSettings(), read_lock(lock)
     folder = folder or settings.cache.expanduser() / "jars"
     paths = [folder / jar.name for jar in jars]
-    if all(map(_is_intact, paths, jars)):  # before the lock, because an image's folder is read-only
+    if all(map(_is_intact, paths, jars)):  # check before locking: an image's folder is read-only
         return paths
     folder.mkdir(parents=True, exist_ok=True)
     with (folder / ".lock").open("w") as lock_file:
@@ -130,7 +130,7 @@ def _download(jar: Jar, folder: Path, repository: str) -> None:
 
 
 def _tls_context() -> ssl.SSLContext:
-    """Trusts the machine's certificate authorities, and Mozilla's, because Python may not find any."""
+    """Returns a TLS context that trusts the system's CAs and Mozilla's, in case Python finds no system CA."""
     context = ssl.create_default_context()
     context.load_verify_locations(certifi.where())
     return context

@@ -18,11 +18,11 @@ _OPTIONS = (
     "-XX:+IgnoreUnrecognizedVMOptions",
     "-Djava.awt.headless=true",
 )
-"""For small servers: they need little memory, and a quick start matters more than speed."""
+"""JVM options for small servers, for which low memory use and a quick start matter more than speed."""
 
 
 class JavaMissing(OperatorError):
-    """There is no Java here; the message says how to get one."""
+    """No Java runtime was found. The message says how to get one."""
 
 
 def java_command(jars: Sequence[Path], *options: str) -> list[str]:
@@ -34,23 +34,23 @@ def java_command(jars: Sequence[Path], *options: str) -> list[str]:
 
 
 def record_start(jars: Sequence[Path], run: Callable[[str], None]) -> None:
-    """Records which classes a server in `jars` loads, which Java 25 can do. Later starts then take less
-    time and memory. Does nothing if there is a recording.
+    """Creates an AOT cache (Java 25) of the classes that a server in `jars` loads, unless one exists. Later
+    starts then take less time and memory.
 
-    `run` starts the server with the option that it is called with, and stops it.
+    `run` must start the server with the JVM option that it is given, and then stop the server.
     """
     recorded = _recording_path(jars)
     if recorded.exists():
         return
     with recorded.with_suffix(".lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # of processes that start together, one records for all
+        fcntl.flock(lock, fcntl.LOCK_EX)  # if several processes start together, only one records
         if recorded.exists():
             return
         new = recorded.with_suffix(f".{os.getpid()}")
         run(f"-XX:AOTCacheOutput={new}")
         if new.exists():
             with new.open("rb") as file:
-                os.fsync(file.fileno())  # or a power cut would leave a part of it, which is never renewed
+                os.fsync(file.fileno())  # or a power cut could leave a partial cache for good
             new.replace(recorded)
         else:
             recorded.touch()  # an older Java, which records nothing

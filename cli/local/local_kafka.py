@@ -30,17 +30,18 @@ STOP_S = 30.0
 _START_S = 60.0
 _IDENTITY = "meta.properties"
 _BOOTSTRAP = "bootstrap.checkpoint"
-"""The features with which a new cluster begins. Kafka reads it at every start, but uses it only at the first,
-so a new one does no harm to a cluster that has records."""
+"""The file with a new cluster's initial features. Kafka reads it at every start but uses it only at the
+first, so recreating it does no harm to a cluster that has records."""
 SMALL_AT_REST = (
     *("-Xms40m", "-XX:NewSize=8m", "-XX:NewRatio=5", "-XX:MinHeapFreeRatio=15", "-XX:MaxHeapFreeRatio=30"),
     *("-XX:-ShrinkHeapInSteps", "-XX:MarkSweepDeadRatio=0", "-XX:TrimNativeHeapInterval=60000"),
     *("-XX:+UnlockDiagnosticVMOptions", "-XX:ArchiveRelocationMode=0"),
 )
-"""Java's options for a broker that runs for months: the heap grows and shrinks with its content, and recorded
-classes are used where they are, instead of being copied."""
+"""JVM options for a broker that runs for months: the heap grows and shrinks with its content, and the classes
+in the AOT cache are used in place instead of being copied."""
 WRITE_THROUGH = {"log.flush.interval.messages": "1"}
-"""For production: without replicas, a power cut would take events that the databases have already booked."""
+"""Broker properties that flush every record to disk, for production. Without replicas, a power cut could
+otherwise lose events that the databases have already booked."""
 FEW_CLIENTS = {
     **dict.fromkeys(("num.network.threads", "group.coordinator.threads"), "1"),
     **dict.fromkeys(("offsets.topic.num.partitions", "transaction.state.log.num.partitions"), "1"),
@@ -48,7 +49,7 @@ FEW_CLIENTS = {
     **{"broker.heartbeat.interval.ms": "2000", "broker.session.timeout.ms": "6000"},
     **{"metric.reporters": "", "metrics.jmx.exclude": ".*"},
 }
-"""Properties of a broker that serves one installation. Topics that exist keep their partitions."""
+"""Broker properties that save resources when it serves one installation. Existing topics are not resized."""
 
 
 class BrokerFailed(OperatorError):
@@ -72,8 +73,8 @@ class LocalKafka:
 
 
 def fetch_kafka(console: Console, *, record: bool = True) -> list[Path]:
-    """Returns Kafka's jars. The first time they are downloaded and, with `record`, prepared for quick
-    starts. Raises JarsUnavailable."""
+    """Returns Kafka's jars, downloading them if needed. With `record`, also creates Java's AOT cache once,
+    for quicker starts. Raises JarsUnavailable."""
     jars = fetch_jars(DEPLOY / "jars.lock", console)
 
     def run_once(option: str) -> None:
@@ -155,11 +156,11 @@ def broker_command(
 
 
 def _complete_storage(storage: Path, config: Path, java: Sequence[str]) -> None:
-    """Writes those of the files of a formatted storage that are missing, or that a power cut has left blank.
+    """Restores the files of a formatted Kafka storage that are missing, or that a power cut has left blank.
     Raises BrokerFailed.
 
-    Kafka's tool does not wait for the disk, so it formats a temporary folder, and the files are copied from
-    there. The tool never sees a folder with records.
+    Kafka's format tool does not fsync, so it runs on a temporary folder, and the files are copied from there.
+    The tool never sees a folder with records.
     """
     missing = [name for name in (_BOOTSTRAP, _IDENTITY) if _is_blank(storage / name)]
     if not missing:
@@ -171,7 +172,8 @@ def _complete_storage(storage: Path, config: Path, java: Sequence[str]) -> None:
         )
     with tempfile.TemporaryDirectory(dir=config.parent) as folder:
         formatted, its_config = Path(folder, "log"), Path(folder, config.name)
-        its_config.write_text(f"{config.read_text()}log.dirs={formatted}\n")  # the last line of a name counts
+        # the last value of a property wins
+        its_config.write_text(f"{config.read_text()}log.dirs={formatted}\n")
         cluster = urlsafe_b64encode(uuid.uuid4().bytes).decode().rstrip("=")
         # One word with `=`, because an id that begins with a dash would be read as an option.
         tool = ["kafka.tools.StorageTool", "format", f"--cluster-id={cluster}", f"--config={its_config}"]

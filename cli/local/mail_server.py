@@ -32,8 +32,8 @@ _MAIN_CLASS = "com.icegreen.greenmail.standalone.GreenMailStandaloneRunner"
 
 
 def fetch_mail_server(console: Console, *, record: bool = True) -> list[Path]:
-    """Returns GreenMail's jar. The first time it is downloaded and, with `record`, prepared for quick
-    starts. Raises JarsUnavailable."""
+    """Returns GreenMail's jar, downloading it if needed. With `record`, also creates Java's AOT cache once,
+    for quicker starts. Raises JarsUnavailable."""
     jars = fetch_jars(DEPLOY.parent / "mail" / "jars.lock", console)
 
     def run_once(option: str) -> None:
@@ -63,8 +63,8 @@ def mail_command(
 
 
 def mail_environment(passwords: dict[str, str]) -> dict[str, str]:
-    """Returns environment variables that create a mailbox for each address, with its password. Other users of
-    this machine could read a command line, but not these."""
+    """Returns environment variables that create a mailbox for each address, with its password. The passwords
+    are kept off the command line, where other users of this machine could read them."""
     users = ",".join(
         f"{local}:{password}@{domain}"
         for address, password in passwords.items()

@@ -1,8 +1,7 @@
 """Finds free ports on the loopback interface.
 
-The kernel picks free ports from the range that clients use, too. While a server is down, a client can get its
-port (even one that tries to reach this server and then connects to itself), and the server cannot start
-again. So ports are picked below that range.
+Ports are picked below the kernel's ephemeral range, which clients use too. In that range, a client could take
+the port of a server that is down (even by connecting to itself), and the server could not start again.
 """
 
 from __future__ import annotations
@@ -15,14 +14,14 @@ from typing import Final
 
 HOST = "127.0.0.1"
 LOWEST, HIGHEST = 10_000, 14_000
-"""The ports of tests, and the default ports of `garant up`, are above these."""
+"""The range that `free_port` picks from. It is below the ports of tests and the defaults of `garant up`."""
 _CLIENT_PORTS: Final = Path("/proc/sys/net/ipv4/ip_local_port_range")
 _used: set[int] = set()
 _lock = threading.Lock()
 
 
 def free_port() -> int:
-    """Returns a TCP port on which nothing listens. Each call in a process returns another one."""
+    """Returns a TCP port on which nothing listens. Each call in a process returns a different port."""
     first = int(_CLIENT_PORTS.read_text().split()[0]) if _CLIENT_PORTS.exists() else LOWEST
     highest = min(first, HIGHEST)
     with _lock:
@@ -37,7 +36,7 @@ def free_port() -> int:
 
 
 def port_taken(port: int) -> bool:
-    """Whether a server could not listen on the port, because it is in use."""
+    """Whether the loopback port is in use, so that a server could not listen on it."""
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:

@@ -42,12 +42,12 @@ from shared.user_input.yaml_text import ConfigurationInvalid
 
 DEMO_PROBES = Path(__file__).parent / "demo" / "probes.yaml"
 DEMO_SELLER = Path(__file__).parent / "demo" / "seller.yaml"
-"""Who sends the invoices of the made-up customers."""
+"""The file that describes the seller on the demo's invoices."""
 _SELLER = {"GARANT_BILLING_SELLER_FILE": str(DEMO_SELLER)}
 _ALONE = {"GARANT_KAFKA_SLA_HEARTBEAT_S": "2.5"}
-"""No other instance waits to take over the SLA service's partitions."""
+"""A slower Kafka heartbeat for the SLA service, since no other instance waits to take over its partitions."""
 _LOW_LIMIT = {"GARANT_BILLING_CREDIT_LIMIT_PER_ACCOUNT_DAY": "100.00"}
-"""So low that the demonstration has a credit that somebody must release."""
+"""A credit limit low enough that billing holds one of the demo's credits for somebody to release."""
 
 
 class ProbesInvalid(OperatorError):
@@ -55,7 +55,7 @@ class ProbesInvalid(OperatorError):
 
 
 def mail_server(home: Path, demo: DemoSettings, console: Console, *, record: bool = True) -> Program | None:
-    """Returns the mail server; None if the settings give support a mailbox or a relay."""
+    """Returns the demo's mail server program, or None if support has its own mailbox or relay configured."""
     if any(os.environ.get(f"GARANT_SUPPORT_{name}") for name in ("IMAP_HOST", "SMTP_HOST", "MAIL_PROVIDER")):
         return None
     password = service_token(PASSWORD, demo.mail_password, home)
@@ -70,9 +70,9 @@ def mail_server(home: Path, demo: DemoSettings, console: Console, *, record: boo
 def garant_programs(
     home: Path, settings: LocalSettings, demo: DemoSettings, *, own_mail: bool, empty: bool = False
 ) -> list[Program]:
-    """Returns every service, an agent for each location, and the demo application, and writes their
-    configurations to `home`. What the environment already sets stays as it is. `own_mail` is true if
-    `mail_server` returned one; `empty` leaves out all of the demonstration. Raises ProbesInvalid."""
+    """Returns the programs for every service, the agents and the demo application, and writes their
+    configurations to `home`. Variables already in the environment take priority. `own_mail` means that the
+    demo's mail server runs. `empty` leaves out the whole demonstration. Raises ProbesInvalid."""
     if settings.probes:
         probes = settings.probes.absolute()
     else:
@@ -104,11 +104,11 @@ def garant_programs(
         billing["GARANT_BILLING_REQUIRE_SELLER"] = "true"
         relay = os.environ.get("GARANT_SUPPORT_SMTP_HOST", os.environ.get("GARANT_SUPPORT_MAIL_PROVIDER"))
         if not (os.environ.get("GARANT_SUPPORT_ADDRESS") and relay):
-            # Support would write them with its made-up address, and billing would count them as sent.
+            # Support would email invoices from its made-up address, and billing would count them as sent.
             billing["GARANT_BILLING_EMAIL_INVOICES"] = "false"
     elif demo.history and settings.probes is None and own_mail:
-        # A real relay would bring real customers invoices with the made-up seller's bank account.
-        billing |= _SELLER | {"GARANT_BILLING_CLOCK_JUMP_HOURS": "0"}  # it is often stopped for days
+        # With a real relay, real customers could get invoices with the made-up seller's bank account.
+        billing |= _SELLER | {"GARANT_BILLING_CLOCK_JUMP_HOURS": "0"}  # a demo is often stopped for days
         if "bootstrap" not in KafkaSettings().model_fields_set:
             billing |= _LOW_LIMIT
     pages = {settings.status_port: "GARANT_STATUS_PORT"}
@@ -145,12 +145,12 @@ def garant_programs(
 
 
 def portal_url(settings: LocalSettings) -> str:
-    """Returns where customers find the portal, without a slash at the end."""
+    """Returns the portal's URL for customers, without a trailing slash."""
     return settings.portal_public_url.rstrip("/") or f"http://{HOST}:{settings.portal_port}"
 
 
 def demo_history(home: Path, demo: DemoSettings) -> Program:
-    """Returns what creates the demonstration's history, beside services that are ready."""
+    """Returns the one-off program that creates the demo's history. Start it once the services are ready."""
     env = _unless_set(_mail_environment(home, demo) | _SELLER)
     return Program("history", ("garant", "demo", "history"), env=env, once=True)
 
@@ -165,7 +165,7 @@ def _last_good(path: Path, read: Callable[[Path], object], home: Path) -> Path:
 
 
 def _unless_set(env: Mapping[str, str]) -> dict[str, str]:
-    """Returns the variables that the environment does not set."""
+    """Returns the variables in `env` that are not already set in the process's environment."""
     return {name: value for name, value in env.items() if not os.environ.get(name)}
 
 
@@ -177,7 +177,7 @@ def _service(name: str, port: int, env: Mapping[str, str] | None = None) -> Prog
 
 
 def _login() -> str:
-    """Returns the name under which commands record this user's work, as far as it can be a staff id."""
+    """Returns the user's login name as a staff id, with "-" for any character that an id cannot have."""
     try:
         return re.sub(r"[^\w.@-]", "-", getuser(), flags=re.ASCII)
     except (OSError, KeyError):  # a container's user may have no name
@@ -191,8 +191,8 @@ def _instance(home: Path) -> str:
 
 
 def _may_have_other_programs() -> bool:
-    """Whether the vendor's programs may be reading: it runs its own Kafka, takes credits from a webhook,
-    a topic or a file, or answers the question itself with a setting."""
+    """Whether the vendor's own programs may consume Garant's events: it runs its own Kafka, receives credits
+    by webhook, topic or file, or has set GARANT_CONSOLE_OTHER_PROGRAMS to any value."""
     is_named = any(map(os.environ.get, ("GARANT_KAFKA_BOOTSTRAP", "GARANT_CONSOLE_OTHER_PROGRAMS")))
     return is_named or os.environ.get("GARANT_BILLING_INVOICED_BY") in ("webhook", "kafka", "csv")
 
@@ -237,14 +237,13 @@ def _status_environment(home: Path, settings: LocalSettings, *, empty: bool) -> 
     elif empty:
         env["GARANT_STATUS_CONFIG"] = str(own_file(home, "status.yaml"))
     if page := os.environ.get("GARANT_STATUS_CONFIG") or env.get("GARANT_STATUS_CONFIG"):
-        with suppress(ConfigurationInvalid):  # the service says so itself, and the others can run
+        with suppress(ConfigurationInvalid):  # the service reports this itself, and the others can run
             _last_good(Path(page), load_page, home)
     return env
 
 
 def _write_status_page(home: Path, probes: Path) -> Path:
-    """Writes a configuration that shows every target in `probes`, for a page that only this machine can
-    see."""
+    """Writes a local-only status page configuration with every target in `probes`, and returns its path."""
     components = [
         {"id": f"c{number}", "name": target.name, "targets": [target.target]}
         for number, target in enumerate(load(probes).targets, 1)

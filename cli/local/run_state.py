@@ -21,8 +21,8 @@ class AlreadyRuns(OperatorError):
 
 
 class Component(Struct, frozen=True):
-    """A process that `garant up` runs. Its `state` is starting, ready or restarting, since `since_ms` (Unix
-    time, ms). `pid` is None while there is no process, `ready_url` where nothing can be asked over HTTP."""
+    """A process that `garant up` runs. Its `state` has been starting, ready or restarting since `since_ms`
+    (Unix time). `pid` is None while no process runs, and `ready_url` is None if it has no HTTP check."""
 
     name: str
     pid: int | None
@@ -42,7 +42,7 @@ class Run(Struct, frozen=True):
 
 
 def write_run(home: Path, run: Run) -> None:
-    """Replaces the file atomically."""
+    """Atomically replaces run.json in `home` with `run`."""
     new = home / "run.json.new"
     new.write_bytes(json.format(json.encode(run), indent=2) + b"\n")
     new.replace(home / "run.json")

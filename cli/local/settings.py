@@ -11,41 +11,41 @@ from shared.settings import Settings
 
 
 class ImageSettings(Settings):
-    """What a container image says about itself. It can be read while other settings have mistakes."""
+    """The settings that a container image sets about itself. They can be read even if others are invalid."""
 
     model_config = SettingsConfigDict(env_prefix="GARANT_", extra="ignore", env_ignore_empty=True)
 
     in_compose: bool = False
-    """Set by the image of compose.yaml, where people run commands and keep settings in another way."""
+    """Whether Garant runs under compose.yaml, where commands are run and settings are stored differently."""
 
 
 class BrokerSettings(ImageSettings):
-    """What commands need to find Kafka. It can be read while other ports have mistakes."""
+    """The settings that commands need to find Kafka. They can be read even if other ports are invalid."""
 
     broker_port: int = Field(default=29092, ge=1, le=65_535)
     """The port of the Kafka that Garant starts itself."""
 
 
 class LocalSettings(BrokerSettings):
-    """The services read their ports from the same variables."""
+    """The ports and options of `garant up`. The services read their ports from the same variables."""
 
     sla_port: int = Field(default=28082, ge=1, le=65_535)
     billing_port: int = Field(default=28083, ge=1, le=65_535)
     support_port: int = Field(default=28084, ge=1, le=65_535)
     console_port: int = Field(default=28085, ge=1, le=65_535)
-    """The pages on which staff do their work."""
+    """The port of the console, where staff do their work."""
     portal_port: int = Field(default=28086, ge=1, le=65_535)
-    """The pages on which customers see their own figures."""
+    """The port of the portal, where customers see their own figures."""
     portal_public_url: str = ""
-    """Where customers find them, if not on this machine."""
+    """The portal's URL for customers, if they reach it from other machines."""
     status_port: int = Field(default=28087, ge=1, le=65_535)
-    """The public status page."""
+    """The port of the public status page."""
     status_api_port: int = Field(default=28088, ge=1, le=65_535)
-    """The API with which staff write on the status page."""
+    """The port of the API with which staff write on the status page."""
     receiver_port: int = Field(default=28079, ge=1, le=65_535)
-    """The receiver, to which agents and other monitors report."""
+    """The port of the receiver, to which agents and other monitors report."""
     public_apart: bool = False
-    """Leaves out the portal, the receiver and the status page's public process, for other users to run."""
+    """Leaves out the portal, the receiver and the public status page, for other system users to run."""
     services_apart: bool = False
     """Gives each service of an empty installation a process of its own, as the demonstration does."""
     status_origin_port: int | None = Field(default=None, ge=1, le=65_535)
@@ -54,7 +54,7 @@ class LocalSettings(BrokerSettings):
     empty: bool = False
     """The same as `garant up --empty`."""
     probes: Path | None = None
-    """What the agents probe; without it, the demo application."""
+    """The agents' configuration file. Without it, they probe the demo application."""
 
     cache: Path = Path("~/.cache/garant")
     """Downloads are kept here, for all installations of this user."""
@@ -62,5 +62,5 @@ class LocalSettings(BrokerSettings):
 
     @property
     def origin_port(self) -> int:
-        """Where the status page's public process gets the pages, with `public_apart`."""
+        """The port from which the status page's public process fetches the pages, with `public_apart`."""
         return self.status_origin_port or 28089

@@ -30,10 +30,13 @@ _SHARED_LOG = "services.log"
 
 
 class Program(Struct, frozen=True):
-    """A program and its `command`, which begins with "garant" for one of ours. `ports` are those that it
-    listens on, with the variable that changes each. It is ready when `ready_url` answers 200; without one,
-    when its ports accept connections. One that runs `once` is not started again. One with an `after` file is
-    started once that file exists; nothing waits for it, and it fails alone if its port is taken."""
+    """A program for the supervisor to run. A `command` that begins with "garant" is forked from this process.
+
+    `ports` maps each port that it listens on to the variable that sets that port. The program is ready when
+    `ready_url` answers 200 or, without a URL, when its ports accept connections. With `once` it is not
+    restarted. With `after` it starts once that file exists, nothing waits for it, and a taken port fails only
+    this program.
+    """
 
     name: str
     command: tuple[str, ...]
@@ -53,7 +56,7 @@ class SupervisedProgram:
         self.log = log
         self.process: subprocess.Popen[bytes] | ForkedProcess | None = None
         self.sharing: list[SupervisedProgram] = []
-        """All programs that run in one process with this one; they have the same list."""
+        """The programs that share one process, including this one. They all hold the same list object."""
         self.crashes = 0
         self.started_at = 0.0
         self.start_at = 0.0
@@ -106,7 +109,7 @@ class SupervisedProgram:
 
 
 class Supervisor:
-    """Each program has a log file in `home`/logs. Call `supervise` several times a second."""
+    """Runs and restarts programs, with logs in `home`/logs. Call `supervise` several times a second."""
 
     def __init__(self, home: Path, console: Console) -> None:
         self._logs = home / "logs"

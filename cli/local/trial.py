@@ -1,5 +1,5 @@
 """`garant trial`: runs the Kafka, PostgreSQL or mail server of a trial on Kubernetes, in the image
-garant-trial. They replace this process, and are not meant for production."""
+garant-trial. The chosen server replaces this process, and is not meant for production."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from shared.settings import Settings
 
 KAFKA_PORT, POSTGRES_PORT = 9092, 5432
 DATABASES = ("billing", "support", "status")
-"""Each has a role of the same name."""
+"""The trial's PostgreSQL databases. Each is owned by a role of the same name."""
 _CONTROLLER_PORT = 9093
 _SUPERUSER = "garant_trial"
 _EVERYWHERE = "0.0.0.0"  # noqa: S104 - the address in a container is not known
@@ -93,7 +93,7 @@ def run_postgres() -> None:
 
 
 def find_postgres() -> Path | None:
-    """The folder with this machine's initdb, pg_dump and the others; None where it has none."""
+    """Returns the folder with PostgreSQL's programs, such as initdb, or None if they are not installed."""
     if found := shutil.which("initdb"):
         return Path(found).resolve().parent
     installed = Path("/usr/lib/postgresql").glob("*/bin/initdb")  # Debian's are not on the path
@@ -146,15 +146,16 @@ def _create_databases(programs: Path, data: Path, password: str) -> None:
             f"CREATE ROLE {name} LOGIN PASSWORD '{quoted}';\nCREATE DATABASE {name} OWNER {name};\n"
             for name in DATABASES
         )
-        # Without a network the server reads its statements from standard input, and ends.
+        # In single-user mode the server reads its statements from standard input, and then exits.
         run(programs / "postgres", "--single", "-D", new, "postgres", statements=statements)
         run(programs / "initdb", "--sync-only", "-D", new)  # so that a power cut keeps the lines added above
         new.rename(data)
 
 
 def _name_the_user(folder: Path) -> dict[str, str]:
-    """Returns variables that give this process's user a name, or none if /etc/passwd has one. A cluster may
-    choose any user id, and initdb refuses a user without a name. Writes nss_wrapper's list into `folder`."""
+    """Returns variables with which nss_wrapper gives this process's user a name, or {} if it has one. Writes
+    the passwd file to `folder`. A cluster may choose any user id, and initdb refuses a user without a
+    name."""
     try:
         pwd.getpwuid(os.getuid())
     except KeyError:

@@ -65,7 +65,7 @@ from shared.settings import LOCAL_KAFKA_PASSWORD, KafkaSettings, local_kafka_log
 from shared.tracing import spans
 
 _STARTING_S, _RUNNING_S = 0.05, 1.0
-"""How often programs are checked."""
+"""The seconds between checks of the programs, while they are starting and once they are running."""
 _READY_S = 90.0
 _HISTORY_ACCOUNT = "alpine-analytics"
 _PROGRESS = "demo-progress"
@@ -83,8 +83,8 @@ _USED_BY_SERVICES = (
     "uvicorn.loops.auto",
     "uvicorn.protocols.websockets.auto",
 )
-"""Imported once, while Kafka starts. Services are forked from this process, so they start faster and share
-memory."""
+"""Modules to import once, while Kafka starts. Services are forked from this process, so they then start
+faster and share memory."""
 _USED_BY_DEMO = (*(f"services.{name}.app" for name in SHARING_SERVICES), "cli.local.demo.history")
 _OBJECTS_PER_COLLECTION = 50_000
 
@@ -94,8 +94,8 @@ _OBJECTS_PER_COLLECTION = 50_000
 def up(empty: bool = False) -> None:
     """Run everything here until Ctrl-C.
 
-    That is Kafka, every service, a mail server, and an application to break. For your own customers, start
-    with --empty.
+    This runs Kafka, every service, a mail server, and a demo application that you can break. For your own
+    customers, start with --empty.
     """
     console, home = Console(highlight=False), home_folder().absolute()
     refuse_old_home(home)
@@ -104,12 +104,12 @@ def up(empty: bool = False) -> None:
     if wants_empty:
         check_home(home)
     with _running(home, console) as supervisor:
-        # A process exports its traces under one service's name.
+        # Tracing needs separate processes, because a process exports traces under one service's name.
         is_apart = settings.services_apart or not wants_empty or os.environ.get(spans.ENDPOINT)
         if not wants_empty:
             gc.set_threshold(_OBJECTS_PER_COLLECTION)  # the services inherit it, and start faster
         modules = (_USED_BY_SERVICES if is_apart else ()) + (() if wants_empty else _USED_BY_DEMO)
-        # Recording the start of Java takes longer than it saves once, so a new demonstration leaves it out.
+        # Creating Java's AOT cache takes longer than it saves in one start, so a new demo skips it.
         record = wants_empty or (home / "kafka").exists()
         with ThreadPoolExecutor(1) as importer:  # its thread ends before a service is forked
             importer.map(import_module, modules)
@@ -126,7 +126,7 @@ def up(empty: bool = False) -> None:
             admit_portal(home, kafka)
         is_empty, has_demo_terms = _choose_content(home, kafka, settings, console, wants_empty=wants_empty)
         own_mail = mail is not None and not is_empty
-        # A Kafka, mailbox or probes of somebody's own get no made-up customers.
+        # Made-up customers are never added to a user's own Kafka, mailbox or probes.
         is_ours = own_mail and "bootstrap" not in KafkaSettings().model_fields_set
         is_demo = settings.probes is None and not is_empty
         is_new = is_demo and demo.history and is_ours and not (has_demo_terms or unfinished_flag().exists())
@@ -166,7 +166,7 @@ def run_kafka() -> None:
 
 @contextmanager
 def _running(home: Path, console: Console) -> Iterator[Supervisor]:
-    """Stops everything at SIGINT or SIGTERM, or when the block ends. Raises AlreadyRuns."""
+    """Locks `home` and yields a supervisor, stopped on exit, SIGINT or SIGTERM. Raises AlreadyRuns."""
 
     def interrupt(*_: object) -> None:
         for number in (signal.SIGINT, signal.SIGTERM):
@@ -227,8 +227,8 @@ def wait_for_kafka(supervisor: Supervisor, kafka: KafkaSettings, home: Path, con
 def _wait_until_ready(
     supervisor: Supervisor, kafka: KafkaSettings, home: Path, console: Console, heading: str
 ) -> None:
-    """Waits until everything is ready, and says after a while what is not. Prints the `heading` as soon as
-    the console answers."""
+    """Waits until all programs are ready, and names those that are not after 90 seconds. Prints `heading` as
+    soon as the console answers."""
     deadline = time.monotonic() + _READY_S
     while waiting := supervisor.waiting():
         if time.monotonic() >= deadline:
@@ -237,7 +237,7 @@ def _wait_until_ready(
             )
             deadline = math.inf
             (home / _PROGRESS).unlink(missing_ok=True)  # the console then says what is wrong
-            report_started()  # or systemd would end what does work
+            report_started()  # or systemd would stop the programs that do work
         time.sleep(_STARTING_S)
         _check_programs(supervisor, kafka, home)
         if heading and "console" not in supervisor.waiting():
@@ -247,7 +247,7 @@ def _wait_until_ready(
 
 
 def _follow_history(supervisor: Supervisor, kafka: KafkaSettings, home: Path, console: Console) -> None:
-    """Prints each step, until the history is complete or has failed."""
+    """Prints each step of the demo history's creation, until it is complete or has failed."""
     shown = STEPS[0]
     while any(one.name == "history" for one in supervisor.components()):
         if (step := (home / _PROGRESS).read_text()) != shown:
@@ -258,8 +258,9 @@ def _follow_history(supervisor: Supervisor, kafka: KafkaSettings, home: Path, co
 
 
 def _word(key: str) -> str:
-    """A text of the page that shows the progress, in the terminal's language."""
-    from services.console.pages.renderer import read_locale  # the agent would inherit its libraries
+    """Returns the text `key` of the console's progress page, in the terminal's language."""
+    # Imported late, because the forked agent would otherwise inherit its libraries.
+    from services.console.pages.renderer import read_locale
 
     spoken = os.environ.get("LC_ALL") or os.environ.get("LANG", "")
     return read_locale(preferred_language(spoken[:2]) or "en", "preparing").text(key)
@@ -299,7 +300,7 @@ def _choose_content(
         mark_empty(home)
     if wants_empty or has_demo_terms or settings.probes or not has_other_customers(kafka):
         return wants_empty, has_demo_terms
-    # Such as a home that was restored without its marker: the demonstration's terms would apply to them.
+    # For example, a home restored without its "empty" marker. The demo's terms must not reach customers.
     console.print("This installation has customers, so it starts without the demonstration, as with --empty.")
     return True, False
 
@@ -318,7 +319,7 @@ def _set_up_demo(console: Console, *, with_history: bool) -> None:
 
 
 def _list_notes(home: Path, *, is_empty: bool, demo_terms: bool, own_mail: bool) -> list[str]:
-    """What somebody must know before they enter real customers."""
+    """Returns the notes printed at startup, which a user must know before entering real customers."""
     notes = []
     if demo_terms:
         start_anew = "run `garant up --empty` with a new GARANT_HOME"
@@ -347,7 +348,7 @@ def _list_notes(home: Path, *, is_empty: bool, demo_terms: bool, own_mail: bool)
 
 
 def _choose_contact() -> str:
-    """The address of the contact whose portal has most to show."""
+    """Returns the email address of the demo contact who has the most to see in the portal."""
     with suppress(OperatorError):
         if SUPPORT.call(LIST_CONTACTS, account=_HISTORY_ACCOUNT):
             return f"emily.ward@{_HISTORY_ACCOUNT}.example"
@@ -355,7 +356,7 @@ def _choose_contact() -> str:
 
 
 def _describe_portal(settings: LocalSettings, contact: str | None, *, own_mail: bool) -> str:
-    """The portal's address, and how one gets in."""
+    """Returns the portal's address, with a hint on how to sign in."""
     address = escape(f"{portal_url(settings)}/")
     if contact:
         return f"{address}  (sign in as {contact})"
@@ -403,14 +404,14 @@ def _address(service: str, port: int) -> str:
 
 
 def _spell_commands(settings: LocalSettings, *commands: str) -> str:
-    """The line that runs these subcommands of `garant` in a new shell."""
+    """Returns a command line that runs these subcommands of `garant` in a new shell."""
     if settings.in_compose:
         return "; ".join(f"docker compose exec garant garant {command}" for command in commands)
     return escape(_activation()) + "; ".join(f"garant {command}" for command in commands)
 
 
 def _activation() -> str:
-    """What makes a new shell find this `garant`, if it is in a virtual environment."""
+    """Returns a shell prefix that activates this virtual environment, or "" if there is none."""
     script = Path(sys.prefix) / "bin" / "activate"
     if not script.is_file():
         return ""

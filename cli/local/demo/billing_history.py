@@ -1,5 +1,5 @@
-"""The subscriptions and invoices of the demonstration's history. They go through billing's own functions,
-each at the instant at which it is said to have happened."""
+"""Creates the subscriptions and invoices of the demo's history. It calls billing's own functions, with the
+clock set to the past time of each step."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ from shared.user_input.yaml_document import read_bundled
 
 _CUSTOMERS = Path(__file__).parent / "customers.yaml"
 _INVOICED_MONTHS = 3
-"""This month and the ones before it."""
+"""How many months the demo's history has invoices for, including the current month."""
 _ISSUED_AFTER = 6 * HOUR + 5 * MINUTE
 
 
 class Plan(Struct, frozen=True, forbid_unknown_fields=True):
-    """A subscription that began `months` ago; it is named like its account."""
+    """A demo customer's subscription, which began `months` months ago. Its id is the account's id."""
 
     target: str
     price: str
@@ -49,7 +49,7 @@ class Customer(Struct, frozen=True, forbid_unknown_fields=True):
     people: dict[str, str]
 
     def email(self, person: str) -> str:
-        """The email address of one of its people."""
+        """Returns the email address of the customer's contact with the id `person`."""
         return f"{person}@{self.account}.example"
 
 
@@ -85,8 +85,8 @@ def issue_invoices(
     outages: Mapping[str, Outage],
     now_ms: int,
 ) -> None:
-    """Issues the invoices of the last months, each on the first day of its month. Customers who had an outage
-    get only those after it: all credits are booked by now, and earlier invoices would deduct them."""
+    """Issues the last few months' invoices, each on the first of its month. A customer who had an outage gets
+    only the later invoices, because earlier ones would deduct the credit, which is already booked."""
     this_month = month_of(local_date(now_ms, BUILT_IN.zone))
     months = [add_months(this_month, -ago) for ago in reversed(range(_INVOICED_MONTHS))]
     for customer in customers:

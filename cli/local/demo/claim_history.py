@@ -1,5 +1,5 @@
-"""A credit that waits for the customer's claim in the portal. Terms cannot take effect in the past, so the
-plan that asks for claims begins today, and the outage is of today."""
+"""Creates a demo credit that waits for the customer's claim in the portal. Terms cannot take effect in the
+past, so the plan that requires claims begins today, and the outage is today as well."""
 
 from __future__ import annotations
 
@@ -34,22 +34,22 @@ _DOWN_MS = 40 * MINUTE
 
 
 def plan_claimed_outage(now_ms: int) -> Outage:
-    """It lies within the day on which terms that are published now are sure to be recorded, or the next. So
-    it is shorter just after midnight, and around midnight it ends some seconds after `now_ms`."""
+    """Returns an outage of up to 40 minutes on the first day for which new terms can still be published. It
+    is shorter just after midnight, and around midnight it ends some seconds after `now_ms`."""
     midnight = day_start(local_date(now_ms + _MARGIN_MS, BUILT_IN.zone), BUILT_IN.zone)
     starts_at = max(midnight, now_ms // MINUTE * MINUTE - 2 * HOUR)
     return Outage(starts_at, max(starts_at + _MARGIN_MS, min(starts_at + _DOWN_MS, now_ms)))
 
 
 def publish_plan(kafka: KafkaSettings, outage: Outage) -> None:
-    """Adds the plan to the demonstration's terms, from the day of the `outage`."""
+    """Publishes the demo's terms with a plan that requires claims, effective from the day of `outage`."""
     plans = {_PLAN: Plan(credits=CreditTerms(claim=Claim(within_days=30)))}
     terms = terms_event(DEMO_TERMS_WITH_CLAIMS, _day_of(outage), False, replace(EVERY_OUTAGE, plans=plans))
     asyncio.run(publish_events(kafka, [terms], "/garant/demo"))
 
 
 def earn_credit(outage: Outage, wait_s: float) -> None:
-    """Moves the customer to the plan, states the outage, and waits for its credit. Raises DemoFailed."""
+    """Moves the customer to the claim plan, records `outage`, and awaits its credit. Raises DemoFailed."""
     change = {"effective_on": str(_day_of(outage)), "plan": _PLAN}
     bruno = BILLING._replace(author="bruno")
     wait_until(

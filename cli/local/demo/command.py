@@ -24,7 +24,7 @@ from shared.security.private_files import make_private_folder
 TARGET = "demo-app"
 _CHANGE_S = 120.0
 _SLOT_MS = 2_000
-"""A change counts from the slot whose check saw it first: that may have begun before the command."""
+"""How long before the command (ms) its change may be dated, since a change counts from its probe's slot."""
 
 
 @click.group(help="Break the demonstration and see what follows.")
@@ -51,10 +51,11 @@ def mend_application() -> None:
 
 @app.command("history", hidden=True)
 def create_history() -> None:
-    """Create 90 days of a small vendor's customers, as `garant up` does in a new installation."""
+    """Create 90 days of history for a made-up vendor, as `garant up` does in a new installation."""
     from cli.local.demo.history import create_history
 
-    signal.signal(signal.SIGTERM, signal.SIG_IGN)  # it takes seconds, and half of it cannot be completed
+    # Ignore SIGTERM: this takes only seconds, and a half-created history cannot be completed later.
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
     create_history(time.time_ns() // 1_000_000)
 
 
@@ -108,7 +109,7 @@ def wait(host: str, wait_s: float) -> None:
 
 
 def broken_flag() -> Path:
-    """The demo application is broken while this file exists."""
+    """Returns the path of the file whose existence makes the demo application refuse connections."""
     return home_folder().absolute() / "demo-is-broken"
 
 
@@ -120,7 +121,7 @@ def _change(*, broken: bool) -> None:
             f"Garant is not running in {flag.parent}. Start it with `garant up`. If it runs already, go to "
             "the folder in which you started it, or set GARANT_HOME as there."
         )
-    _target(settings)  # before anything changes
+    _target(settings)  # fail early if the SLA service does not answer
     ports = (settings.http_port, settings.tcp_port)
     if all(accepts(port) != broken for port in ports):
         began = ""  # it is already in this state
@@ -139,7 +140,7 @@ def _change(*, broken: bool) -> None:
     state = "down" if broken else "up"
 
     def since() -> str | None:
-        """When the target's state changed, once the SLA service has seen it."""
+        """Returns when the target reached the wanted state, or None until the SLA service sees that."""
         target = _target(settings)
         changed_at = target.since if target and target.state == state else None
         return changed_at if changed_at and changed_at >= began else None

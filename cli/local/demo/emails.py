@@ -72,7 +72,7 @@ def _read_inbox(address: str) -> list[bytes]:
             "runs one, unless support has a mailbox of its own."
         ) from None
     except IMAPClient.Error as error:
-        if isinstance(error, LoginError) and not is_built_in:  # it has had no email yet
+        if isinstance(error, LoginError) and not is_built_in:  # the mailbox has had no email yet
             return []
         raise DemoFailed(
             f"The mailbox of {address} cannot be read ({error}). Check that GARANT_HOME is that of the "

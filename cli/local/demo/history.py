@@ -1,7 +1,7 @@
-"""`garant demo history`: 90 days of a small vendor, so that there is something to look at from the start.
+"""`garant demo history`: creates 90 days of a made-up vendor's history, so that a new demo has data to show.
 
-The events are those that the services publish, and what is in the services' databases is written by their own
-functions, at the instants of the past.
+It publishes the same events as the services do, and fills their databases through their own functions, with
+the clock set to the past.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ _WAIT_S = 120.0
 
 
 def create_history(now_ms: int) -> None:
-    """Creates the history where there is nothing but the demo application. Raises DemoFailed."""
+    """Creates the demo's history. Raises DemoFailed, for example if other customers or tickets exist."""
     has_customers = any(row.account != ACCOUNT for row in BILLING.read_all(LIST_SUBSCRIPTIONS))
     if has_customers or SUPPORT.call(LIST_TICKETS):
         raise DemoFailed("This installation has customers or tickets: a made-up history would mix with them.")
@@ -82,7 +82,7 @@ def create_history(now_ms: int) -> None:
     kafka, home, port = find_kafka(), home_folder(), LocalSettings().status_port
     near_miss, claimed = plan_near_miss(now_ms), plan_claimed_outage(wall_clock())
     probed = outages | ({near_miss.target: near_miss.probed} if near_miss else {})
-    with ThreadPoolExecutor() as threads:  # each of the three keeps another service busy
+    with ThreadPoolExecutor() as threads:  # the three jobs each load a different service
         results = threads.submit(
             asyncio.run, publish_events(kafka, make_results(now_ms, port, probed), _SOURCE)
         )
@@ -156,12 +156,12 @@ def _add_contacts(customers: Sequence[Customer]) -> None:
 
 
 def _known_accounts() -> set[str]:
-    """The accounts whose subscriptions support knows."""
+    """Returns the accounts for which the support service has seen a subscription."""
     return {row.account for row in SUPPORT.read_all(LIST_ACCOUNTS) if row.subscriptions}
 
 
 def _handle_incident(outages: dict[str, Outage], customers: Sequence[Customer]) -> None:
-    """Writes an incident that its customers are told of, and the decisions that followed it."""
+    """Creates the demo's incident with its notifications, post-mortem, exclusion and goodwill credit."""
     incident = read_bundled(_STATUS_PAGE)["incident"]
     target, excluded = incident["down"], incident["exclusion"]
 
@@ -188,8 +188,8 @@ def _handle_incident(outages: dict[str, Outage], customers: Sequence[Customer]) 
 def _tell_support(
     incident: IncidentResponse, target: str, outage: Outage, customers: Sequence[Customer]
 ) -> None:
-    """Lets the tickets of that day show the outage and the incident. The status service reports only those of
-    the last day."""
+    """Reports the past outage and its incident to support, so that the tickets of that day show them. The
+    status service itself reports only the last day's outages and incidents."""
     name = next(server.name for server in SERVERS if server.target == target)
     users = {"subscriptions": [one.account for one in customers if one.subscription.target == target]}
     span = outage.starts_at, outage.ends_at

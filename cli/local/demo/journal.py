@@ -1,4 +1,4 @@
-"""Waits for events to reach the journal, where the demonstration depends on their order across topics."""
+"""Waits for events to reach the journal, for demo steps that depend on the order of events across topics."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from shared.topics import JOURNAL
 def wait_for_entry(
     kafka: KafkaSettings, is_awaited: Callable[[int, Event], bool], problem: str, longest_s: float
 ) -> None:
-    """Reads the journal until `is_awaited(partition, event)`. Raises DemoFailed with the `problem`."""
+    """Reads the journal until `is_awaited(partition, event)` is true. Raises DemoFailed on a timeout."""
     starts = dict.fromkeys(range(kafka.partitions(JOURNAL)), 0)
 
     def read_on() -> bool:

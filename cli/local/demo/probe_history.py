@@ -21,11 +21,11 @@ LOCATIONS = ("zurich", "geneva", "lugano")
 _RTT_US = {"zurich": 2_100, "geneva": 5_400, "lugano": 7_800}
 _NEAR_MISS_LEAVES_MS = 13 * MINUTE
 _LONE_FAILURES = 0.002
-"""How often a single location sees a failure, which the quorum of three ignores."""
+"""The probability that a probe fails at a single location, which the quorum of three ignores."""
 
 
 class Server(Struct, frozen=True):
-    """A server of the vendor or of a customer; `page_group` is where the status page shows it."""
+    """A made-up server of the demo. `page_group` is its group on the status page, or None if not shown."""
 
     target: str
     name: str
@@ -33,15 +33,15 @@ class Server(Struct, frozen=True):
 
 
 class Outage(Struct, frozen=True):
-    """From `starts_at` to `ends_at` (ms) the target refuses connections."""
+    """A made-up outage, in which the target refuses connections from `starts_at` to `ends_at` (ms)."""
 
     starts_at: int
     ends_at: int
 
 
 class NearMiss(Struct, frozen=True):
-    """An outage of this month that leaves little of the error budget. The probes saw `probed`; a person
-    states that it began at `starts_at` (ms) already."""
+    """An outage this month that uses up most of the error budget. The probes saw only `probed`, and a manual
+    correction moves its start back to `starts_at` (ms)."""
 
     target: str
     probed: Outage
@@ -57,8 +57,8 @@ SERVERS = (
 
 
 def plan_outages(now_ms: int) -> dict[str, Outage]:
-    """The outage of each target that had one. Both are in months that have ended: one makes its month miss
-    the promised uptime, the other is longer than a day."""
+    """Returns the demo's two outages by target. Both are in past months: one makes its month miss the
+    promised uptime, and the other lasts longer than a day."""
     month = month_of(local_date(now_ms, BUILT_IN.zone))
 
     def start(months_ago: int, day: int, hour: int) -> int:
@@ -73,8 +73,8 @@ def plan_outages(now_ms: int) -> dict[str, Outage]:
 
 
 def plan_near_miss(now_ms: int) -> NearMiss | None:
-    """It was yesterday. None on the first day of a month: an outage of today would earn a credit under the
-    demonstration's terms."""
+    """Returns an outage of yesterday that nearly uses up the error budget, or None on the first of a month.
+    It cannot be today, because today's outages earn a credit under the demo's terms."""
     today, zone = local_date(now_ms, BUILT_IN.zone), BUILT_IN.zone
     if today.day == 1:
         return None
@@ -86,7 +86,7 @@ def plan_near_miss(now_ms: int) -> NearMiss | None:
 
 
 def configure_servers(port: int) -> list[TargetConfigured]:
-    """What agents probe from now on. All servers are the one that listens on `port` of this machine."""
+    """Returns events that configure the demo's servers as targets. All point to `port` on this machine."""
     return [
         TargetConfigured(
             target=server.target,
@@ -107,8 +107,8 @@ def configure_servers(port: int) -> list[TargetConfigured]:
 def make_results(
     now_ms: int, port: int, outages: Mapping[str, Outage], clock: Clock = wall_clock
 ) -> Iterator[Event]:
-    """The results of each hour around the outages and before `now_ms`, then of each minute until the present,
-    which the agents continue. Other days have one slot, because every service works through each of them."""
+    """Yields the history's probe events: hourly around the outages and over the last day, then every minute
+    of the current hour. Other days get one probe each, because every service must process each result."""
     chance, hour = random.Random(HISTORY_DAYS), now_ms // HOUR * HOUR
     hourly = [*outages.values(), Outage(hour, hour)]
     slot, declared = hour - HISTORY_DAYS * DAY, 0
@@ -122,7 +122,7 @@ def make_results(
 
 
 def make_current_results(now_ms: int, port: int, targets: Collection[str]) -> Iterator[ProbeResults]:
-    """The results of the minute that has begun, in which the `targets` are up."""
+    """Yields probe results for the current minute that report the `targets` as up."""
     for location in LOCATIONS:
         results = [one for name in targets for one in _outcomes(name, location, port, None, random.Random())]
         yield ProbeResults(location, Instant(now_ms // MINUTE * MINUTE), tuple(results))

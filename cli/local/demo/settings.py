@@ -13,27 +13,27 @@ from shared.settings import Settings
 
 
 class DemoSettings(Settings):
-    """Billing, support and Kafka are named by their own settings."""
+    """The demo's variables, `GARANT_DEMO_...`. Billing, support and Kafka have their own settings."""
 
     model_config = SettingsConfigDict(env_prefix="GARANT_DEMO_", extra="ignore", env_ignore_empty=True)
 
     history: bool = True
     """Whether a new `garant up` starts with 90 days of made-up customers, tickets and outages."""
     http_port: int = Field(default=28080, ge=1, le=65_535)
-    """Where the demo application answers over HTTP."""
+    """The demo application's HTTP port."""
     tcp_port: int = Field(default=28081, ge=1, le=65_535)
-    """Where it answers over TCP."""
+    """The demo application's TCP port."""
     sla_url: str = ""
-    """Where the SLA service answers; empty: on this machine at GARANT_SLA_PORT."""
+    """The SLA service's URL. If empty, GARANT_SLA_PORT on this machine is used."""
     page: str = ""
-    """Where the status page is; empty: on this machine at GARANT_STATUS_PORT."""
+    """The status page's URL. If empty, GARANT_STATUS_PORT on this machine is used."""
     mail_host: str = HOST
     smtp_port: int = Field(default=28025, ge=1, le=65_535)
     imap_port: int = Field(default=28143, ge=1, le=65_535)
     mail_password: SecretStr = SecretStr("")
-    """The password of every mailbox; empty: the one in GARANT_HOME/mail.token."""
+    """The password of every mailbox. If empty, it is read from GARANT_HOME/mail.token."""
 
 
 def unfinished_flag() -> Path:
-    """The demonstration has only a part of its history while this file exists."""
+    """Returns the path of the file that exists while the demo's history is incomplete."""
     return home_folder().absolute() / "demo-is-unfinished"

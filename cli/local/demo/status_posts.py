@@ -1,4 +1,4 @@
-"""What the demonstration's history tells the status service."""
+"""Sends the requests that create the demo's history to the status service."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ _WAIT_S = 120.0
 
 
 def call_as_olga(endpoint: Endpoint[T], *ids: str | int, body: dict[str, Any]) -> T:
-    """Returns the answer. While 90 days of results keep Kafka busy, the service may ask for another try.
-    Raises DemoFailed and RequestRefused."""
+    """Calls the status service as the demo's staff member Olga, and returns the response. Retries after a
+    503, which is common while Kafka is busy with 90 days of results. Raises DemoFailed and RequestRefused."""
 
     def post() -> list[T | RequestRefused]:
         try:
@@ -23,7 +23,7 @@ def call_as_olga(endpoint: Endpoint[T], *ids: str | int, body: dict[str, Any]) -
         except RequestRefused as refusal:
             if refusal.status == 503:
                 raise
-            return [refusal]  # sent again, it might be there twice
+            return [refusal]  # do not retry: that might create a duplicate
 
     (answer,) = wait_until(post, "The status service has not caught up", _WAIT_S)
     if isinstance(answer, RequestRefused):

@@ -40,8 +40,8 @@ ADDRESS = {
 
 
 def set_up_demo(now_ms: int, *, invoice: bool = True) -> str:
-    """Creates what does not exist yet, and returns a description. Credits are for the next invoice: that of
-    this month is issued now, or never without `invoice`. Raises RequestRefused."""
+    """Creates the demo's missing subscription, terms and contact, and describes them. With `invoice`, this
+    month is invoiced now, otherwise never, so credits go on the next invoice. Raises RequestRefused."""
     today = local_date(now_ms, BUILT_IN.zone)
     if not has_subscription():
         month = month_of(today)
@@ -69,7 +69,7 @@ def has_subscription() -> bool:
 
 
 def has_other_customers(kafka: KafkaSettings) -> bool:
-    """Whether the topic has a subscription of somebody else than the demonstration's customer."""
+    """Whether Kafka has a subscription event for any account other than the demo's."""
     return any(record.key != ACCOUNT.encode() for record in read_topic(kafka, SUBSCRIPTION_EVENTS))
 
 

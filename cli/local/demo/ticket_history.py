@@ -1,5 +1,5 @@
-"""The tickets of the demonstration's history. They go through the support service's own functions, each at
-the instant at which it is said to have happened."""
+"""Creates the tickets of the demo's history. It calls the support service's own functions, with the clock set
+to the past time of each step."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _STEP = 5 * MINUTE
 
 
 class Message(Struct, frozen=True, forbid_unknown_fields=True):
-    """What was written `after` so many minutes: `by` a member of staff, or else by the customer."""
+    """A message `after` this many minutes into a ticket, `by` a staff member, or by the customer if None."""
 
     after: int
     text: str
@@ -66,7 +66,7 @@ def create_tickets(
     outages: Mapping[str, Outage],
     now_ms: int,
 ) -> None:
-    """Creates every ticket, the oldest first. `addresses` has that of each contact ("Name <address>")."""
+    """Creates the demo's tickets, oldest first. `addresses` maps contact ids to "Name <address>"."""
     tickets = convert(read_bundled(_TICKETS), tuple[Ticket, ...])
     received = [(_received_at(ticket, outages, now_ms), ticket) for ticket in tickets]
     for received_at, ticket in sorted(received, key=lambda one: one[0]):
@@ -86,7 +86,7 @@ def _received_at(ticket: Ticket, outages: Mapping[str, Outage], now_ms: int) -> 
 
 
 def _before_open_time(now_ms: int, open_ms: int) -> int:
-    """The latest instant since which support was open for `open_ms`."""
+    """Returns the time (ms) that lies `open_ms` of support hours before `now_ms`, in 5-minute steps."""
     hours, start = SupportHours(BUILT_IN.zone, BUILT_IN_SUPPORT), now_ms
     while hours.between(start, now_ms) < open_ms:
         start -= _STEP
@@ -99,7 +99,7 @@ def _create_ticket(
     opening = _write_email(settings, ticket, sender, ticket.text, received_at)
     id = backdate.receive_email(engine, settings, opening.as_bytes(), received_at)
     if id is None:
-        return  # it waits for a person
+        return  # the email is in quarantine
     last = received_at
     for message in ticket.thread:
         last = received_at + message.after * MINUTE
@@ -128,7 +128,7 @@ def _write_email(
     email["Subject"] = f"Re: {ticket.subject}" if answers else ticket.subject
     email["Date"] = date
     email["Message-ID"] = f"<{at}@{address.partition('@')[2]}>"
-    email["X-Auto-Response-Suppress"] = "All"  # an acknowledgement would go out today
+    email["X-Auto-Response-Suppress"] = "All"  # or an acknowledgement would go out today
     if answers:
         email["In-Reply-To"] = email["References"] = answers
     email.set_content(text)

@@ -1,4 +1,4 @@
-"""Waits for what the demonstration has caused."""
+"""Polls until a step of the demo has taken effect."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ class DemoFailed(OperatorError):
 
 
 def wait_until(check: Callable[[], T], problem: str, longest_s: float) -> T:
-    """Returns the first true result of `check`, which may ask for what does not exist yet. Raises DemoFailed
-    with the `problem` after `longest_s`."""
+    """Polls `check` and returns its first truthy result. RequestRefused and DemoFailed count as "not yet".
+    Raises DemoFailed with the message `problem` after `longest_s`."""
     deadline = time.monotonic() + longest_s
     while True:
         reason = ""

@@ -1,4 +1,4 @@
-"""Whether an installation runs with the demonstration, whose terms would apply to every customer."""
+"""Keeps real installations apart from the demonstration, whose terms would apply to every customer."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from garant.errors import OperatorError
 from shared.security.private_files import create_atomically
 
 DEMO_PROBES_NAME = "demo-probes.yaml"
-"""Every release writes this file into the home in which it runs the demonstration."""
+"""The file that every release writes into a home where the demo runs, and so identifies such a home."""
 _MARKER = "empty"
 _MARKER_TEXT = b"While this file exists, `garant up` runs this installation without the demonstration.\n"
 
@@ -34,7 +34,7 @@ def check_home(home: Path) -> None:
 
 
 def refuse_home(home: Path) -> HoldsDemonstration:
-    """The error for a `home` with the demonstration."""
+    """Returns the error to raise if `home` holds the demonstration but an empty installation is wanted."""
     return HoldsDemonstration(
         f"{home} holds the demonstration, whose terms and customers cannot be taken back. Start the empty "
         "installation in a new folder: `export GARANT_HOME=~/garant`, then `garant up --empty`. Or delete "
@@ -43,7 +43,7 @@ def refuse_home(home: Path) -> HoldsDemonstration:
 
 
 def own_file(home: Path, name: str) -> Path:
-    """The configuration file `name` in `home`. It is created at the first start, and then left to people."""
+    """Returns the path of the user-edited file `name` in `home`, creating it from a template if missing."""
     if not (home / name).exists():
         create_atomically(home / name, Path(__file__).with_name(name).read_bytes())
     return home / name
