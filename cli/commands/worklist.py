@@ -38,13 +38,14 @@ def format_worklist(worklist: Worklist) -> RenderableType:
 
 @takes_json
 def format_sla_status(ticket: Ticket) -> str:
-    """How a ticket stands against its deadline. A customer whose terms promise none is not uncovered."""
+    """Returns the ticket's SLA status, with "without-support" in place of "uncovered" if the customer's terms
+    promise no response time."""
     is_without_support = ticket.sla_status == "uncovered" and ticket.without_support
     return "without-support" if is_without_support else ticket.sla_status
 
 
 def format_resolution(ticket: Ticket) -> str:
-    """When a ticket has to be closed, and how it stands against that; "" without such a deadline."""
+    """Returns the ticket's resolution deadline with its status in brackets, or "" if it has none."""
     return f"{format_time(ticket.resolution_due_at)} ({ticket.resolution})" if ticket.resolution else ""
 
 

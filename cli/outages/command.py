@@ -42,10 +42,10 @@ def import_outages(
 ) -> None:
     """Import a table of outages, and show the credits first.
 
-    FILE is CSV or xlsx with the columns target, start, end or duration, and reason; a monitor's log of up
-    and down; the incidents of Better Stack or PagerDuty; or the JSON of Statuspage's incidents, with any
-    further PAGES of it. Within the observed period its targets were up except for these outages. What Garant
-    measured and what people corrected is kept. Run it again to go on after an interruption.
+    FILE is one of these: CSV or xlsx with the columns target, start, end or duration, and reason; a monitor's
+    log of up and down; the incidents of Better Stack or PagerDuty; or the JSON of Statuspage's incidents,
+    with any further PAGES. Within the observed period, the file's targets count as up except for these
+    outages. Garant's own measurements and manual corrections are kept. If interrupted, run it again.
     """
     from cli.outages.review import print_notes, review_and_import
     from services.sla.audit.outage_import.problems import Problem

@@ -1,4 +1,4 @@
-"""Prints the credits that would follow from something, for people and for programs."""
+"""Prints the credits that an import, a correction or an event would cause, as text or as JSON."""
 
 from __future__ import annotations
 
@@ -30,8 +30,8 @@ _THIS_MACHINE = ("127.0.0.1", "localhost", "::1")
 
 
 def reach_kafka() -> KafkaSettings:
-    """Returns the Kafka of the installation whose services the commands call, without waiting for it. Raises
-    an OperatorError if it does not answer, or if it is not known which one that is."""
+    """Returns the Kafka settings of the installation that the commands call, without waiting for the broker.
+    Raises an OperatorError if the broker does not answer, or if it is unclear which broker to use."""
     settings = KafkaSettings()
     urls = [url for name in ("STATUS", "BILLING") if (url := os.environ.get(f"GARANT_{name}_URL"))]
     if urls and "bootstrap" not in settings.model_fields_set:
@@ -45,7 +45,7 @@ def reach_kafka() -> KafkaSettings:
 
 
 def try_preview(events: Sequence[Event]) -> CreditPreview | None:
-    """Returns the credits that would follow from `events`. Where the journal cannot be read, it says so on
+    """Returns the credits that would follow from `events`. If the journal cannot be read, prints a warning on
     standard error and returns None."""
     try:
         return mark_held(BILLING, preview_credits(reach_kafka(), events))
@@ -60,13 +60,13 @@ def report_unknown(error: OperatorError) -> None:
 
 
 def print_credits(preview: CreditPreview, *, err: bool = False) -> None:
-    """Prints the credits by customer and month, their sums, and what to know about them."""
+    """Prints the credits by customer and month, followed by totals and warnings."""
     for line in (*_table(preview.changes), *_summary(preview)):
         click.echo(line, err=err)
 
 
 def credits_as_json(preview: CreditPreview) -> dict[str, Any]:
-    """The same for programs. `held` is null where billing could not be asked."""
+    """Returns the preview's credits and totals for JSON. `held` is None if billing could not be asked."""
     return {
         "credits": [
             {

@@ -33,21 +33,22 @@ _OPTIONS = (
 
 
 def import_options(command: Command) -> Command:
-    """Adds observed_from, observed_until, zone, dry_run, yes, as_json and author."""
+    """A decorator that adds the options shared by the import commands, such as --zone and --dry-run."""
     for option in reversed(_OPTIONS):
         command = option(command)
     return command
 
 
 def check_zone(zone: str) -> str | None:
-    """The name of the zone in --zone; None without one. Raises BadParameter."""
+    """Returns the name of the time zone given as --zone, or None if it is empty. Raises BadParameter."""
     from services.sla.audit.outage_import.period import read_zone
 
     return read_option("--zone", read_zone, zone) if zone else None
 
 
 def read_period(observed_from: str, observed_until: str, zone: str) -> tuple[int, int]:
-    """The observed period (ms). Without a `zone` its dates are those of the terms. Raises BadParameter."""
+    """Returns the observed period as (start, end) in ms. Without a `zone`, dates are in the time zone of the
+    terms. Raises BadParameter."""
     from services.sla.audit.outage_import.period import read_period_end
     from shared.terms.zone import ask_working_zone
     from shared.user_input.dates import read_moment

@@ -26,8 +26,9 @@ def import_prometheus(
 ) -> None:
     """Import history from Prometheus, and show the credits first.
 
-    Reads the targets of the file and of the console as a Prometheus location does, and confirms changes by
-    the same rule. Time without data stays unmeasured. What Garant measured and people corrected is kept.
+    Looks up the targets in the --config file and those configured in the console, and confirms changes of
+    state by the same rule as live monitoring. Time without data stays unmeasured. Garant's own measurements
+    and manual corrections are kept.
     """
     from cli.outages.prometheus_history import choose_source, list_targets, read_history
     from cli.outages.review import review_and_import

@@ -1,5 +1,5 @@
-"""Turns the past of a Prometheus into spans of up, down and unmeasured, by the SLA service's own rule for
-confirming a change."""
+"""Turns past Prometheus data into spans of up, down and unmeasured time, using the SLA service's own rule for
+confirming a change of state."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from services.sla.projections.states.state_confirmation import Effects, StateCha
 
 
 def choose_source(configuration: Configuration, location: str | None) -> PrometheusLocation:
-    """Returns the Prometheus at `location`, or the only one. Raises an OperatorError."""
+    """Returns the Prometheus named `location`, or the only one configured. Raises an OperatorError."""
     found = [one for one in configuration.prometheus if location in (None, one.location)]
     if not configuration.prometheus:
         raise OperatorError("The file names no Prometheus: add `prometheus:` (docs/how-to/prometheus.md).")
@@ -40,12 +40,12 @@ def choose_source(configuration: Configuration, location: str | None) -> Prometh
 
 
 def list_targets(configuration: Configuration, named: Sequence[str]) -> list[Target]:
-    """Returns the targets that are `named`, or all. As for an agent, the file wins over the console. Raises
-    an OperatorError."""
+    """Returns the `named` targets, or all targets if none is named. A target's definition in the file
+    overrides the console's, as it does for agents. Raises an OperatorError."""
     in_file = {target.target: target for target in configuration.targets}
     known = read_known_targets(STATUS)
     found = {name: known.find(name) for name in named or in_file}
-    # Said now, because reading may take minutes.
+    # Report unknown targets now, because reading from Prometheus may take minutes.
     if unknown := [known.describe_unknown(name) for name, id in found.items() if id is None]:
         raise ImportRefused(unknown)
     ids = [id for id in found.values() if id is not None]
@@ -68,8 +68,8 @@ def _read_configured(id: str) -> Target:
 def read_history(
     source: PrometheusLocation, targets: Sequence[Target], start_ms: int, end_ms: int
 ) -> list[ObservedSpan]:
-    """Returns the spans of the period, and warns of its gaps. Raises an OperatorError, also where nothing at
-    all was measured."""
+    """Returns the targets' up, down and unmeasured spans in the period, and prints warnings about gaps.
+    Raises an OperatorError if a query fails or nothing at all was measured."""
     spans, warnings = list[ObservedSpan](), list[str]()
     with click.progressbar(targets, label="Reading", file=sys.stderr, hidden=not sys.stderr.isatty()) as each:
         for target in each:
@@ -107,7 +107,7 @@ def _spans_of(
     target: str, changes: Sequence[StateChange], start_ms: int, end_ms: int
 ) -> Iterator[ObservedSpan]:
     states: dict[int, State] = {start_ms: "unmeasured"}
-    for change in sorted(changes, key=lambda one: one.at):  # of two for one instant the later one counts
+    for change in sorted(changes, key=lambda one: one.at):  # at equal times, the last change wins
         if change.at < end_ms:
             states[max(start_ms, int(change.at))] = change.state
     for since, until in pairwise([*states, end_ms]):

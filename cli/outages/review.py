@@ -1,4 +1,4 @@
-"""Shows what an import or a correction would do, asks whoever is at the terminal, and publishes it."""
+"""Previews an import or a correction, asks for confirmation at a terminal, and publishes the import."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from shared.runtime import logs
 
 _KEPT_BECAUSE = {"measured": "Garant measured it", "corrected": "somebody corrected it"}
 _KEPT_MOST = 5
-"""How many spans that are kept are printed for a target."""
+"""The most spans to print per target among those that an import leaves unchanged."""
 _MAX_INCIDENTS = 10
 _BILLING_TIMEOUT_S = 10
 
@@ -47,8 +47,8 @@ def review_and_import(
     notes: Sequence[Problem] = (),
     known: KnownTargets | None = None,
 ) -> None:
-    """Prints what the import of `spans` does and the credits that follow, and imports them. The `known`
-    targets are fetched unless given. Raises an OperatorError."""
+    """Previews the import of `spans` and its credits, asks at a terminal, and imports unless `dry_run` is
+    set. The `known` targets are fetched unless given. Raises an OperatorError."""
     logs.configure()
     spans = _with_ids(spans, known or read_known_targets(STATUS))
     kafka = reach_kafka()
@@ -90,8 +90,9 @@ def review_correction(
     yes: bool,
     ask_status: Callable[[], ExclusionResponse] | None = None,
 ) -> None:
-    """Prints the credits that would follow from a correction or an event, and asks at a terminal. Where they
-    cannot be computed a dry run fails, and anything else goes on: the status service alone can correct."""
+    """Prints the credits that a correction or an event would cause, and asks for confirmation at a terminal.
+    If the credits cannot be computed, a dry run fails. A real run only warns, because the correction itself
+    needs only the status service."""
     logs.configure()
     try:
         billing = BILLING._replace(timeout_s=_BILLING_TIMEOUT_S)
@@ -101,7 +102,8 @@ def review_correction(
         except OperatorError:
             if ask_status is None:
                 raise
-            changes = ask_status().credits or ()  # these need no access to the journal, but tell of no holds
+            # The status service's preview needs no access to the journal, but does not show holds.
+            changes = ask_status().credits or ()
             lines = (
                 f"{one.credit}: {one.currency} {one.before} -> {one.after} ({one.kind})" for one in changes
             )
@@ -143,7 +145,7 @@ def _print_preview(preview: ImportPreview, ignored_columns: Sequence[str], notes
 
 
 def print_notes(notes: Sequence[Problem], *, err: bool = False) -> None:
-    """Prints each note with the first of its incidents."""
+    """Prints each note about an import, with up to ten of the incidents that it concerns."""
     for note in notes:
         lines = [note.message + (":" if note.incidents else ""), *note.incidents[:_MAX_INCIDENTS]]
         if more := note.incidents[_MAX_INCIDENTS:]:

@@ -115,7 +115,7 @@ def default_settings() -> KafkaSettings:
 
 
 def document() -> dict[str, Any]:
-    """The document as plain values."""
+    """Returns the AsyncAPI document as plain dictionaries and lists."""
     return {
         "asyncapi": "3.0.0",
         "info": {
@@ -149,7 +149,7 @@ def as_yaml(found: dict[str, Any]) -> str:
 
 class _Plain(yaml.SafeDumper):
     def ignore_aliases(self, data: Any) -> bool:
-        """Never an alias: readers that know only JSON's part of YAML exist."""
+        """Disables YAML aliases, because some readers understand only the JSON subset of YAML."""
         del data
         return True
 
@@ -233,9 +233,9 @@ def _message(topic: Topic, record: type[Any]) -> dict[str, Any]:
 
 
 def _operations() -> Iterator[tuple[str, dict[str, Any]]]:
-    """What each service, and each operator, sends and receives."""
+    """Yields (id, AsyncAPI operation) for each topic that a service or an operator reads or writes."""
     for access in ACCESSES:
-        if access.service != "auditor":  # who may read everything, by hand
+        if access.service != "auditor":  # the auditor is a person who may read everything
             for topic in access.reads + access.watches:
                 yield f"{access.service}.receive.{topic.name}", _operation(access, "receive", topic)
             for topic in access.writes:
@@ -272,8 +272,8 @@ def _schemas() -> dict[str, Any]:
 
 
 def _for_generators(schema: dict[str, Any], name: str, named: dict[str, Any]) -> dict[str, Any]:
-    """Returns a schema that accepts the same values, in a form from which Modelina generates working Go and
-    Java. `name` is the title for an enum here, and `named` holds the schemas that `$ref` leads to."""
+    """Returns an equivalent schema in a form from which Modelina generates working Go and Java. `name`
+    becomes the title if the schema is an enum, and `named` holds the schemas that `$ref` can refer to."""
     found = dict(schema)
     if found.get("default") in ([], {}):
         del found["default"]  # Java would get `String[] contains = ;`

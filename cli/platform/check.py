@@ -46,7 +46,7 @@ from shared.topics import TOPICS
 from shared.user_input.yaml_text import ConfigurationInvalid
 
 _TRANSACTIONS_AT_ONCE = 6
-"""What billing cannot do without: four leaders, the lock of a transfer, and one to work with."""
+"""The database connections that billing needs at once: four leader locks, a transfer's lock, one for work."""
 _POOL_WAIT_S = 8.0
 
 
@@ -83,8 +83,8 @@ def check(
 
     Checks settings, secrets, topics and databases of the given services, or of all, and tries the outside
     systems that their settings name. Changes nothing. Prints one line per problem, saying what to change.
-    Exit status 1 if there are errors; an outside system that does not answer is a warning. So is each
-    condition that needs a person, if Garant is running.
+    Exits with status 1 if there are errors. An outside system that does not answer is only a warning. If
+    Garant is running, each condition that needs an operator's attention is a warning too.
     """
     if location is not None and probe_config is None:
         raise click.UsageError("--location needs --probe-config, the agents' file.")
@@ -134,9 +134,9 @@ def _check_probe_config(inputs: list[ServiceInputs], path: Path) -> None:
 
 
 def check_kafka(services: Sequence[ServiceInputs], topics_follow: bool) -> list[str]:
-    """Connects to Kafka as each service would. Adds a problem of one service to its mistakes, and returns
-    problems with Kafka itself, each once. With `topics_follow`, missing topics are not a problem, because
-    they are created next."""
+    """Connects to Kafka as each service would, and returns the distinct problems with Kafka itself. A problem
+    of a single service is added to that service's `mistakes`. With `topics_follow`, missing topics are
+    accepted, because they are created next."""
     problems: dict[str, None] = {}
     missing: dict[str, None] = {}
     for inputs in services:
@@ -164,7 +164,7 @@ def check_kafka(services: Sequence[ServiceInputs], topics_follow: bool) -> list[
 
 
 def _check_layout(service: str, kafka: KafkaSettings) -> tuple[list[str], list[str]]:
-    """Returns problems with the topics that the service uses, and the names of those that are missing."""
+    """Returns the problems with the service's topics, and the names of its topics that are missing."""
     topics = ACCESS[service].topics if kafka.secured else TOPICS
     layout = describe_layout(kafka, topics)
     names = [kafka.topic(topic) for topic in topics]
@@ -172,7 +172,7 @@ def _check_layout(service: str, kafka: KafkaSettings) -> tuple[list[str], list[s
 
 
 def check_watched(service: str, kafka: KafkaSettings) -> str | None:
-    """A warning if the service may not read topics that it starts without, as after an upgrade."""
+    """Returns a warning if the service may not read its optional topics, as after an upgrade, or None."""
     if not kafka.secured or not (access := ACCESS[service]).watches:
         return None
     try:
@@ -226,10 +226,9 @@ def _database_identity(url: str) -> object | None:
 def check_database(url: str, config: DatabaseConfig, own_tables: Collection[str]) -> None:
     """Raises DatabaseUnusable if a service of this version could not start with the database.
 
-    That is so if the database cannot be reached, a newer version has changed its schema, it belongs to
-    another service (`own_tables` are tables that only this service has), the user may not create tables, or a
-    pooler before it has too few connections. A SQLite file that does not exist yet is fine, and is not
-    created.
+    That happens if the database is unreachable, has a newer version's schema, or belongs to another service
+    (`own_tables` are tables that only this service has). It also happens if the user may not create tables,
+    or a connection pooler has too few connections. A missing SQLite file is fine, and is not created.
     """
     parsed = parsed_url(url, config)
     if (path := file_of(parsed)) is not None and not path.is_file():
@@ -250,7 +249,7 @@ def check_database(url: str, config: DatabaseConfig, own_tables: Collection[str]
 
 
 def _check_owner(connection: Connection, config: DatabaseConfig, own_tables: Collection[str]) -> None:
-    """Schema versions have the same names in every service, so only the tables show whose schema it is."""
+    """Raises DatabaseUnusable if the tables are another service's. All services share revision names."""
     tables = set(inspect(connection).get_table_names())
     if "alembic_version" in tables and not tables & set(own_tables):
         raise DatabaseUnusable(
@@ -279,7 +278,8 @@ def _check_privileges(connection: Connection, config: DatabaseConfig) -> None:
 
 
 def _check_pool_size(url: URL, config: DatabaseConfig) -> None:
-    """Leaders keep a pooler's connections for themselves. With none beside these a service stands still."""
+    """Raises DatabaseUnusable if the connection pooler has too few connections. Each leader holds one
+    permanently, and a service hangs if none is left over."""
     engine, opened = read_only_engine(url), list[Connection]()
 
     def open_transaction() -> Connection:
@@ -301,7 +301,8 @@ def _check_pool_size(url: URL, config: DatabaseConfig) -> None:
             ) from None
         finally:
             for connection in opened:
-                connection.invalidate()  # in session mode only this frees the server for the one that waits
+                # In session mode, only this frees the server connection for the waiting thread.
+                connection.invalidate()
                 connection.close()
             thread.shutdown()
             engine.dispose()

@@ -1,5 +1,5 @@
-"""Reads the target of `garant backup`. Restarts and upgrades depend on the check's exit status, so only a
-malformed setting is an error."""
+"""Checks the storage to which `garant backup` writes. Only a malformed setting is an error, and the rest are
+warnings, because restarts and upgrades depend on the exit status of `garant platform check`."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _WAIT_S = 20
 def diagnose_backups() -> list[Diagnosis]:
     if not os.environ.get("GARANT_BACKUP_TARGET"):
         return []
-    # Only a process can be stopped while it waits for an NFS or S3 server that hangs.
+    # Use a subprocess, because a thread cannot be stopped while an NFS or S3 server hangs.
     with multiprocessing.get_context("spawn").Pool(1) as pool:
         (result := pool.apply_async(_try_target)).wait(_WAIT_S)
         silence = Diagnosis("warning", "it does not answer: check the server of GARANT_BACKUP_TARGET.")

@@ -16,7 +16,8 @@ from shared.service.certificates import list_common_sources
 
 
 def diagnose_certificates(inputs: ServiceInputs, no_outside: bool) -> list[Diagnosis]:
-    """Warnings only: where an expired certificate breaks a connection, that is an error of its own."""
+    """Returns a warning for each of the service's certificates that has expired or soon will. A connection
+    that an expired certificate breaks is reported as an error by another check."""
     sources, now = list_common_sources(inputs.service, inputs.kafka, inputs.database_url or ""), wall_clock()
     if isinstance(inputs.settings, Configuration):
         sources += list_authorities(inputs.settings)

@@ -1,4 +1,4 @@
-"""Tells `garant platform check` which conditions need a person in the installation that is running."""
+"""Tells `garant platform check` which conditions in a running installation need an operator's attention."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _CASES_MOST = 10
 
 
 def describe_conditions(home: Path) -> Iterator[str]:
-    """A line for each case. Before Garant is started, there is no service to ask."""
+    """Yields a line for each problem that the running services report, and nothing before Garant starts."""
     is_up, locale = read_run(home) is not None, alert_locale("en")
     asked = [
         (one.name, one.url) for one in SERVICES if is_up or os.environ.get(f"GARANT_{one.name.upper()}_URL")

@@ -19,11 +19,11 @@ from shared.user_input.yaml_text import ConfigurationInvalid
 
 _ROOT = Path(__file__).parents[2]
 _OWN_SECRETS = "GARANT_SECRET_"
-"""How the variables begin that operators name themselves, for probes.yaml."""
+"""The prefix of the variables that operators define themselves, for secrets in probes.yaml."""
 
 
 def check_home_files(home: Path) -> Iterator[str]:
-    """Yields a line for each mistake. A misspelt setting would otherwise be ignored."""
+    """Yields a line for each mistake in the files in `home`, such as a misspelt (so ignored) setting."""
     for name, load in (("probes.yaml", load_probes), ("status.yaml", load_page)):
         try:
             if os.access(home / name, os.F_OK):

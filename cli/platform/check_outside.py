@@ -1,5 +1,5 @@
-"""Tries the systems beside Kafka and PostgreSQL that the settings name. Each client has its own diagnosis,
-which is imported only where it is needed: the check may share a pod's memory with a service."""
+"""Tests the configured outside systems, other than Kafka and PostgreSQL. Each client's diagnosis is imported
+only when needed, because the check may share a pod's memory with a service."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def configured_systems(
 
 
 def try_systems(systems: Sequence[OutsideSystem]) -> list[tuple[OutsideSystem, Diagnosis]]:
-    """Tries all at once, since each that is silent takes seconds."""
+    """Diagnoses all systems in parallel, because each one that does not answer takes seconds."""
     with ThreadPoolExecutor(max(1, len(systems))) as threads:
         results = threads.map(_try_system, systems)
         return [(system, one) for system, found in zip(systems, results, strict=True) for one in found]

@@ -36,7 +36,7 @@ class SecretMissing(OperatorError):
 
 class ServiceKind(Struct, frozen=True):
     """What a service needs: its settings, its database with some `tables` that no other service has, the
-    `token` that its callers show, and the `other_token` that it shows to another service."""
+    `token` that its callers must send, and the `other_token` that it sends to another service."""
 
     settings: type[Settings] | None = None
     database: DatabaseConfig | None = None
@@ -59,21 +59,21 @@ SERVICE_KINDS = {
     "receiver": ServiceKind(),
     "probe": ServiceKind(),
 }
-"""By the name of the service, in the order of the output."""
+"""What each service needs to start, by service name, in the order of the check's output."""
 
 
 class ServiceInputs(Struct):
-    """The settings with which a service would start. They are None if it needs none, or if there is a
-    mistake."""
+    """The settings with which a service would start, and the `mistakes` found in them. A field is None if the
+    service does not need it or its settings are invalid."""
 
     service: str
     kafka: KafkaSettings | None = None
     database_url: str | None = None
     mistakes: list[str] = field(default_factory=list)
     settings: object = None
-    """The service's own, with their secrets; for agents, their configuration."""
+    """The service's own settings, including secrets. For probe agents, their configuration file's content."""
     has_mail_login: bool = False
-    """Whether support has all that it takes to try its mail servers."""
+    """Whether support has the credentials needed to test its mail servers."""
 
 
 class Secrets(Struct, frozen=True):
@@ -101,7 +101,7 @@ class Secrets(Struct, frozen=True):
         return kind(**{name: value for name, value in found.items() if value})
 
     def where_to_put(self, service: str, key: str, setting: str) -> str:
-        """Tells the operator where to put a missing secret."""
+        """Returns advice that tells the operator where to put a missing secret."""
         if self.folder is None:
             return f"set {setting}"
         path = self.folder / service / key
@@ -109,18 +109,18 @@ class Secrets(Struct, frozen=True):
 
 
 def list_services(secrets: Secrets) -> list[str]:
-    """Returns the services that an installation has: the portal only where it has an address or a token, and
-    the receiver only where it has an address."""
+    """Returns the names of the installation's services. The portal is included only if it has a URL or a
+    token, and the receiver only if it has a URL."""
     has_portal = os.environ.get("GARANT_PORTAL_PUBLIC_URL") or _accepted_token(PORTAL_TOKEN, secrets)
     optional = {"portal": has_portal, "receiver": os.environ.get("GARANT_STATUS_RECEIVER_URL")}
     return [name for name in SERVICE_KINDS if optional.get(name, True)]
 
 
 def collect_inputs(service: str, checked: Sequence[str], secrets: Secrets, several: bool) -> ServiceInputs:
-    """Returns the settings of `service`, and its mistakes.
+    """Returns the settings of `service`, and the mistakes in them.
 
-    `checked` are all services that are checked, so that a secret which two of them need is reported once.
-    With `several` instances, no data may be kept on one machine.
+    `checked` lists all services being checked, so that a secret which two of them need is reported once.
+    `several` means that several instances will run, so no data may be kept on one machine.
     """
     inputs, kind = ServiceInputs(service), SERVICE_KINDS[service]
     on_this_machine = not several and secrets.folder is None
@@ -132,7 +132,7 @@ def collect_inputs(service: str, checked: Sequence[str], secrets: Secrets, sever
         return inputs
     if kind.database is not None:
         _find_database(inputs, kind.database, settings, secrets, several, on_this_machine)
-    if not on_this_machine:  # there, services create their tokens in GARANT_HOME
+    if not on_this_machine:  # on a single machine, services create their tokens in GARANT_HOME
         _check_tokens(inputs, kind, settings, checked, secrets)
     if isinstance(settings, support.SupportSettings):
         known = len(inputs.mistakes)
@@ -164,7 +164,8 @@ def _kafka_settings(service: str, secrets: Secrets) -> KafkaSettings:
 
 
 def _kafka_login(service: str, secrets: Secrets) -> dict[str, Any]:
-    """With a token endpoint, user name and password are the client's ID and secret."""
+    """Returns the service's Kafka login settings from its mounted secrets. Raises SecretMissing. With an
+    OAuth token endpoint, the user name and password are the client's id and secret."""
     is_oauth = os.environ.get("GARANT_KAFKA_SASL_MECHANISM") == "OAUTHBEARER"
     what = "token" if is_oauth and not os.environ.get("GARANT_KAFKA_OAUTH_TOKEN_URL") else "password"
     if (file := secrets.path(service, f"kafka-{what}")) is None:

@@ -1,4 +1,4 @@
-"""`garant platform`: what platform engineers do before and beside the services."""
+"""`garant platform`: commands with which platform engineers prepare and check an installation."""
 
 from __future__ import annotations
 

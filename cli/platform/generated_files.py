@@ -1,4 +1,4 @@
-"""Files in the repository that commands write from the code."""
+"""Writes or checks the repository's files that are generated from the code."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from garant.errors import OperatorError
 from shared.runtime.checkout import CHECKOUT
 
 REPOSITORY = CHECKOUT or Path()
-"""Where there is no clone, the current folder: never among the installed packages."""
+"""The root for generated files: the Git checkout, or else the current folder, never the installed package."""
 
 
 class OutOfDate(OperatorError):
@@ -19,8 +19,8 @@ class OutOfDate(OperatorError):
 
 
 def write_or_check(folder: Path, files: Mapping[str, str], command: str, *, check: bool) -> None:
-    """Writes `files`, texts by their names, to `folder`. With `check` it writes nothing, and raises OutOfDate
-    unless they are there already; its message names the `command` that writes them."""
+    """Writes `files` (text by file name) to `folder`. With `check`, writes nothing and raises OutOfDate if a
+    file is missing or differs. The error's message tells the user to run `command`."""
     names = ", ".join(files)
     if not check:
         folder.mkdir(parents=True, exist_ok=True)

@@ -46,15 +46,15 @@ class NoAuthorizer(OperatorError):
 
 
 class AppliedGrants(Struct, frozen=True):
-    """The `new` grants, and commands that would remove permissions which our users do not need
-    (`surplus`)."""
+    """The result of `apply_grants`. `new` has the grants that were missing, and `surplus` has shell commands
+    that would remove the permissions which Garant's Kafka users do not need."""
 
     new: tuple[Grant, ...]
     surplus: tuple[str, ...]
 
 
 def _read_principals(context: click.Context, option: click.Parameter, given: Sequence[str]) -> dict[str, str]:
-    """The name at the broker of each service that `--principal` names."""
+    """Parses the `--principal` options into a map from service to its user name at the broker."""
     del context, option
     names: dict[str, str] = {}
     for one in given:
@@ -118,8 +118,8 @@ def _print_applied(applied: AppliedGrants, total: int, dry_run: bool) -> None:
 
 
 def all_grants(settings: KafkaSettings, principals: Mapping[str, str] | None = None) -> list[Grant]:
-    """Returns every permission of every user, user after user. With `principals`, which has names by
-    service, only those of these services, under these names; several may share one."""
+    """Returns the permissions of all Kafka users, grouped by user. If `principals` (user name by service) is
+    given, only these services are included, under these names. Several services may share a name."""
     by_user: dict[str, set[Grant]] = {}
     for service, name in (principals or {one: user(settings, one) for one in ACCESS}).items():
         by_user.setdefault(name, set()).update(
@@ -129,7 +129,7 @@ def all_grants(settings: KafkaSettings, principals: Mapping[str, str] | None = N
 
 
 def group_by_resource(found: Sequence[Grant]) -> Iterator[tuple[Grant, list[str]]]:
-    """Yields for each user and each topic or group one grant, and all operations that are granted."""
+    """Groups grants by user and resource, and yields each group's first grant with all its operations."""
     for _, same in groupby(found, key=lambda grant: (grant.user, grant.resource, grant.name)):
         first, *others = same
         yield first, [first.operation, *(grant.operation for grant in others)]

@@ -1,5 +1,4 @@
-"""`garant platform strimzi`: the topics of the registry, and the users of the table of permissions, as
-resources of Strimzi."""
+"""`garant platform strimzi`: writes Garant's Kafka topics and users as resources for Strimzi."""
 
 from __future__ import annotations
 
@@ -29,12 +28,12 @@ _LABEL = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
 
 
 class UnusableName(OperatorError):
-    """Kubernetes does not accept this name."""
+    """A topic's or user's name is not valid as the name of a Kubernetes resource."""
 
 
 class ClientQuota(Struct, frozen=True):
-    """For all clients of a user together, at each broker: MiB written and read per second, and percent of one
-    of the broker's threads. Beyond it the broker slows them down; nothing is lost."""
+    """A Kafka user's limits at each broker, for all its clients together: MiB written and read per second,
+    and percent of one broker thread. The broker throttles clients that exceed them, and nothing is lost."""
 
     produce_mib: int
     consume_mib: int
@@ -56,10 +55,10 @@ QUOTAS = {
     "auditor": ClientQuota(1, 64, 100),
     "admin": ClientQuota(1, 1, 50),
 }
-"""Far above what a service needs. A service that runs wild, or whose password was stolen, cannot overload the
-broker for the others."""
+"""The Kafka quota of each user. They are far above normal use, but keep a runaway service, or someone with a
+stolen password, from overloading the broker."""
 _TOPICS_A_SECOND = 10.0
-"""Partitions of topics, for a user who may create topics."""
+"""How many partitions per second a user who may create topics can create or delete."""
 
 
 @click.command()
@@ -89,14 +88,14 @@ def _as_yaml(resources: list[dict[str, Any]]) -> str:
 
 
 def topics(settings: KafkaSettings, cluster: str) -> list[dict[str, Any]]:
-    """Each topic as a KafkaTopic, laid out as `garant platform topics apply` does. Raises UnusableName."""
+    """Returns KafkaTopic resources that match `garant platform topics apply`. Raises UnusableName."""
     return [_topic(settings, cluster, topic) for topic in TOPICS]
 
 
 def _topic(settings: KafkaSettings, cluster: str, topic: Topic) -> dict[str, Any]:
     return _resource(
         "KafkaTopic",
-        settings.group(topic.name.replace(".", "-")),  # as the users: PREFIXgarant-...
+        settings.group(topic.name.replace(".", "-")),  # named like the users: PREFIXgarant-...
         cluster,
         {
             "topicName": settings.topic(topic),
@@ -151,7 +150,7 @@ def _acls(settings: KafkaSettings, access: Access) -> list[dict[str, Any]]:
 def _resource(
     kind: str, name: str, cluster: str, spec: dict[str, Any], about: dict[str, str]
 ) -> dict[str, Any]:
-    """A resource of the Kafka `cluster`, annotated with what it is `about`."""
+    """Returns a Strimzi resource for the Kafka `cluster`, with `about` as its annotations."""
     if len(name) > 253 or not all(_LABEL.fullmatch(part) for part in name.split(".")):
         raise UnusableName(
             f"{kind} {name!r} is not a valid name in Kubernetes. Use only lower-case letters, digits, '-' "

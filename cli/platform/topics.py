@@ -1,9 +1,9 @@
-"""`garant platform topics`: lists Garant's topics, and creates and corrects them, so that the broker has what
-the registry in shared/topics.py says.
+"""`garant platform topics`: lists, creates and corrects Garant's topics, so that the broker matches the
+registry in shared/topics.py.
 
 Everything is compared first, and settings are changed before topics are created. So if the broker refuses the
-first change, nothing has been changed. Settings that only make compaction begin sooner come last, and never
-fail the command: providers fix some of them, and the user of an upgrade's hook may not change any.
+first change, nothing has been changed. Settings that only make compaction begin sooner come last and never
+fail the command, because some providers lock them and the upgrade hook's Kafka user may not change them.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ from shared.topics import TOPICS, Topic
 
 _RETENTION = ("retention.ms", "retention.bytes")
 _MINIMUMS = ("max.message.bytes", "min.insync.replicas")
-"""Higher values are accepted, because lowering them could refuse records that fit today."""
+"""Topic settings for which a higher value is accepted, as lowering it could refuse records that fit today."""
 _SETTLE_S = 3.0
 """How long a broker may take to show a setting that was just changed (s)."""
 
@@ -137,15 +137,15 @@ def prepare_plan(settings: KafkaSettings) -> TopicPlan:
     except TopicsMissing as error:
         if not all(topic.optional for topic in plan.create):
             raise
-        # The admin of an earlier release has no permission for it, and the upgrade must not fail for that.
+        # An earlier release's admin user may not create newer optional topics. That must not fail an upgrade.
         click.echo(f"warning: {error} Until then only the features that use these topics cannot work.")
         return structs.replace(plan, create=())
     return plan
 
 
 def apply_plan(settings: KafkaSettings, plan: TopicPlan) -> tuple[SettingChange, ...]:
-    """Carries out the plan, and returns the settings of compaction that the broker has not taken. Raises
-    PlanRefused. It can be repeated, and then does the rest."""
+    """Carries out the plan, and returns the compaction settings that the broker did not accept. Raises
+    PlanRefused. After a failure, running it again does the rest."""
     needed = [one for one in plan.change if one.setting not in COMPACTION_SETTINGS]
     _change_settings(settings, needed)
     _create_topics(settings, plan.create, only_check=False)
@@ -158,11 +158,11 @@ def apply_plan(settings: KafkaSettings, plan: TopicPlan) -> tuple[SettingChange,
 
 
 def _change_compaction(settings: KafkaSettings, changes: Sequence[SettingChange]) -> list[SettingChange]:
-    """Makes those of the changes that the broker accepts, and returns them."""
+    """Applies the changes of compaction settings that the broker accepts, and returns those changes."""
     taken: list[SettingChange] = []
     for setting in COMPACTION_SETTINGS:
         if more := [one for one in changes if one.setting == setting]:
-            with suppress(PlanRefused):  # what is left is reported
+            with suppress(PlanRefused):  # refused changes are reported later
                 _change_settings(settings, [*taken, *more])
                 taken += more
     return taken
@@ -171,9 +171,9 @@ def _change_compaction(settings: KafkaSettings, changes: Sequence[SettingChange]
 def _check_taken(
     settings: KafkaSettings, plan: TopicPlan, awaited: Sequence[SettingChange]
 ) -> tuple[SettingChange, ...]:
-    """Reads the settings back, because some providers accept a value and keep their own. Waits a moment for
-    the `awaited` changes. Returns the settings of compaction that differ, and raises PlanRefused for others.
-    """
+    """Reads the settings back, because some providers accept a value but keep their own. Waits briefly for
+    the `awaited` changes. Returns the compaction settings that still differ. Raises PlanRefused if others
+    do."""
     names = {one.topic for one in plan.change} | {settings.topic(topic) for topic in plan.create}
     waiting_for = {(one.topic, one.setting) for one in awaited}
     deadline = time.monotonic() + _SETTLE_S
@@ -269,8 +269,8 @@ class TopicPlan(Struct, frozen=True):
 def plan_topics(
     settings: KafkaSettings, layout: BrokerLayout, present: Mapping[str, Mapping[str, str]]
 ) -> TopicPlan:
-    """Returns the plan for a broker with this `layout`. `present` has the settings of its topics, by their
-    names."""
+    """Returns the plan that makes a broker with this `layout` match the registry. `present` has the current
+    settings of each topic, by topic name."""
     create = tuple(topic for topic in TOPICS if settings.topic(topic) not in layout.topics)
     refusals = layout_problems(settings, layout)
     change, keep = [], []
@@ -293,7 +293,7 @@ def _differences(
             continue
         for setting, wanted in topic_config(topic, settings.replication).items():
             found = present[name].get(setting) or ""
-            # Redpanda, for one, has no such setting: there a majority always has a record.
+            # A broker may lack these settings. Redpanda, for example, always replicates to a majority.
             if not found and setting in (*COMPACTION_SETTINGS, "min.insync.replicas"):
                 continue
             if float(found) != float(wanted) if setting in COMPACTION_SETTINGS else found != wanted:
@@ -310,7 +310,7 @@ def _is_enough(difference: SettingChange) -> bool:
 def _deletes_sooner(difference: SettingChange) -> bool:
     """Whether the change would delete records sooner than now.
 
-    The cleanup policy "delete" deletes only what the retention settings say, which are compared themselves.
+    A change to the cleanup policy "delete" does not count, as the retention settings are compared separately.
     """
     if difference.setting in _RETENTION:
         return _limit(difference.wanted) < _limit(difference.present)
@@ -329,7 +329,7 @@ def _refusal(settings: KafkaSettings, difference: SettingChange) -> str:
 
 
 def _limit(value: str) -> float:
-    """Returns a retention limit as a number; -1 means no limit."""
+    """Returns a retention limit as a number, with infinity for Kafka's -1 (no limit)."""
     number = _number(value)
     return float("inf") if number < 0 else number
 

@@ -16,7 +16,7 @@ def read_address(typed: str) -> str | None:
 
 
 def public_settings(addresses: Mapping[str, str]) -> dict[str, str]:
-    """The variables that put Garant at these addresses of status, portal and console, with a sign-in."""
+    """Returns the variables that set the status page's, portal's and console's URLs and enable sign-in."""
     values = {f"GARANT_{name.upper()}_PUBLIC_URL": url for name, url in addresses.items()} | {
         "GARANT_CONSOLE_CUSTOMER_URL": addresses["portal"],
         "GARANT_SUPPORT_CONSOLE_URL": addresses["console"],

@@ -61,7 +61,8 @@ def server(status: str, portal: str, console: str, user: str, root: Path) -> Non
     _write_settings(home, owner, addresses)
     for path, text in files.items():
         path.parent.mkdir(parents=True, exist_ok=True)
-        write_atomically(path, text.encode())  # systemd takes a unit that a power cut has emptied as masked
+        # Write atomically: systemd treats a unit file that a power cut has emptied as masked.
+        write_atomically(path, text.encode())
         path.chmod(0o755 if text.startswith("#!") else 0o644)
         click.echo(f"wrote {path}")
     click.echo(f"Enter your mail server and where backups go in {home / SETTINGS_FILE}.")

@@ -32,19 +32,19 @@ _FILES = (
 
 
 def settings_template() -> bytes:
-    """The garant.env of a new server."""
+    """Returns the initial content of garant.env for a new server."""
     return (_TEMPLATES / "garant.env").read_bytes()
 
 
 def refuse_other_kafka() -> None:
-    """Raises OperatorError if the settings name a Kafka, at which the portal would have no login."""
+    """Raises OperatorError if an outside Kafka is configured, as the portal would have no login there."""
     if "bootstrap" in KafkaSettings().model_fields_set:
         raise OperatorError("One server runs a Kafka of its own: remove GARANT_KAFKA_BOOTSTRAP.")
 
 
 def render_files(root: Path, program: Path, user: str, addresses: Mapping[str, str]) -> dict[Path, str]:
-    """Each file's text by its path, with the ports in the environment. `addresses` are the public ones of
-    status, portal and console."""
+    """Returns the text of each system file by its path, using the ports set in the environment. `addresses`
+    has the public URLs of the status page, the portal and the console."""
     kafka = KafkaSettings()
     if not all(one.isalnum() or one in "._-" for one in kafka.prefix):
         raise OperatorError("GARANT_KAFKA_PREFIX may have only letters, digits, `.`, `_` and `-`.")
@@ -69,7 +69,7 @@ def render_files(root: Path, program: Path, user: str, addresses: Mapping[str, s
 
 
 def render_template(name: str, values: Mapping[str, object]) -> str:
-    """The text of a template in `files`."""
+    """Renders the Jinja template `name` from the folder `files` with `values`."""
     templates = Environment(  # noqa: S701 (none of them is HTML)
         loader=FileSystemLoader(_TEMPLATES), undefined=StrictUndefined, keep_trailing_newline=True
     )

@@ -1,4 +1,4 @@
-"""What `garant up` tells systemd."""
+"""Notifies systemd that `garant up` has started."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from contextlib import suppress
 
 
 def report_started() -> None:
-    """Lets `systemctl start` return, and the units that wait for this one begin. See sd_notify(3)."""
+    """Tells systemd that Garant is ready (sd_notify), so `systemctl start` returns and dependents start."""
     if address := os.environ.pop("NOTIFY_SOCKET", ""):
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager, suppress(OSError):
             manager.sendto(b"READY=1", f"\0{address[1:]}" if address[0] == "@" else address)

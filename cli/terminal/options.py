@@ -17,7 +17,7 @@ Value = TypeVar("Value")
 
 
 class _LanguageChoice(click.Choice[str]):
-    """Also takes "DE", "de-CH" and "Deutsch"."""
+    """A choice of language code that also accepts spellings like "DE", "de-CH" and "Deutsch"."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
         if value not in self.choices:
@@ -34,7 +34,7 @@ SEVERITIES = click.Choice(["down", "serious", "moderate", "limited"])
 
 
 def read_option(option: str, read: Callable[[str], Value], typed: str) -> Value:
-    """What `read` makes of the text that was typed for `option`. Raises BadParameter for a ValueError."""
+    """Returns `read(typed)`, and turns a ValueError into a BadParameter that names `option`."""
     try:
         return read(typed)
     except ValueError as error:
@@ -42,7 +42,7 @@ def read_option(option: str, read: Callable[[str], Value], typed: str) -> Value:
 
 
 def default_author() -> str:
-    """The staff id that `garant --by` has named, or else the login."""
+    """Returns the staff id given with `garant --by`, or else the user's login name."""
     try:
         return current_author() or getuser()
     except (OSError, KeyError):  # a container's user may have no name

@@ -19,7 +19,7 @@ T = TypeVar("T")
 
 
 def print_table(rows: Iterable[T], as_json: bool = False, /, **columns: Callable[[T], object]) -> None:
-    """Prints a service's answers as a table with these columns, or whole as JSON."""
+    """Prints rows as a table, with a function that computes each column, or prints whole rows as JSON."""
     print_rows(rows, columns, as_json, **columns)
 
 
@@ -29,8 +29,8 @@ def print_rows(
     as_json: bool = False,
     **computed: Callable[[Any], object],
 ) -> None:
-    """Prints the `columns` of rows as a table, or whole rows as JSON. `computed` are columns that the service
-    does not have, or not in a readable form.
+    """Prints the `columns` of rows as a table, or whole rows as JSON. `computed` has a function for each
+    column that the rows lack or that needs formatting.
 
     Values are never truncated, however narrow the terminal is, so that ids can be copied.
     """
@@ -54,20 +54,20 @@ def print_json(value: Any) -> None:
 
 
 def print_fields(values: dict[str, Any]) -> None:
-    """Prints "name: value", a line each, without what is None."""
+    """Prints a line "name: value" for each value that is not None."""
     for name, value in values.items():
         if value is not None:
             click.echo(f"{name.replace('_', ' ')}: {one_line(value)}")
 
 
 def print_text(text: str | None, indent: str = "") -> None:
-    """Prints what a person wrote, line by line."""
+    """Prints free text line by line, indented and without control characters."""
     for line in (text or "").splitlines():
         click.echo(f"{indent}{one_line(line)}")
 
 
 def format_time(at: int | None) -> str:
-    """An instant (ms) as services write it; empty for None."""
+    """Formats an instant (ms) as RFC 3339, as the services do. Returns "" for None."""
     return "" if at is None else format_instant(at)
 
 
@@ -80,5 +80,5 @@ def one_line(value: object) -> str:
 
 
 def is_interactive() -> bool:
-    """Whether somebody sees a question and can answer it."""
+    """Whether standard input and output are both terminals, so that the user can answer a question."""
     return sys.stdin.isatty() and sys.stdout.isatty()

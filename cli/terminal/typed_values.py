@@ -1,6 +1,6 @@
-"""Types for options and arguments that read values as people write them, and give them as our APIs take them.
+"""Click parameter types that read values as people write them, and convert them to the form our APIs take.
 
-The readers are imported when a value is given: a command that has none starts without them.
+Each parser is imported only when a value is given, so that commands start faster.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ _ZONE_SETTING = "GARANT_CONSOLE_ZONE"
 
 
 class TypedValue(click.ParamType[Any]):
-    """What `read` makes of a text. A text that it cannot read ends the command with exit status 1, as if the
-    service had refused it; with `is_usage_error` with 2, like a wrong number."""
+    """A click parameter type that parses text with `read`. Unreadable text ends the command with exit status
+    1, as if the service had refused it, or with 2 (a usage error) if `is_usage_error` is set."""
 
     def __init__(self, name: str, read: Callable[[str], Any], *, is_usage_error: bool = False) -> None:
         self.name, self._read, self._is_usage_error = name, read, is_usage_error
@@ -56,14 +56,15 @@ def _read_month(text: str) -> str:
 
 
 def _read_instant(text: str) -> str:
-    """A time without an offset is local time, but only where this machine and the console agree on that."""
+    """Parses a time and returns it as RFC 3339. A time without an offset is read as local time, and raises
+    AmbiguousValue if this machine's time zone and the console's disagree about it."""
     with suppress(ValueError):
         parse_instant(text)
         return text
     from shared.user_input.dates import read_moment
 
     instant = read_moment(text, "UTC")
-    if instant == read_moment(text, "Etc/GMT-1"):  # it names its offset
+    if instant == read_moment(text, "Etc/GMT-1"):  # the text has its own offset
         return format_instant(instant)
     from shared.terms.zone import ask_working_zone
 
@@ -131,24 +132,25 @@ def _read_url(text: str) -> str:
 
 
 AMOUNT = TypedValue("amount", _read_amount)
-"""Gives "1200.00"."""
+"""The parameter type for an amount of money, which it converts to the form "1200.00"."""
 DATE = TypedValue("date", _read_date)
-"""Gives "2027-02-01"."""
+"""The parameter type for a date, which it converts to the form "2027-02-01"."""
 MONTH = TypedValue("month", _read_month)
-"""Gives "2027-02"."""
+"""The parameter type for a month, which it converts to the form "2027-02"."""
 INSTANT = TypedValue("instant", _read_instant)
-"""Gives RFC 3339 in UTC."""
+"""The parameter type for a point in time, which it converts to RFC 3339 in UTC."""
 MINUTES, SECONDS = _duration_in("minutes", MINUTE), _duration_in("seconds", SECOND)
-"""Give a whole number of their unit, in which a bare number counts."""
+"""Parameter types that convert a duration to whole minutes or seconds. A bare number is in that unit."""
 CURRENCY = TypedValue("currency", _read_currency)
-"""Gives "EUR"."""
+"""The parameter type for a currency, which it converts to a code like "EUR"."""
 COUNTRY = TypedValue("country", _read_country)
-"""Gives "CH"."""
+"""The parameter type for a country, which it converts to a code like "CH"."""
 ADDRESS = TypedValue("address", _read_address)
-"""Gives one email address without its name; "" for an empty text."""
+"""The parameter type for one email address. It drops the display name, and leaves an empty text empty."""
 ADDRESSES = TypedValue("address", _read_addresses)
-"""Gives a list of NamedAddress."""
+"""The parameter type for several email addresses, which it converts to a list of NamedAddress."""
 SENDER = TypedValue("address", _read_sender)
-"""Like ADDRESS, but it takes any bare text: the sender of an email need not be a valid address."""
+"""The parameter type for an email's sender. Unlike ADDRESS it accepts any text without "<", because a sender
+need not be a valid address."""
 URL = TypedValue("url", _read_url)
-"""Gives an http or https URL in ASCII."""
+"""The parameter type for a URL, which it converts to an http or https URL in ASCII."""

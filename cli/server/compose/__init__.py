@@ -1,1 +1,1 @@
-"""One server in containers: what the services of compose.yaml run."""
+"""The code that the containers of compose.yaml run, for a single-server installation."""

@@ -21,7 +21,7 @@ from shared.runtime.settings_file import SETTINGS_FILE, load_settings_file, upda
 from shared.settings import RECEIVER_MARKER, KafkaSettings
 
 _VOLUMES = {"portal": Path("/run/portal"), "receiver": Path("/run/receiver")}
-"""Where the container `garant` puts the settings of those that have a login at Kafka."""
+"""The volumes into which the container `garant` writes the portal's and the receiver's settings."""
 _STARTED = Path("/tmp/started")  # noqa: S108
 """The file by which the health check in compose.yaml sees that Garant has started."""
 
@@ -34,7 +34,7 @@ def _run_container(container: str) -> int:
         set_up(home_folder(), Path("/etc/caddy/Caddyfile"))
         return 0
     while container in _VOLUMES and not accepts(OUTER_PORTS["console"][1], "garant"):
-        time.sleep(1)  # that container writes their settings before it listens
+        time.sleep(1)  # the container `garant` writes this container's settings before it listens
     load_settings_file()
     if container == "garant":
         os.umask(0o077)
@@ -65,11 +65,11 @@ def _write_settings(service: str) -> None:
     if service == "portal":
         settings["GARANT_PORTAL_TOKEN"], _ = create_portal_secrets(home_folder())
     update_settings_file(path, settings | {"GARANT_BROKER_PORT": str(port)})
-    path.chmod(0o644)  # the service is another user, and no third container has this volume
+    path.chmod(0o644)  # the service runs as another user, and no third container has this volume
 
 
 async def _wake_receiver() -> None:
-    """Once a location exists, creates the file for which the container `receiver` waits."""
+    """Waits until the receiver is needed for a location, then creates the file that starts its container."""
     marker, copy = home_folder() / RECEIVER_MARKER, _VOLUMES["receiver"] / RECEIVER_MARKER
     while not marker.exists():
         copy.unlink(missing_ok=True)

@@ -1,5 +1,5 @@
-"""Runs `garant backup --scheduled` every hour, as the timer of `garant server` does. That command skips hours
-if it is slow and reports its failure, and the support service notices a backup that is missing."""
+"""Runs `garant backup --scheduled` every hour, like the timer of `garant server`. That command itself skips
+hours when backups are slow, and reports its failures. The support service notices a missing backup."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _COMMAND = ("timeout", "20h", "nice", "garant", "backup", "--scheduled")
 
 
 def is_backup_due(tried_s: float, now_s: float) -> bool:
-    """Whether a quarter past an hour has come since the last attempt, even while Garant was stopped."""
+    """Whether minute 15 of any hour has passed since the last attempt, even while Garant was stopped."""
     return (now_s - _DUE_AT_S) // _HOUR_S != (tried_s - _DUE_AT_S) // _HOUR_S
 
 

@@ -1,8 +1,8 @@
 """Joins the loopback interfaces of the containers, so that every process finds the others as on one server.
 
 Garant's processes listen only on loopback. Docker cannot publish such a port, so each container relays it to
-an outer port. Before Docker 28, a neighbour in the machine's network can reach even a port that is published
-on 127.0.0.1, by the container's own address. The relay therefore checks where each connection comes from.
+an outer port. Before Docker 28, another machine on the local network can use the container's own address to
+reach even a port published on 127.0.0.1. The relay therefore checks where each connection comes from.
 """
 
 from __future__ import annotations
@@ -38,7 +38,8 @@ OUTER_PORTS = {
 def list_own_networks(routes: str, kernel: str) -> list[IPv4Network]:
     """The networks from which this machine and the other containers connect. `routes` is the text of
     /proc/net/route, in which the container's own networks have a mask and no gateway."""
-    if "linuxkit" in kernel:  # Docker Desktop makes addresses up, and its containers have no neighbours
+    # Docker Desktop rewrites client addresses, and other machines cannot reach its containers directly.
+    if "linuxkit" in kernel:
         return [IPv4Network("0.0.0.0/0")]
     networks = [IPv4Network("127.0.0.0/8")]
     for row in map(str.split, routes.splitlines()[1:]):

@@ -8,15 +8,15 @@ from shared.settings import Settings, SettingsInvalid
 
 class ComposeSettings(Settings, env_prefix="GARANT_", env_ignore_empty=True):
     domain: str = ""
-    """The sites are `status`, `my` and `console` below this domain, unless they are named here."""
+    """The parent domain of the sites `status`, `my` and `console`, unless a site has its own `..._domain`."""
     status_domain: str = ""
     portal_domain: str = ""
     console_domain: str = ""
     backup_folder: str = "./backups"
-    """The machine's folder that Compose mounts as /backups."""
+    """The host's folder that Compose mounts as /backups."""
 
     def list_addresses(self) -> dict[str, str]:
-        """The addresses of status, portal and console; none without a domain. Raises SettingsInvalid."""
+        """Returns the public URL of each site, or {} if no domain is set. Raises SettingsInvalid."""
         addresses: dict[str, str] = {}
         for site, label in (("status", "status"), ("portal", "my"), ("console", "console")):
             own = getattr(self, f"{site}_domain")

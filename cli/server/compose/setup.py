@@ -1,5 +1,5 @@
-"""The container `setup`, which runs before the others. Caddy has no configuration but the one that is written
-here, so it serves nothing that these checks refuse."""
+"""The container `setup`, which runs before the others, checks the settings and configures Caddy. Caddy has no
+other configuration, so it serves nothing if these checks fail."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ _BACKUPS, _USER = Path("/backups"), 10001
 
 
 def become_garant() -> None:
-    """Gives the backups' folder, which Docker creates for root, to Garant's user, and goes on as that user.
-    Raises OperatorError for a folder with other files, which must keep their owner."""
-    with suppress(PermissionError):  # a share may be closed to root
+    """Makes Garant's user the owner of the backup folder, which Docker creates as root, and switches to that
+    user. Raises OperatorError if the folder has other files, which must keep their owner."""
+    with suppress(PermissionError):  # a network share may deny root access
         names = {path.name for path in _BACKUPS.iterdir()} - {"lost+found"}
         if names and "manifest.json" not in names and _BACKUPS.stat().st_uid != _USER:
             raise OperatorError("The backups' folder has other files: set GARANT_BACKUP_FOLDER to a new one.")
