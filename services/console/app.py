@@ -1,7 +1,6 @@
-"""The console as a process: pages for staff over the HTTP APIs of the other services. It keeps nothing
-itself.
+"""The console's web application: pages for staff on top of the other services' HTTP APIs. It stores nothing.
 
-Kafka and any of the services may be away: then what they know is missing, and the page says so.
+If Kafka or a service is unreachable, the page leaves out that data and says so.
 """
 
 from __future__ import annotations
@@ -54,13 +53,14 @@ from shared.web.api_wrapper import wrap_api
 log = structlog.get_logger()
 
 _REPLY_BYTES = 30_000_000
-"""A reply, a note or a new ticket with the largest attachments that support can be set to accept."""
+"""The size limit of a reply, a note or a new ticket. It fits the largest attachments that support can be
+configured to accept."""
 _IMPORT_BYTES = MAX_TABLE_BYTES + 100_000
-"""The largest table, and the other fields of its form."""
+"""The size limit of an import request: the largest table, plus the other fields of its form."""
 
 
 async def serve(settings: ConsoleSettings, kafka: KafkaSettings, home: Path) -> None:
-    """Runs until SIGTERM or SIGINT. Raises SignInMissing and PortTaken."""
+    """Serves the console until SIGTERM or SIGINT. Raises SignInMissing and PortTaken."""
     settings.check_sign_in()
     health.check_port(settings.host, settings.port, "GARANT_CONSOLE_PORT")
     larger = {"/tickets/(new|[^/]+/(reply|notes))": _REPLY_BYTES, "/.+/import": _IMPORT_BYTES}
@@ -72,7 +72,7 @@ async def serve(settings: ConsoleSettings, kafka: KafkaSettings, home: Path) -> 
 def build_app(
     settings: ConsoleSettings, kafka: KafkaSettings, home: Path, clock: Clock = wall_clock
 ) -> FastAPI:
-    """The application, with the task that tells browsers what has changed."""
+    """Builds the console's application, including the background task that sends live updates to browsers."""
     key = service_token(SESSION_KEY, settings.session_key, home)
     issuer = "email" if settings.email_sign_in else settings.oidc_issuer
     console = Console(settings, Sessions(key, settings.secure, clock, issuer), clock)
@@ -81,7 +81,7 @@ def build_app(
     @contextlib.asynccontextmanager
     async def lifespan(_app: FastAPI) -> AsyncIterator[None]:
         updates = asyncio.create_task(live.run())
-        if not read_step():  # the demonstration needs the processor first
+        if not read_step():  # leave the CPU to the demo while it is being prepared
             prepare_processes(MODULES)  # so that the first credit is explained as quickly as the others
         log.info("console.started", port=settings.port)
         yield
@@ -121,7 +121,7 @@ def _add_common_routes(app: FastAPI, live: LiveUpdates) -> None:
 
     @app.get("/events")
     async def events(request: StaffRequest) -> Response:
-        """Server-sent events: the subjects that changed, each with the ids that it is about."""
+        """Streams server-sent events that name the subjects that changed, such as tickets, and their ids."""
         sessions, session = request.console.sessions, request.session
 
         def is_open() -> bool:
@@ -135,21 +135,21 @@ def _add_common_routes(app: FastAPI, live: LiveUpdates) -> None:
 
     @app.get("/search")
     def search(request: StaffRequest, q: str = "") -> Response:
-        """What the command palette shows for the text `q`: screens, and what they find."""
+        """Returns the command palette's results for the text `q`: matching screens and their search hits."""
         found = search_screens(request, q.strip()[:100])
         return request.render("layout/matches.html", groups=found.groups, missing=found.missing, text=q)
 
 
 def _add_error_pages(app: FastAPI, console: Console) -> None:
     def page(request: Request, name: str, status: int, detail: str = "") -> Response:
-        """A page whose texts are the translations of `error_{name}` and `error_{name}_text`."""
+        """Renders an error page with the translations of `error_{name}` and `error_{name}_text`."""
         context = RequestContext(request, console, request.state.session)
         return context.render("layout/error.html", status, name=name, detail=detail)
 
     async def sign_in(request: Request, _error: Exception) -> Response:
         here = request.headers.get("hx-current-url") if "hx-request" in request.headers else str(request.url)
         if request.method == "POST" and request.state.session and "hx-request" not in request.headers:
-            here = request.headers.get("referer")  # the form's page, because its own address may have none
+            here = request.headers.get("referer")  # return to the form's page, as the POST URL may have none
         path = "/" + (here or "/").split("/", 3)[-1]
         start = "/sign-in/begin" if console.settings.oidc_issuer else "/sign-in"
         address = f"{start}?after={quote(path, safe='')}"
@@ -161,7 +161,7 @@ def _add_error_pages(app: FastAPI, console: Console) -> None:
 
     async def foreign(request: Request, _error: Exception) -> Response:
         if "hx-request" in request.headers and "hx-boosted" not in request.headers:
-            # No form, but a part that the page keeps up to date by itself.
+            # This is a background refresh of part of the page, not a form, so reload the whole page.
             return Response(status_code=403, headers={"HX-Refresh": "true"})
         return page(request, "foreign", 403)
 
@@ -170,7 +170,7 @@ def _add_error_pages(app: FastAPI, console: Console) -> None:
 
     async def refused(request: Request, error: Exception) -> Response:
         refusal = cast(RequestRefused, error)
-        if refusal.status == 503:  # it has answered, and says why it cannot
+        if refusal.status == 503:  # the service is reachable, and says why it is unavailable
             return page(request, "unavailable", 503, str(refusal))
         if isinstance(refusal, ServiceAway):
             return page(request, "away", 503, refusal.service)

@@ -1,4 +1,4 @@
-"""Released names of the console that Garant itself no longer uses."""
+"""Console functions and classes that Garant no longer uses, kept because a release has published them."""
 
 from __future__ import annotations
 
@@ -33,13 +33,13 @@ TIERS_MOST, TIERS_LIMIT = _TIERS.field.least_rows, _TIERS.field.max_length
 
 
 def list_used_options(fields: Mapping[str, str]) -> set[str]:
-    """The names of the terms' form fields that have a value, and "credits" if any of that section has."""
+    """Returns the names of the terms form's filled fields, plus "credits" if that section is used."""
     used = {name.partition("-")[0] for name, value in fields.items() if value.strip()}
     return used | {"credits"} if CONTROLS["credits"].is_used(fields) else used
 
 
 def read_switches(request: RequestContext) -> CustomerEmailsResponse | None:
-    """Which emails customers get; None where billing is away, or of a release without these emails."""
+    """Returns which emails customers get, or None if billing is unreachable or too old to send them."""
     try:
         return request.billing.call(GET_CUSTOMER_EMAILS)
     except RequestRefused:
@@ -47,17 +47,17 @@ def read_switches(request: RequestContext) -> CustomerEmailsResponse | None:
 
 
 def get_if_offered(service: ServiceClient, path: str, **query: Any) -> Any:
-    """`call_if_offered` for a path, with the answer as JSON."""
+    """Like `call_if_offered`, but takes a path and returns the response as plain JSON."""
     return call_if_offered(service, _untyped(path), **query)
 
 
 def ask_billing(request: CustomerContext, *path: str, **query: Any) -> tuple[Any, Any]:
-    """`read_with_account` for a path below the account, with the answer as JSON."""
+    """Like `read_with_account`, but takes a path below the account and returns plain JSON."""
     return read_with_account(request, _untyped(GET_OWN_ACCOUNT.path + "/{id}" * len(path)), *path, **query)
 
 
 def read_page(request: CustomerContext, name: str, after: int | str) -> dict[str, Any]:
-    """`read_list` for "credits" or "invoices", with the rows under that `name`."""
+    """Like `read_list` for "credits" or "invoices", but returns the rows under the key `name`."""
     endpoint: Any = {"credits": LIST_OWN_CREDITS, "invoices": LIST_OWN_INVOICES}[name]
     values = read_list(request, endpoint, after)
     return {name: values.pop("rows"), **values}
@@ -74,8 +74,9 @@ def read_budgets(status: ServiceClient, shape: type[Shape], path: str, **query: 
 
 
 class ServiceHealth(Struct, frozen=True):
-    """`state`: ready, not-ready or away. `problems`: what the service says is wrong. `certificates`: the
-    name and expiry (ms) of each that is due for renewal."""
+    """A service's health. `state` is ready, not-ready or away (unreachable). `problems` are those that the
+    service reports, and `certificates` has the name and expiry (ms) of each certificate that is due for
+    renewal."""
 
     name: str
     state: str
@@ -84,7 +85,7 @@ class ServiceHealth(Struct, frozen=True):
 
 
 def read_health(service: ServiceClient) -> ServiceHealth:
-    """Whether a service does its work; it need not answer."""
+    """Reads a service's health from its /ready route. The state is "away" if it does not answer."""
     try:
         response = send_request("GET", f"{service.url}/ready", timeout_s=3.0)
         body: Any = response.json()
@@ -99,8 +100,8 @@ def read_health(service: ServiceClient) -> ServiceHealth:
 
 
 class Limit(Struct, frozen=True):
-    """A number of seconds that is a problem beyond `most`: `text` says so, and `runbook` what to do.
-    The alerts have the same limits."""
+    """A threshold of `most` seconds for a metric, as in the alerts. `text` describes the problem when it is
+    exceeded, and `runbook` says what to do."""
 
     metric: str
     most: float
@@ -109,7 +110,7 @@ class Limit(Struct, frozen=True):
 
 
 def describe_backup(request: RequestContext, state: BackupState | None) -> Task | None:
-    """The last backup, with a tone if it is old or missing. None where `garant backup` is not in use."""
+    """Returns a task line about the last backup, flagged if old or missing. None if backups are not used."""
     if state is None or not ((at := state.backed_up_at) or os.environ.get("GARANT_BACKUP_TARGET")):
         return None
     age = "none" if at is None else "old" if request.now - at > 36 * HOUR else "last"
@@ -118,7 +119,7 @@ def describe_backup(request: RequestContext, state: BackupState | None) -> Task 
 
 
 def certificate_tasks(request: RequestContext, services: Iterable[ServiceHealth]) -> Iterator[Task]:
-    """A line for each expiring certificate of the services and of the console, naming who uses it."""
+    """Yields a task for each expiring certificate of the services and the console, naming who uses it."""
     users: dict[tuple[int, str], list[str]] = {(one.at, one.name): [] for one in list_expiring()}
     for service in services:
         for name, at in service.certificates:
@@ -131,7 +132,7 @@ def certificate_tasks(request: RequestContext, services: Iterable[ServiceHealth]
 
 
 def restore_tasks(request: StaffRequest, state: BackupState | None, *, is_held: bool) -> Iterator[Task]:
-    """Lines for paused invoicing, an open review, and an old or missing backup."""
+    """Yields tasks for paused invoicing, an open review of a restore, and an old or missing backup."""
     if is_held:
         yield Task("invoices", request.locale.text("hold_title"), "/today/invoicing", tone="down")
     if state and state.review:
@@ -141,7 +142,7 @@ def restore_tasks(request: StaffRequest, state: BackupState | None, *, is_held: 
 
 
 def help_desk_tasks(request: StaffRequest, status: HelpDeskStatus | None) -> Iterator[Task]:
-    """For Today: polls that keep failing, tickets to check, and those that lack a deadline until a match."""
+    """Yields tasks for failing help desk polls, tickets to check, and organisations without a customer."""
     for poll in status.polls if status else ():
         if poll.is_failing:
             title = request.locale.text("help_desk_failing", desk=poll.title)
@@ -161,7 +162,7 @@ def help_desk_tasks(request: StaffRequest, status: HelpDeskStatus | None) -> Ite
 
 
 def stripe_tasks(request: RequestContext, sync: StripeSync | None) -> Iterator[Task]:
-    """A line if Stripe cannot be read, and one for all subscriptions that cannot be mapped."""
+    """Yields a task if Stripe cannot be read, and one task for all subscriptions that cannot be mapped."""
     locale, url = request.locale, "/customers/subscriptions/stripe"
     if sync and sync.problem and sync.state == "following":
         yield Task("customers", locale.text("stripe_problem"), url, sync.problem, tone="warn")
@@ -173,7 +174,7 @@ def stripe_tasks(request: RequestContext, sync: StripeSync | None) -> Iterator[T
 
 
 class Problem(Struct, frozen=True):
-    """What is wrong, and the page that says what to do."""
+    """A problem of a service, with the runbook page that says what to do."""
 
     text: str
     runbook: str
@@ -190,12 +191,12 @@ class Service(Struct, frozen=True):
 
 
 def count_tiers(fields: Mapping[str, str]) -> int:
-    """How many rows for tiers the form has."""
+    """Returns how many rows of credit tiers the terms form has."""
     return len(_TIERS.rows(fields))
 
 
 class TargetChoice(Struct, frozen=True):
-    """A line of a list of all targets. `words` are what finds it."""
+    """A row in the target picker. `words` are the search terms that find the target."""
 
     target: str
     name: str
@@ -205,7 +206,7 @@ class TargetChoice(Struct, frozen=True):
 
 
 def list_choices(self: TargetPicker) -> list[TargetChoice]:
-    """The targets that are picked, then the others by name."""
+    """Returns the rows of the target picker: the picked targets first, then the others by name."""
     picked, by_name = self.picked, sorted(self.probed, key=lambda id: self.probed[id].casefold())
     names = {id: self.probed.get(id, id) for id in (*picked, *self.present, *by_name)}
     words = {id: " ".join(sorted(spellings(f"{name} {id}"))) for id, name in names.items()}

@@ -10,7 +10,7 @@ __all__ = ["LOCAL_PEOPLE", "Person", "Role"]
 
 
 class Person(Struct, frozen=True):
-    """A member of staff. `id` is what events and databases keep; it does not say who somebody is."""
+    """A member of staff. Events and databases store only `id`, which does not reveal who the person is."""
 
     id: str
     name: str
@@ -29,4 +29,4 @@ LOCAL_PEOPLE = (
     Person("aude", "Aude", (Role.AUDITOR,)),
     Person("ida", "Ida", (Role.ADMIN,)),
 )
-"""Whom one can be on one's own machine, without a password."""
+"""The made-up staff as whom a user can sign in on their own machine, without a password."""

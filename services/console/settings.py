@@ -25,39 +25,39 @@ _ADDRESS_OR_DOMAIN = re.compile(r"[a-z0-9._%+'-]*@[a-z0-9-]+(\.[a-z0-9-]+)+")
 
 
 class SignInMissing(OperatorError):
-    """Nobody could sign in, or everybody could."""
+    """The sign-in settings would let nobody sign in, or would open the console to everybody."""
 
 
 class ConsoleSettings(Settings):
-    """An empty `session_key` is the one in `GARANT_HOME/console.token`."""
+    """The console's settings. If `session_key` is empty, it is read from `GARANT_HOME/console.token`."""
 
     model_config = SettingsConfigDict(env_prefix="GARANT_CONSOLE_", extra="ignore", env_ignore_empty=True)
 
     host: str = "127.0.0.1"
     port: int = Field(default=28085, ge=1, le=65_535)
     public_url: str = ""
-    """Where staff find the console, such as https://console.example.com; empty: on this machine at `port`."""
+    """The console's URL for staff, such as https://console.example.com. If empty, `port` on this machine."""
     customer_url: str = ""
-    """Where customers find the pages that explain their credits; empty: where staff find the console."""
+    """The base URL of the pages that explain credits to customers. If empty, the console's URL is used."""
     portal_url: str = ""
-    """Where customers find their portal; empty: there is none."""
+    """The URL of the customer portal, or empty if there is no portal."""
     dashboards_url: str = ""
-    """Where staff find the dashboards in Grafana; the console has a link to them."""
+    """The URL of the Grafana dashboards, to which the console links."""
     other_programs: bool = True
     """Whether the vendor's own programs may read Garant's events or APIs. If so, staff are warned before
     they first use a feature that such a program must know."""
     zone: ZoneName = "Europe/Zurich"
-    """The time zone in which instants are shown. Unless it is set, the terms decide: see `ConsoleZone`."""
+    """The time zone in which times are shown. By default it is the terms' zone: see `ConsoleZone`."""
     session_key: SecretStr = SecretStr("")
     email_sign_in: bool = False
-    """Staff who were invited sign in by a link, and nobody signs in any other way."""
+    """Whether invited staff sign in with an emailed link. If so, there is no other way to sign in."""
     oidc_issuer: str = ""
     """The identity provider, such as https://login.example.com/realms/staff."""
     oidc_client_id: str = ""
     oidc_client_secret: SecretStr = SecretStr("")
     oidc_scope: str = "openid profile groups"
-    """If it is not set, `groups` is left out where the provider does not know it, and `email` is added where
-    addresses give roles."""
+    """The OpenID Connect scopes to request. By default, `groups` is left out if the provider does not know
+    it, and `email` is added if roles are granted by address."""
     oidc_groups_claim: str = "groups"
     support_group: str = "garant-support"
     billing_group: str = "garant-billing"
@@ -65,19 +65,20 @@ class ConsoleSettings(Settings):
     auditor_group: str = "garant-auditor"
     admin_group: str = ""
     support_addresses: str = ""
-    """Verified addresses, and domains as `@example.com`, that give the role; separated by commas."""
+    """The verified email addresses and `@example.com` domains that get the support role, comma-separated."""
     billing_addresses: str = ""
     operations_addresses: str = ""
     auditor_addresses: str = ""
     admin_addresses: str = ""
     local_sign_in: bool = False
-    """Lets everybody who reaches the console be anybody; without it only people at this machine."""
+    """Lets anyone who reaches the console sign in without a password. By default only this machine's users
+    can."""
     tunnel_sign_in: bool = False
     """Lets a console without an identity provider listen on the network, as a pod must for its health checks.
     People still sign in only from this machine or through a tunnel."""
     local_staff: str = Field(default="", pattern=r"^( *[A-Za-z0-9_.@-]{1,100} *(,|$))*$")
-    """Whom one can be without a password: user names separated by commas, each with every role. Empty: five
-    made-up people with one role each."""
+    """Comma-separated user names that can sign in without a password, each with every role but auditor. If
+    empty, five made-up people with one role each are offered."""
 
     _check_addresses = field_validator(
         "public_url", "customer_url", "portal_url", "dashboards_url", "oidc_issuer"
@@ -97,7 +98,7 @@ class ConsoleSettings(Settings):
 
     @property
     def groups(self) -> dict[str, Role]:
-        """A role that each group of the identity provider gives; a group may give several."""
+        """Maps each configured identity provider group to its role, or to one of them if it gives several."""
         return {self.group_of(role): role for role in Role if self.group_of(role)}
 
     def group_of(self, role: Role) -> str:
@@ -114,12 +115,12 @@ class ConsoleSettings(Settings):
 
     @property
     def callback_url(self) -> str:
-        """Where the identity provider sends people back to."""
+        """The URL to which the identity provider redirects people after they sign in."""
         return f"{self.url}/sign-in/callback"
 
     @property
     def local_people(self) -> tuple[Person, ...]:
-        """Whom one can be where there is no identity provider."""
+        """The people as whom a user can sign in without a password, if there is no identity provider."""
         names = dict.fromkeys(self.local_staff.replace(",", " ").split())
         roles = (Role.SUPPORT, Role.BILLING, Role.OPERATIONS, Role.ADMIN)
         return tuple(Person(name, name, roles) for name in names) or LOCAL_PEOPLE
@@ -141,15 +142,15 @@ class ConsoleSettings(Settings):
 
     @property
     def own_names(self) -> tuple[str, ...]:
-        """The names by which browsers may call a console in which one signs in without a password; none where
-        any will do. Under another name it is a foreign page that lets its own name point to this machine."""
+        """The host names that a console without passwords accepts, or () if it accepts any. This prevents DNS
+        rebinding, in which a foreign site points its own name at this machine."""
         if not self.is_local_only or self.tunnel_sign_in:
             return ()
         own = (urlsplit(url).hostname for url in (self.public_url, self.customer_url))
         return ("127.0.0.1", "localhost", "::1", self.host, *(name for name in own if name))
 
     def check_sign_in(self) -> None:
-        """Raises SignInMissing where the settings conflict, or others can reach a console without sign-in."""
+        """Raises SignInMissing if the settings conflict, or others could use the console without sign-in."""
         if self.oidc_issuer and self.email_sign_in:
             raise SignInMissing("Set GARANT_CONSOLE_OIDC_ISSUER or GARANT_CONSOLE_EMAIL_SIGN_IN, not both.")
         if self.oidc_issuer:

@@ -1,4 +1,4 @@
-"""What protects people's browsers on every response, and the session of every request."""
+"""Middleware that adds security headers to every response, and loads the session of every request."""
 
 from __future__ import annotations
 
@@ -28,18 +28,18 @@ _HEADERS = {
 }
 _FOR_MACHINES = ("/live", "/ready", "/metrics")
 _FOR_CUSTOMERS = ("/credits/shared/", "/static/", "/language")
-"""How the paths begin that a credit link needs."""
+"""The path prefixes that a customer needs in order to open a shared link to a credit."""
 _LOCAL_ONLY = (
     "This console has no passwords, so it opens only at 127.0.0.1 or localhost, on its own machine or "
     f"through a tunnel, and not through a proxy. {SIGN_IN_ADVICE}\n"
 )
 LIVE_HEADER = "garant-live"
-"""On requests that a page makes by itself: they do not count as a use of the session."""
+"""The header on a page's background requests, which do not count as activity in the session."""
 
 
 class BrowserSecurity:
-    """Reads the session into `request.state.session`, and renews its cookie. Refuses forms of other sites,
-    and, where signing in needs no password, requests from other machines or under a foreign name."""
+    """Middleware that reads the session into `request.state.session` and renews its cookie. It refuses forms
+    from other sites. If sign-in needs no password, it also refuses other machines and unknown host names."""
 
     def __init__(self, app: ASGIApp, sessions: Sessions, settings: ConsoleSettings) -> None:
         self._app, self._sessions, self._settings = app, sessions, settings
@@ -82,7 +82,7 @@ class BrowserSecurity:
 
 
 def add_security_headers(sent: MutableHeaders, secure: bool) -> None:
-    """Adds what every response has, unless it says otherwise. `secure`: it goes over https."""
+    """Adds the default security headers that a response lacks, and HSTS if `secure` (https) is set."""
     for name, value in _HEADERS.items():
         sent.setdefault(name, value)
     sent.setdefault("Cache-Control", "no-store")
@@ -91,15 +91,13 @@ def add_security_headers(sent: MutableHeaders, secure: bool) -> None:
 
 
 def is_same_origin(headers: Headers) -> bool:
-    """Whether a page of the console sends this. Browsers say it themselves; older ones only name the page's
-    origin."""
+    """Whether a request comes from a console page, by Sec-Fetch-Site or, in older browsers, by Origin."""
     if site := headers.get("sec-fetch-site"):
         return site == "same-origin"
     return bool(headers.get("host")) and urlsplit(headers.get("origin", "")).netloc == headers["host"]
 
 
 def local_path(address: str) -> str:
-    """`address` if it is a path of the console, else its first page: a link must not lead elsewhere after the
-    sign-in."""
+    """Returns `address` if it is a local path, or else "/", to prevent an open redirect after the sign-in."""
     leads_elsewhere = address[:1] != "/" or address[1:2] in ("/", "\\") or not address.isprintable()
     return "/" if leads_elsewhere else address

@@ -1,4 +1,4 @@
-"""Tries the identity provider as far as one can without being a person."""
+"""Tests the identity provider's configuration, as far as that is possible without a person signing in."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Why somebody may not see a page or send a form."""
+"""The errors raised when somebody may not see a page or submit a form."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ class SignInNeeded(Exception):
 
 
 class RoleMissing(Exception):
-    """The person may not do that; `roles` may."""
+    """The person lacks a required role. Any one of `roles` would allow the action."""
 
     def __init__(self, roles: tuple[Role, ...]) -> None:
         super().__init__(f"needs one of {', '.join(roles)}")
@@ -18,4 +18,4 @@ class RoleMissing(Exception):
 
 
 class ForeignForm(Exception):
-    """What was sent does not come from a form of this session."""
+    """The submitted data does not come from a form of this session, so it fails the CSRF check."""

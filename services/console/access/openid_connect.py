@@ -22,7 +22,7 @@ from services.console.settings import ConsoleSettings
 
 TIMEOUT_S = 10
 _LEEWAY_S = 60
-"""How far the provider's clock may be from ours."""
+"""The clock skew allowed between the identity provider and the console, in seconds."""
 _ID_LENGTH = 200
 _SYMMETRIC = ("none", "HS256", "HS384", "HS512")
 CLIENT_REFUSED = ("invalid_client", "unauthorized_client")
@@ -31,15 +31,15 @@ _ADDRESS = re.compile(r"\S*@\S*")
 
 
 class IdentityProvider:
-    """The provider in `settings`. Each sign-in asks it for its addresses and keys, so new ones need no
-    restart."""
+    """A client for the OpenID Connect provider in `settings`. Each sign-in fetches the provider's endpoints
+    and keys, so a change needs no restart."""
 
     def __init__(self, settings: ConsoleSettings, callback_url: str) -> None:
         self._settings, self._callback_url = settings, callback_url
 
     def begin(self) -> tuple[str, dict[str, str]]:
-        """The address at which the person signs in, and what `finish` needs to know of it. Raises
-        SignInFailed."""
+        """Starts a sign-in. Returns the provider's URL for the browser, and the secret values that `finish`
+        needs. Raises SignInFailed."""
         configuration = self._configuration()
         known = configuration.get("scopes_supported") or ["groups"]
         return self._begin(configuration, with_groups="groups" in known)
@@ -47,10 +47,9 @@ class IdentityProvider:
     def begin_again(
         self, query: str, secret: dict[str, str], groups_missing: bool = False
     ) -> tuple[str, dict[str, str]] | None:
-        """Like `begin`, if a sign-in may succeed with or without the scope `groups`, unlike the first try.
-
-        A provider's list of scopes is only a hint: Keycloak's has those of other clients, Okta's not all.
-        """
+        """Like `begin`, but retries a failed sign-in with the scope `groups` toggled. Returns None if that
+        cannot help. A provider's list of scopes is only a hint: Keycloak lists other clients' scopes, and
+        Okta omits some."""
         if secret.get("is_repeated") or "oidc_scope" in self._settings.model_fields_set:
             return None
         had_groups = "groups" in secret.get("scope", "groups").split()
@@ -77,8 +76,8 @@ class IdentityProvider:
         return str(url), secret
 
     def finish(self, query: str, secret: dict[str, str]) -> Person:
-        """The person who has signed in. `query` is that of the address to which the provider led the browser.
-        Raises SignInFailed and NoRole."""
+        """Completes a sign-in and returns the person. `query` is the query string of the provider's redirect,
+        and `secret` comes from `begin`. Raises SignInFailed and NoRole."""
         if refusal := refusal_in(query):
             if secret.get("is_repeated") and "groups" in secret["scope"].split():
                 raise NoRole(f"the provider sent no claim {self._settings.oidc_groups_claim}")
@@ -103,8 +102,8 @@ class IdentityProvider:
         return self._person(claims)
 
     def redeem_made_up_code(self) -> None:
-        """Shows whether the provider knows the client and its secret, which it checks before the code. Raises
-        what it answers: AuthlibBaseError, requests.RequestException or ValueError."""
+        """Sends a made-up code to test the client's id and secret, which the provider checks before the code.
+        Raises the provider's refusal as AuthlibBaseError, or requests.RequestException or ValueError."""
         configuration = self._configuration()
         with self._client() as client:
             made_up = secrets.token_urlsafe(32)
@@ -117,7 +116,7 @@ class IdentityProvider:
     def _check_id_token(
         self, token: dict[str, Any], configuration: dict[str, Any], nonce: str
     ) -> dict[str, Any]:
-        """The claims of a token that the provider has signed for us, now."""
+        """Verifies the ID token's signature, issuer, audience, nonce and expiry, and returns its claims."""
         supported = configuration.get("id_token_signing_alg_values_supported", ["RS256"])
         algorithms = [name for name in supported if name not in _SYMMETRIC]
         key_set = _get_json(requests.Session(), configuration["jwks_uri"])
@@ -185,8 +184,8 @@ class IdentityProvider:
 
 
 def _fetch_token(client: Any, configuration: dict[str, Any], **grant: str) -> dict[str, Any]:
-    """Providers disagree on whether a `+` or `%` in Basic authentication is encoded, and some take the secret
-    in the body only. So a client that is refused tries again that way."""
+    """Fetches the tokens, and retries with the client's secret in the body if the client is refused.
+    Providers disagree on encoding `+` and `%` in Basic authentication, and some accept only the body."""
     try:
         return dict(client.fetch_token(configuration["token_endpoint"], timeout=TIMEOUT_S, **grant))
     except AuthlibBaseError as error:
@@ -198,12 +197,12 @@ def _fetch_token(client: Any, configuration: dict[str, Any], **grant: str) -> di
 
 
 def refusal_in(query: str) -> str:
-    """The error with which the provider sends a browser back; empty if there is none."""
+    """Returns the `error` parameter of the provider's redirect, or "" if there is none."""
     return parse_qs(query).get("error", [""])[0]
 
 
 def _with_userinfo(claims: dict[str, Any], userinfo: dict[str, Any]) -> dict[str, Any]:
-    """An address and the word that it is verified must come from the same place."""
+    """Merges `userinfo` into `claims`, but takes the email and its verified flag from a single source."""
     about_address = ("email", "email_verified", "xms_edov")
     source = claims if "email" in claims else userinfo
     others = {name: value for name, value in (claims | userinfo).items() if name not in about_address}
@@ -211,7 +210,7 @@ def _with_userinfo(claims: dict[str, Any], userinfo: dict[str, Any]) -> dict[str
 
 
 def _get_json(session: requests.Session, url: str) -> dict[str, Any]:
-    """Raises requests.RequestException and ValueError."""
+    """Fetches a JSON object from `url`. Raises requests.RequestException and ValueError."""
     response = session.get(url, timeout=TIMEOUT_S)
     response.raise_for_status()
     values = response.json()

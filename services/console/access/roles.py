@@ -1,5 +1,5 @@
-"""Which roles the claims of an identity provider give: by a claim with groups or roles, or by verified
-address."""
+"""Derives a person's roles from the identity provider's claims: from a claim that lists groups or roles, or
+from a verified email address."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ def roles_of(claims: dict[str, Any], settings: ConsoleSettings) -> tuple[Role, .
 
 
 def groups_in(claims: dict[str, Any], claim: str) -> set[str] | None:
-    """The names in a claim; None if there is no such claim. Dots lead into an object, as in
-    `realm_access.roles`, unless a claim has this very name, as those named by a URL do."""
+    """Returns the group names in `claim`, or None if it is missing. A dotted name like `realm_access.roles`
+    selects a nested field, unless a claim has exactly that name, as a claim named by a URL may."""
     value: Any = claims.get(claim)
     if value is None:
         value = claims
@@ -35,7 +35,7 @@ def groups_in(claims: dict[str, Any], claim: str) -> set[str] | None:
 
 
 def why_no_role(claims: dict[str, Any], settings: ConsoleSettings) -> str:
-    """What an administrator has to know; it names nobody."""
+    """Explains to an administrator why the claims give no role, without naming the person."""
     claim = settings.oidc_groups_claim
     if claim in claims.get("_claim_names", ()):
         return "the person is in too many groups for a token: use app roles"
@@ -53,11 +53,11 @@ def verified_address(claims: dict[str, Any]) -> str | None:
 
 
 def _address_and_domain(claims: dict[str, Any]) -> set[str]:
-    """`name@domain` and `@domain`, if the provider has verified the address: at many, people type it."""
+    """Returns `name@domain` and `@domain` if the address is verified. At many providers, users type it."""
     address = claims.get("email")
-    # Entra has a claim of its own for this, and some providers send a text.
+    # Entra has its own claim for verified addresses, and some providers send "true" as a string.
     is_verified = any(claims.get(name) in (True, "true") for name in ("email_verified", "xms_edov"))
-    # Beyond ASCII, lower case makes one address of two.
+    # Refuse non-ASCII addresses, because lower-casing could make two different ones equal.
     if not is_verified or not isinstance(address, str) or not address.isascii() or address.count("@") != 1:
         return set()
     domain = address.lower().partition("@")[2]

@@ -24,7 +24,7 @@ from shared.clock import Clock
 
 LONGEST_MS, UNUSED_MS = 12 * HOUR, HOUR
 _RENEW_AFTER_MS = MINUTE
-"""How old the note of the last use may be: not every request needs a new cookie."""
+"""How old `used_at` may get before the cookie is renewed, so that not every request sets a cookie."""
 _ALGORITHMS = ["HS256"]
 
 
@@ -37,7 +37,7 @@ class Session(Struct, frozen=True):
     started_at: int
     used_at: int
     lasts_ms: int = LONGEST_MS
-    """Consoles of 0.5.0 ignore this field, and so treat a lasting session as a usual one."""
+    """The session's lifetime. Release 0.5.0 ignores it, and so treats a lasting session as a normal one."""
 
     @property
     def is_lasting(self) -> bool:
@@ -62,8 +62,8 @@ def cookie_arguments(name: str, value: str, lasts_ms: int, secure: bool) -> dict
 
 
 class Sessions:
-    """Issues and reads the cookies. `secure`: browsers send them over https only. `issuer`: the identity
-    provider; a session that began without it, or at another one, is not accepted."""
+    """Issues and reads session cookies. With `secure`, browsers send them over https only. Only sessions that
+    began with the identity provider `issuer` are accepted."""
 
     def __init__(self, key: str, secure: bool, clock: Clock, issuer: str = "") -> None:
         from joserfc.jwk import OctKey  # the portal imports this module, and does without that library
@@ -72,7 +72,7 @@ class Sessions:
         self._key, self._clock, self._secure = OctKey.import_key(key), clock, secure
         self._secret = sha256(f"csrf {key}".encode()).digest()
         self._ended: dict[str, int] = {}
-        """When each session that was signed out would have ended by itself."""
+        """The ids of signed-out sessions, each with the time (ms) at which it would have expired anyway."""
         self.cookie_name = "__Host-garant" if secure else "garant"
 
     def start(self, person: Person) -> Session:
@@ -81,7 +81,7 @@ class Sessions:
         return Session(secrets.token_urlsafe(16), person, now, now)
 
     def read(self, cookies: Mapping[str, str]) -> Session | None:
-        """The session of a request; None where nobody is signed in any more."""
+        """Returns the session in a request's cookies, or None if it is missing, expired or signed out."""
         values = self.unseal(cookies.get(self.cookie_name, ""), self._purpose)
         if values is None:
             return None
@@ -95,7 +95,7 @@ class Sessions:
         return session.id not in self._ended and self._clock() < session.started_at + session.lasts_ms
 
     def used(self, session: Session) -> Session | None:
-        """The session with its last use now; None where the cookie is new enough."""
+        """Returns the session with `used_at` set to now, or None if its cookie needs no renewal yet."""
         now = int(self._clock())
         if now - session.used_at < _RENEW_AFTER_MS:
             return None
@@ -128,7 +128,7 @@ class Sessions:
         return jwt.encode({"alg": "HS256"}, claims, self._key, algorithms=_ALGORITHMS)
 
     def unseal(self, sealed: str, purpose: str) -> dict[str, Any] | None:
-        """What was sealed for this purpose; None where it was not, or too long ago."""
+        """Returns the values that `seal` signed for `purpose`, or None if `sealed` is invalid or expired."""
         from joserfc import errors, jwt
 
         try:
@@ -139,8 +139,8 @@ class Sessions:
         return None if expired or values.get("aud") != purpose else values
 
     def form_token(self, session: Session) -> str:
-        """What forms must send along, so that no other site's form is accepted. It differs each time, or
-        compressed pages would give it away bit by bit."""
+        """Returns a CSRF token for the session's forms. It differs each time, because compressed pages would
+        otherwise leak it (the BREACH attack)."""
         salt = secrets.token_hex(8)
         return f"{salt}.{self._sign(salt, session)}"
 
@@ -150,7 +150,7 @@ class Sessions:
         return hmac.compare_digest(signature.encode(), self._sign(salt, session).encode())
 
     def sign_address(self, what: str) -> str:
-        """What makes the address of `what` one that nobody can guess."""
+        """Returns a signature of `what` to put in its URL, so that nobody can guess the URL."""
         signature = hmac.new(self._secret, f"address {what}".encode(), sha256).digest()
         return urlsafe_b64encode(signature).decode().rstrip("=")
 

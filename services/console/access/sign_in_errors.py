@@ -4,7 +4,7 @@ from __future__ import annotations
 
 
 class SignInFailed(Exception):
-    """The identity provider did not tell who signs in; the message is for our log."""
+    """The identity provider did not confirm who is signing in. The message is meant for the log."""
 
 
 class ProviderUnreachable(SignInFailed):

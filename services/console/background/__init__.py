@@ -1,1 +1,1 @@
-"""Work that takes longer than people wait for a page."""
+"""Background tasks for work that takes too long for a single page request."""

@@ -1,7 +1,7 @@
-"""Explains credits while people wait: what happened, and the proof by a replay.
+"""Computes credit explanations in the background: what happened, and a replay that proves the amount.
 
-Both are computed in processes of their own, because they would hold up the other pages. An explanation is
-kept only briefly: a correction can change its figures without causing a new revision.
+Both run in separate processes, so that they do not slow down other pages. An explanation is cached only
+briefly, because a correction can change its figures without causing a new revision.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class ExplanationTask(BackgroundTask):
 
 
 class CreditExplanations:
-    """The explanations that people have asked for."""
+    """Runs the requested credit explanations in the background, and caches them briefly."""
 
     def __init__(self, kafka: KafkaSettings) -> None:
         self._kafka = kafka
@@ -38,8 +38,8 @@ class CreditExplanations:
     def explain(
         self, credit: str, revision: int, after: int = 0, wait_s: float = 0, account: str | None = None
     ) -> ExplanationTask:
-        """Explains `revision` of a credit in the background, unless that has just been done. Waits until more
-        than the step `after` is there."""
+        """Explains `revision` of a credit in the background, unless a fresh explanation exists. Waits up to
+        `wait_s` for the task to get beyond step `after`."""
         known = self._tasks.find(key := (account, credit, revision))
         return self._tasks.request(
             key,

@@ -1,5 +1,5 @@
-"""Fetches customers' signed replay files from the status service while people wait. If that service is away,
-or too old to sign, a file is built here and stays unsigned."""
+"""Fetches customers' signed evidence files from the status service, in the background. If that service is
+unreachable or too old to sign, the console builds an unsigned file itself."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _FRESH_S = 600.0
 
 
 class EvidenceTask(BackgroundTask):
-    """A file that is being made. Its `problem` and `why_unsigned` are for staff only."""
+    """The task that prepares an evidence file. Show its `problem` and `why_unsigned` to staff only."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -37,7 +37,7 @@ class EvidenceTask(BackgroundTask):
 
 
 class EvidenceFiles:
-    """The files that people have asked for."""
+    """Prepares the requested evidence files in the background, and caches them."""
 
     def __init__(
         self,
@@ -51,9 +51,9 @@ class EvidenceFiles:
     def prepare(
         self, account: str, version: Hashable = None, wait_s: float = 0, *, again: bool = False
     ) -> EvidenceTask:
-        """Makes the account's file in the background, and waits up to `wait_s` for it. One of the last ten
-        minutes serves again, as long as `version` is the same: pass the revisions of the credits on show.
-        Pass `again` when a person first asks: only the status service knows of all changes."""
+        """Prepares the account's evidence file in the background, and waits up to `wait_s` for it. A file is
+        reused for ten minutes if `version` is the same, so pass the revisions of the credits shown. Pass
+        `again` on a person's first request, because only the status service knows of all changes."""
         request = partial(self._tasks.request, (account, version), EvidenceTask, partial(self._make, account))
         task = request(again=again, wait_s=wait_s)
         if task.evidence is not None and monotonic() - task.made_at > _FRESH_S:
@@ -73,7 +73,7 @@ class EvidenceFiles:
 
 
 def evidence_download(account: str, evidence: Evidence, *, unsigned: bool = False) -> Response:
-    """The file as a download."""
+    """Returns a response that makes the browser download the account's evidence file."""
     name = (
         f"evidence-{re.sub(r'[^A-Za-z0-9_-]+', '-', account)}-{format_instant(evidence.through)[:10]}"
         f"{'-unsigned' if unsigned else ''}.jsonl"

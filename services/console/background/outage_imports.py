@@ -15,7 +15,7 @@ _KEPT_MOST = 100
 
 
 class ImportTask(BackgroundTask):
-    """An import of `total` corrections, of which so many are `published`."""
+    """A running outage import, which has `published` this many of its `total` corrections."""
 
     def __init__(self, plan: ImportPlan) -> None:
         super().__init__()
@@ -25,20 +25,20 @@ class ImportTask(BackgroundTask):
 
 
 class OutageImports:
-    """The imports that people have confirmed, one after the other. `announce` lets their pages reload."""
+    """Runs confirmed outage imports one at a time, and calls `announce` to make their pages reload."""
 
     def __init__(self, announce: Callable[[], None]) -> None:
         self._announce = announce
         self._tasks = BackgroundTasks[ImportTask]("import", _KEPT_MOST, at_a_time=1)
 
     def start(self, digest: str, plan: ImportPlan, status: ServiceClient) -> None:
-        """Publishes the plan of the preview with this `digest`, unless that is under way."""
+        """Starts publishing `plan` under its preview's `digest`, unless that import is already running."""
         self._tasks.request(
             digest, partial(ImportTask, plan), partial(self._publish, plan, status), again=True
         )
 
     def find(self, digest: str) -> ImportTask | None:
-        """None if this console has not started it."""
+        """Returns the import with this preview `digest`, or None if this console has not started it."""
         return self._tasks.find(digest)
 
     def _publish(self, plan: ImportPlan, status: ServiceClient, task: ImportTask) -> None:
@@ -49,4 +49,4 @@ class OutageImports:
         try:
             publish_import(status, plan, advance)
         finally:
-            self._announce()  # signals are gathered for a moment, and by then the task is done
+            self._announce()  # updates are sent after a short delay, by when the task is done

@@ -1,5 +1,5 @@
-"""Computes in the background what drafts of terms would have cost: a replay of the whole history can take a
-minute. It runs in processes of its own, because it would hold up the pages."""
+"""Computes in the background what a draft of the terms would have cost. Replaying the whole history can take
+a minute, so it runs in separate processes and does not slow down the pages."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _PROCESSES = 2
 
 
 class ComparisonTask(BackgroundTask):
-    """A draft that is being compared."""
+    """The task that compares a draft of the terms with the terms that really applied."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -34,12 +34,12 @@ class ComparisonTask(BackgroundTask):
 
     @property
     def percent(self) -> int:
-        """How far it is."""
+        """The comparison's progress, from 0 to 100."""
         return 100 * self.replayed // self.events if self.events else 0
 
 
 class TermsComparisons:
-    """The comparisons that people have asked for, one after the other."""
+    """Runs the requested comparisons of draft terms in the background, one at a time."""
 
     def __init__(self, kafka: KafkaSettings) -> None:
         self._kafka = kafka
@@ -48,8 +48,8 @@ class TermsComparisons:
     def compare(
         self, draft: TermsPublished, wait_s: float = 0, *, again: bool = False, plan: str | None = None
     ) -> ComparisonTask:
-        """Compares a draft with the terms that there were, unless that is under way or done, and waits for
-        it. `again` replays a history that may have grown. With `plan`, every subscription has that plan."""
+        """Starts comparing a draft with the actual terms, unless already started, and waits up to `wait_s`.
+        `again` repeats it, as the history may have grown. With `plan`, every subscription gets that plan."""
         return self._tasks.request(
             encode(draft) + (plan or "").encode(),
             ComparisonTask,

@@ -1,1 +1,1 @@
-"""What several screens ask the services for."""
+"""Queries to the other services that several of the console's screens share."""

@@ -1,4 +1,4 @@
-"""Sends a page's requests to a service as one."""
+"""Combines a page's GET requests to one service into a single batch request."""
 
 from __future__ import annotations
 
@@ -16,16 +16,17 @@ from shared.web.refusals import ignore_refusal
 T = TypeVar("T")
 
 IF_OFFERED = (404, 422)
-"""How an older release refuses a request that it does not know."""
+"""The HTTP statuses with which an older release of a service refuses a request that it does not know."""
 _ROWS_MOST = 1_000
 
 
 class Batch:
-    """Collects GET requests, and sends them at the end of its `with` block. Each returns a function that
-    waits for the answer, like `PageContext.start`.
+    """Collects GET requests, and sends them together at the end of its `with` block. Each method returns a
+    function that waits for the response, like `PageContext.start`.
 
-    The service answers them one after the other. So what must show while its database hangs belongs into
-    another batch than what needs the database."""
+    The service answers them in sequence. So a request that must succeed while the service's database hangs
+    must not share a batch with one that needs the database.
+    """
 
     def __init__(self, request: PageContext, service: ServiceClient) -> None:
         self._request, self._service = request, service
@@ -40,14 +41,14 @@ class Batch:
     def call(
         self, endpoint: Endpoint[T], /, *ids: str, unless: Collection[int] = (), **query: Any
     ) -> Callable[[], T | None]:
-        """The answer is None where the service refuses with a status in `unless`."""
+        """Queues a request. The returned function gives its result, or None for a status in `unless`."""
         wait = self.request(endpoint, *ids, unless=unless, **query)
         return cache(lambda: None if (response := wait()) is None else endpoint.read(response.body))
 
     def read_all(
         self, endpoint: Endpoint[list[T]], /, *, unless: Collection[int] = (), **query: Any
     ) -> Callable[[], list[T] | None]:
-        """All rows of an endpoint that answers in pages."""
+        """Like `call`, but gets all rows of a paginated endpoint."""
         first = self.call(endpoint, unless=unless, limit=_ROWS_MOST, **query)
 
         @cache
@@ -61,7 +62,7 @@ class Batch:
     def request(
         self, endpoint: Endpoint[Any], /, *ids: str, unless: Collection[int] = (), **query: Any
     ) -> Callable[[], BatchedResponse | None]:
-        """Like `call`, for whoever needs the headers."""
+        """Like `call`, but gives the whole response, including its headers."""
         number = len(self._addresses)
         self._addresses.append(add_query(endpoint.path_to(*ids), query))
 

@@ -1,4 +1,4 @@
-"""Error budgets as the console reads and words them, for Today and the pages of customers and targets."""
+"""Fetches error budgets and puts them into words, for the Today page and the customer and target pages."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from shared.web.refusals import ignore_refusal
 TIGHT: dict[str, Any] = {"used_percent": 50, "or_down": True}
 """The query for the budgets that need attention."""
 NO_BUDGETS = (404, 503)
-"""The refusals of a status service that works but has none: it is older, or still reads the journal."""
+"""The HTTP statuses of a status service without budgets: it is too old, or still reading the journal."""
 _NEARLY_GONE_PERCENT = 90
 
 Shape = TypeVar("Shape", Budget, BudgetCause)
@@ -31,14 +31,14 @@ _Found = TypeVar("_Found")
 def fetch_budgets(
     status: ServiceClient, endpoint: Endpoint[_Found], *ids: str, **query: Any
 ) -> _Found | None:
-    """None where the status service has none to give."""
+    """Calls a budget endpoint. Returns None if the status service is too old or is still catching up."""
     with ignore_refusal(*NO_BUDGETS):
         return status.call(endpoint, *ids, **query)
     return None
 
 
 def address_of_cause(cause: BudgetCause) -> str:
-    """The page that lists its budgets."""
+    """Returns the URL of the page that lists the error budgets affected by `cause`."""
     return f"/budgets?{urlencode({'cause': cause.target or ''})}"
 
 
@@ -77,7 +77,7 @@ class BudgetWording:
         return name + self.text("left_of", left=self.time(budget.left_ms), allowed=allowed)
 
     def costs(self, budget: Budget) -> Iterator[str]:
-        """Sentences about the money."""
+        """Yields sentences about the expected credit, and about what more downtime would cost."""
         currency, further = budget.currency, budget.next_credit
         if budget.expected_credit:
             yield self.text("credit_expected", amount=self.money(budget.expected_credit, currency))
@@ -96,7 +96,7 @@ class BudgetWording:
             yield late_locale(self._locale.language).text("awaits_usage")
 
     def downtime(self, budget: Budget) -> Iterator[str]:
-        """Sentences about what used the budget, and what it still takes."""
+        """Yields sentences about what used the budget, and the longest outage that still meets the SLA."""
         if budget.used_by:
             parts = [f"{self._name([each.target])} ({self.time(each.down_ms)})" for each in budget.used_by]
             yield self.text("used_by", targets=self._locale.listing(parts))
@@ -120,7 +120,7 @@ class BudgetWording:
             )
 
     def unmeasured(self, budget: Budget) -> str:
-        """Names the targets that nobody measures, and says what follows from that."""
+        """Names the budget's targets that are not being measured, and says what that means."""
         return self.text("unmeasured", targets=self._name(budget.unmeasured_targets))
 
     def cause_title(self, cause: BudgetCause) -> str:
@@ -132,7 +132,8 @@ class BudgetWording:
         return self.text("cause_left", target=name, left=self.time(cause.left_ms))
 
     def cause_detail(self, cause: BudgetCause, *, with_left: bool = False) -> str:
-        """Whom it concerns, and the money. `with_left` is for a line whose title does not say that."""
+        """Describes how many customers `cause` affects, and the credits at stake. `with_left` adds the
+        remaining budget, for a line whose title does not show it."""
         parts = [self._locale.count("affected", cause.customers)]
         if cause.left_ms is None:
             parts += [self.text("gone")] * with_left

@@ -1,5 +1,5 @@
-"""The names of staff, by the id that events and databases keep. Support stores them, and learns each of them
-when that person uses the console."""
+"""Looks up staff names by the ids that events and databases store. The support service keeps the names, and
+learns each one when that person uses the console."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ def read_colleagues(
     is_local: bool,
     list_staff: Callable[[], list[StaffMember]] | None = None,
 ) -> dict[str, str]:
-    """Everybody's name by staff id, `person` included. `is_local`: one signs in without a password, so
-    that everybody is known from the start. Where support is away only these are. A caller that also needs
-    the list of staff passes `list_staff`, so that support is asked only once."""
+    """Returns all staff names by id, including `person`'s. With `is_local` (sign-in without a password), the
+    made-up staff are included, even if support is unreachable. A caller that also needs the list of staff
+    passes `list_staff`, so that support is asked only once."""
     names = {one.id: one.name for one in LOCAL_PEOPLE} if is_local and person in LOCAL_PEOPLE else {}
     try:
         staff = list_staff() if list_staff else support.call(LIST_STAFF)
@@ -34,7 +34,7 @@ def read_colleagues(
 
 
 def read_contact_name(support: ServiceClient, contact: str) -> str:
-    """The name of a customer's contact; the id where the contact was erased, or support is away."""
+    """Returns a contact's name or address, or its id if the contact was erased or support is unreachable."""
     try:
         found = support.call(GET_CONTACT, contact)
     except (RequestRefused, TokenMissing):

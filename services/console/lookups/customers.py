@@ -1,5 +1,4 @@
-"""The customers as people know them: by the names of their companies, which billing has, and by their people,
-whom support knows."""
+"""Names and finds customers by their company names (from billing) and their contacts (from support)."""
 
 from __future__ import annotations
 
@@ -15,15 +14,15 @@ from garant.client.tokens import TokenMissing
 from shared.web.refusals import ignore_refusal
 
 _NAMES_AT_ONCE = 100
-"""Their accounts are in the address of the request, whose length is limited."""
+"""The most names to read per request. The account ids go into the URL, whose length is limited."""
 _FOUND_MOST = 200
-"""How many companies are looked for by name."""
+"""The most companies that a search by name returns."""
 
 
 class Customers:
-    """Names and finds customers. Each name is read once; a list reads those of all its rows with
-    `read_names`, so that it needs no call for each. `no_customer` is the name shown for tickets that belong
-    to no customer."""
+    """Looks up customers' names and searches for customers. Names are cached, so a list should call
+    `read_names` for all its rows first, to avoid one request per row. `no_customer` is the name shown for
+    tickets that belong to no customer."""
 
     def __init__(
         self, billing: ServiceClient, support: ServiceClient, no_customer: str = NO_CUSTOMER
@@ -34,7 +33,7 @@ class Customers:
         self._reads = Lock()  # the command palette searches several screens at once
 
     def name(self, account: str) -> str:
-        """The company behind an account; the account itself where billing has no name or is away."""
+        """Returns the account's company name, or its id if billing has no name or is unreachable."""
         with self._reads:
             if account in self._names:
                 return self._names[account]
@@ -56,21 +55,21 @@ class Customers:
                 self._call(account=some, limit=len(some))
 
     def note_name(self, account: str, name: str) -> None:
-        """Saves reading a name that the page has already."""
+        """Caches a name that the page already has, which saves a request."""
         with self._reads:
             self._names[account] = name
             self._accounts_by_name[name].add(account)
 
     def search(self, text: str, after: str = "", limit: int = 8) -> list[Account]:
-        """The first `limit` customers after the account `after` that have `text` in their name, account,
-        subscriptions or people. Their names are read, too."""
+        """Returns up to `limit` customers, following the account `after`, that have `text` in their name,
+        account, subscriptions or contacts. Also caches their names."""
         found, _ = self.find_by_name(text)
         rows = self._support.call(LIST_ACCOUNTS, search=text, also=found, after=after, limit=limit)
         self.read_names(row.account for row in rows)
         return rows
 
     def find_all(self, text: str) -> dict[str, str]:
-        """The names, by account, of all customers that `text` finds as in `search`."""
+        """Returns the names, by account, of all customers that match `text` as in `search`."""
         return self.name_all(self.find_ids(text))
 
     def name_all(self, accounts: Iterable[str]) -> dict[str, str]:
@@ -103,17 +102,17 @@ class Customers:
             return {}  # a page with ids is better than none
 
     def find_by_name(self, text: str) -> tuple[list[str], bool]:
-        """The accounts of the companies that billing finds by `text`, and whether there may be more."""
+        """Returns the accounts that billing finds for `text`, and whether there may be more."""
         found = self._call(search=text, limit=_FOUND_MOST) if text else []
         return found, len(found) == _FOUND_MOST
 
     def find_account(self, typed: str) -> str | None:
-        """The account that somebody typed, or that of the only customer whom `search` finds by it."""
+        """Returns the account whose id is `typed`, or else the only account that `search` finds, or None."""
         accounts = [row.account for row in self.search(typed, limit=100)]
         return typed if typed in accounts else accounts[0] if len(accounts) == 1 else None
 
     def _call(self, **query: Any) -> list[str]:
-        """Notes the names that billing answers with, and returns their accounts."""
+        """Queries billing's customers, caches their names and returns their accounts ([] on failure)."""
         try:
             found = {one.account: one.name for one in self._billing.call(LIST_CUSTOMERS, **query)}
         except (RequestRefused, TokenMissing):

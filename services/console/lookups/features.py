@@ -9,7 +9,7 @@ from garant.time import SECOND
 
 
 class KnownFeatures:
-    """Keeps a service's last answer, so that the menu stays as it is while the service is away."""
+    """Caches a service's list of features in use, so that the menu stays the same while it is unreachable."""
 
     def __init__(self, service: ServiceClient) -> None:
         self._service, self._ask_at = service, 0

@@ -37,8 +37,8 @@ _LOSSES: dict[str, list[tuple[str, str | None, Feature | None]]] = {
         ("repeat_locations", None, None),
     ],
 }
-"""The texts for what only a database has, and for what is lost only if Kafka has lost it too. Each is shown
-if its database was restored and its feature is in use; None stands for any."""
+"""The checklist items about lost data, as (text key, database, feature). Those under "kafka" apply only if
+Kafka lost data too. An item shows if its database was restored and its feature is used (None means any)."""
 
 
 class Line(NamedTuple):
@@ -66,8 +66,8 @@ def build_checklist(
     incidents: Sequence[IncidentResponse] | None,
     is_held: bool,
 ) -> tuple[str, list[Section]]:
-    """Returns a summary and the sections that have lines. `since` is the review's time as people read it.
-    `seller` and the open `incidents` are None if their service does not answer."""
+    """Returns a summary and the checklist's non-empty sections. `since` is the review's time, formatted for
+    display. `seller` and the open `incidents` are None if their service does not answer."""
     locale, restored = read_locale(language, "status-page", "system", "today"), review.databases
     lines = {
         "incidents": [_describe_incident(locale, one) for one in incidents or ()],

@@ -1,4 +1,4 @@
-"""How the services are, as they say themselves."""
+"""Reads the metrics that the services report about themselves."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _TIMEOUT_S = 3.0
 
 
 class Metric(Struct, frozen=True):
-    """One number of a service, with its labels."""
+    """One Prometheus sample of a service, with its labels."""
 
     name: str
     labels: Mapping[str, str]
@@ -26,7 +26,7 @@ class Metric(Struct, frozen=True):
 
 
 def read_metrics(service: ServiceClient) -> list[Metric]:
-    """The numbers of a service; none where it does not answer."""
+    """Returns a service's Prometheus samples, or an empty list if it does not answer."""
     try:
         response = send_request("GET", f"{service.url}/metrics", timeout_s=_TIMEOUT_S)
         families = list(text_string_to_metric_families(response.text)) if response.status == 200 else []
@@ -36,7 +36,7 @@ def read_metrics(service: ServiceClient) -> list[Metric]:
 
 
 def read_counters() -> dict[str, object]:
-    """What changes without an event, by the subject under which pages follow it."""
+    """Returns values that reveal changes for which there is no Kafka event, by live update subject."""
     counted = {
         "garant_support_quarantined": "emails",
         "garant_support_outgoing_emails": "emails",
@@ -58,7 +58,7 @@ def read_counters() -> dict[str, object]:
 
 
 def _read_tight_budgets() -> object:
-    """To the minute: during an outage they change all the time."""
+    """Returns a comparable summary of the tight error budgets, in minutes so that it changes less often."""
     try:
         causes = STATUS._replace(timeout_s=_TIMEOUT_S).call(LIST_BUDGET_CAUSES, **TIGHT, limit=30)
     except OperatorError:

@@ -1,8 +1,8 @@
-"""Joins the targets that subscriptions depend on, which billing knows, with those that were ever reported,
-which the status service knows.
+"""Joins billing's list of the targets that subscriptions depend on with the status service's list of the
+targets that were ever reported.
 
-Both lists are long and seldom change. So the console keeps them, and each request names the version that it
-has: billing sends what has changed since, and the status service its list only if that is out of date.
+Both lists are long and seldom change, so the console caches them and sends their versions with each request.
+Billing then returns only the changes, and the status service returns its list only if it has changed.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from garant.client.status.targets import MeasuringProblems
 
 @dataclass(frozen=True)
 class TargetLists:
-    """The two lists with their versions. A version is "" until a service has named one."""
+    """The cached lists of depended-on and reported targets. A version is "" until a service has sent one."""
 
     dependents: Mapping[str | None, Dependents] = field(default_factory=dict)
     dependents_version: str = ""
@@ -25,8 +25,8 @@ class TargetLists:
     reported_version: str = ""
 
     def renew(self, overview: Overview | None, measuring: MeasuringProblems | None) -> TargetLists:
-        """The lists after the answers to requests that named these versions. An older billing has no
-        versions, and always sends its list."""
+        """Returns the lists updated from the responses to requests that sent the current versions. An older
+        billing service has no versions, and always sends its whole list."""
         lists = self
         if overview and (overview.targets or not overview.only_changed_targets):
             dependents = dict(self.dependents) if overview.only_changed_targets else {}
@@ -41,11 +41,12 @@ class TargetLists:
         return lists
 
     def list_unmeasured(self, problems: Mapping[str, str]) -> list[Dependents]:
-        """The dependents of the targets in `problems`, of those that were never reported, and of none."""
+        """Returns the subscription counts for the targets that are in `problems` or were never reported, and
+        the count of cloud subscriptions without a target."""
         return [self.dependents[one] for one in {*self._unreported, *problems} if one in self.dependents]
 
     def sample_measuring(self, problems: Mapping[str, str]) -> dict[str, str]:
-        """`problems`, and one target that stands for all that are measured, if there is any."""
+        """Returns `problems`, plus one measured target (if there is any) that represents all the others."""
         measured = next((one for one in self.reported if one not in problems), None)
         return dict(problems) if measured is None else {**problems, measured: "measured"}
 

@@ -1,4 +1,4 @@
-"""The time zone in which the console shows instants, and reads those that people type."""
+"""The time zone in which the console shows times and interprets the times that people type."""
 
 from __future__ import annotations
 
@@ -8,12 +8,13 @@ from shared.clock import Clock
 from shared.terms.zone import ask_zone
 
 _ASK_AFTER_MS = 5 * SECOND
-"""While no terms are known. The first ones fix the zone, and only a restore can undo that."""
+"""How often to ask for the zone while there are no terms. The first terms fix the zone, and only a restore
+can undo that."""
 _CHECK_AFTER_MS = 10 * MINUTE
 
 
 class ConsoleZone:
-    """GARANT_CONSOLE_ZONE where it is set, else the zone of the terms."""
+    """Provides the console's time zone: GARANT_CONSOLE_ZONE if it is set, or else the zone of the terms."""
 
     def __init__(self, settings: ConsoleSettings, clock: Clock) -> None:
         self._settings, self._clock = settings, clock
@@ -21,7 +22,7 @@ class ConsoleZone:
         self._ask_at = self._doubt_until = 0
 
     def read(self, chosen: str = "") -> str:
-        """The zone; before the first terms, the `chosen` one. Now and then it waits for the services."""
+        """Returns the zone, or `chosen` while there are no terms. Blocks now and then to ask the services."""
         if "zone" in self._settings.model_fields_set:
             return self._settings.zone
         now = self._clock()
@@ -31,6 +32,6 @@ class ConsoleZone:
         return self._of_terms or chosen or self._settings.zone
 
     def doubt(self) -> None:
-        """Makes `read` ask each time for a moment, unless terms are known: a form may have a time in it, or
-        publish the first ones."""
+        """Makes `read` bypass its cache for five seconds if no terms are known yet. Use it when a form is
+        submitted, which may contain a time or publish the first terms."""
         self._doubt_until = self._clock() + _ASK_AFTER_MS

@@ -10,7 +10,7 @@ from starlette.types import Scope
 
 
 class Assets(StaticFiles):
-    """Files that browsers keep for ever: their addresses change with their content."""
+    """Serves static files that browsers may cache for ever, because their URLs change with their content."""
 
     def __init__(self) -> None:
         super().__init__(directory=Path(__file__).parents[1] / "static")

@@ -1,4 +1,4 @@
-"""The questions of an import about its file's columns, which `ui.column_questions` shows."""
+"""The questions that an import asks about its file's columns, shown by `ui.column_questions`."""
 
 from __future__ import annotations
 
@@ -7,7 +7,8 @@ from hashlib import sha256
 
 
 class ColumnQuestions:
-    """`chosen` has the answers in a form by header, and `undecided` some values of each open column."""
+    """An import's questions about columns. By header, `chosen` has the user's answers, and `undecided` has
+    sample values of each column that still needs an answer."""
 
     def __init__(self, sent: Mapping[str, str], file: bytes) -> None:
         self._file = sha256(file).digest()
@@ -19,5 +20,5 @@ class ColumnQuestions:
                 self.chosen[header] = column
 
     def name_field(self, header: str) -> str:
-        """The name depends on the file, so that an answer about "column 3" never counts for another file."""
+        """Returns the name of a column's form field. It differs by file, so answers never carry over."""
         return f"column-{sha256(self._file + header.encode()).hexdigest()[:16]}"

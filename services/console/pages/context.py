@@ -1,5 +1,5 @@
-"""What a page needs whether staff or a customer asks for it: language, time zone, what was typed, and ways to
-answer. Code that both the console and the portal use takes a `PageContext`."""
+"""The request context that staff and customer pages share: language, time zone, form input and response
+helpers. Code that both the console and the portal use takes a `PageContext`."""
 
 from __future__ import annotations
 
@@ -35,8 +35,8 @@ T = TypeVar("T")
 
 
 class PageContext(ABC):
-    """A request at the instant `now` (ms). `screen` is the folder of its templates, `calls` are the threads
-    of `start`, and `secure` says whether cookies go over https only."""
+    """The context of one page request, made at `now` (ms). `screen` is the folder of its templates, `calls`
+    is the thread pool for `start`, and `secure` says whether cookies go over https only."""
 
     notice_cookie: str
 
@@ -66,20 +66,20 @@ class PageContext(ABC):
     @property
     @abstractmethod
     def form_token(self) -> str:
-        """What each form sends along, as proof that it is ours."""
+        """The CSRF token that each form on the page must submit."""
 
     @property
     @abstractmethod
     def is_signed_in(self) -> bool:
-        """False on the page of a credit's link."""
+        """Whether the visitor is signed in. It is false on the page of a shared link to a credit."""
 
     @abstractmethod
     def template_values(self) -> dict[str, Any]:
-        """What templates have beside the values of `render_page`. `person` is None unless staff look."""
+        """Returns template variables to add to those of `render_page`. `person` is None except for staff."""
 
     @property
     def named_zone(self) -> str:
-        """The time zone where pages name it, since people may live elsewhere; "" for the built-in one."""
+        """The time zone to name on the page for readers who live elsewhere, or "" for the built-in zone."""
         return "" if self.zone == BUILT_IN.zone else self.zone
 
     @property
@@ -95,16 +95,18 @@ class PageContext(ABC):
 
     def start(self, call: Callable[[], T]) -> Callable[[], T | None]:
         """Starts a call to a service in another thread, and returns a function that waits for its result.
-        Where the service is away, or refuses our token, the result is None, and the page says that this
-        part is missing."""
+
+        If the service is unreachable or refuses our token, the result is None, and the page says that this
+        part is missing.
+        """
         running = self._calls.submit(call)
 
-        # Waiting only for calls that have a thread: else calls that make calls could take every thread of
-        # the pool, and wait for ever.
+        # A call that has no thread yet is run by the waiter. Otherwise nested calls could occupy every thread
+        # of the pool, and deadlock.
         return cache(lambda: self.unless_away(call if running.cancel() else running.result))
 
     def unless_away(self, call: Callable[[], T]) -> T | None:
-        """The result of a call in this thread; None under the same conditions as in `start`."""
+        """Runs `call` in this thread. Returns None if the service is unreachable or refuses our token."""
         try:
             return call()
         except RequestRefused as problem:
@@ -116,48 +118,48 @@ class PageContext(ABC):
             return None
 
     def call_all(self, calls: Mapping[str, Callable[[], Any]]) -> dict[str, Any]:
-        """The results of several calls of one kind, which `start` runs at the same time."""
+        """Runs the calls concurrently with `start`, and returns their results under the same keys."""
         running = {name: self.start(call) for name, call in calls.items()}
         return {name: wait() for name, wait in running.items()}
 
     @cached_property
     def features(self) -> list[list[str] | None]:
-        """The features that each service knows to be in use; None for a service that has not said."""
+        """For each service, the features that it reports as in use, or None if it has not answered."""
         return [None]
 
     def uses(self, feature: Feature) -> bool:
-        """Whether the page shows a feature. In doubt it does."""
+        """Whether the page should show `feature`. It does if any service reports it or has not answered."""
         return any(known is None or feature in known for known in self.features)
 
     @cached_property
     def severity_texts(self) -> SeverityTexts:
-        """The vendor's words for the severities, in the terms in force."""
+        """The vendor's own names and definitions of the severities, from the terms in force."""
         return {}
 
     def severity_words(self, part: str = "name") -> dict[str, str]:
-        """Each "name" or "definition" that the vendor gave, by severity."""
+        """Returns the vendor's own "name" or "definition" of each severity, in the page's language."""
         return self.severity_texts.get(part, {}).get(self.locale.language, {})
 
     def name_severity(self, severity: str) -> str:
-        """What the vendor calls a severity, or else Garant."""
+        """Returns the vendor's name for a severity, or else Garant's default name."""
         return self.severity_words().get(severity) or self.locale.text(f"severity_{severity}")
 
     def severity_choices(self) -> list[tuple[str, str]]:
         return [(one, self.name_severity(one)) for one in get_args(Severity)]
 
     def name_target(self, target: str) -> str:
-        """What the page calls a target: its id, unless the reader may see its name."""
+        """Returns a target's display name, which is its id unless the reader may see its name."""
         return target
 
     def name_targets(self, targets: Iterable[str]) -> str:
         return self.locale.listing([self.name_target(one) for one in targets])
 
     def name_subscription(self, subscription: str) -> str:
-        """What the page calls a subscription. Staff see its customer, and customers its product and plan."""
+        """Returns a subscription's label. Staff see its customer, and customers see its product and plan."""
         return subscription
 
     def name_credit(self, cause: str, period: str, credit: str = "") -> str:
-        """What a credit is for: "Uptime in November 2026". Only its id, `credit`, names a ticket."""
+        """Returns a label like "Uptime in November 2026". A response credit's ticket comes from `credit`."""
         cause, period = (cause, period) if cause else split_credit_id(credit)[1:]  # transfers have only an id
         if cause == "response":
             return self.locale.text("credit_for_response", ticket=split_credit_id(credit)[2])
@@ -174,8 +176,8 @@ class PageContext(ABC):
         return self.locale.text(f"credit_for_{found.length}", period=self.locale.calendar_period(*found))
 
     def render(self, template: str, status: int | None = None, **values: Any) -> Response:
-        """A page from the screen's template folder, unless `template` names another one. Its status is 422
-        where the form has errors."""
+        """Renders `template`, which is in the screen's folder unless its name has a slash. The status
+        defaults to 422 if the form has errors."""
         # A request that a page makes by itself can overtake the redirect that the notice is meant for.
         is_background = "hx-request" in self.request.headers and "hx-boosted" not in self.request.headers
         notice = "" if is_background else unquote(self.request.cookies.get(self.notice_cookie, ""))
@@ -183,13 +185,13 @@ class PageContext(ABC):
         html = render_page(path, self, {"notice": notice, **self.template_values(), **values})
         response = HTMLResponse(html, status or (422 if self.form.errors else 200))
         if self.request.method == "POST":
-            response.headers["HX-Push-Url"] = "false"  # nothing is at this address to come back to
+            response.headers["HX-Push-Url"] = "false"  # keep the POST URL out of the browser's history
         if notice:
             response.delete_cookie(self.notice_cookie)
         return response
 
     def redirect(self, url: str, notice: str = "") -> Response:
-        """Leads to another page after a form has done its work. That page shows `notice` for a moment."""
+        """Redirects to `url` after a form has succeeded. That page shows `notice` for a moment."""
         response = RedirectResponse(url, 303)
         if notice:
             response.set_cookie(**cookie_arguments(self.notice_cookie, quote(notice), MINUTE, self._secure))
@@ -197,17 +199,17 @@ class PageContext(ABC):
 
     @property
     def back(self) -> str:
-        """The incident from which the person has opened this form, and to which it leads back; or ""."""
+        """The path of the incident page from which this form was opened and to which it returns, or ""."""
         back = self.form.values.get("back") or self.request.query_params.get("back", "")
         return back if re.fullmatch(r"/status-page/incidents/[a-z0-9]+", back) else ""
 
     def name_services(self, names: Iterable[str]) -> str:
-        """Services as people call them: "Billing and Support"."""
+        """Returns the services' display names as one phrase, such as "Billing and Support"."""
         return self.locale.listing([self.locale.text(f"service_{name}") for name in names])
 
 
 def choose_language(request: Request, cookie: str, usual: Language | None = None) -> Language:
-    """The language that the person chose, which is in `cookie`; else the `usual` one; else the first one that
-    the browser asks for and we have."""
+    """Returns the language stored in `cookie`, or else `usual`, or else the first supported language that the
+    browser asks for, or else English."""
     own = next((one for one in LANGUAGES if one == request.cookies.get(cookie)), usual)
     return own or preferred_language(request.headers.get("accept-language", "")) or "en"

@@ -1,7 +1,7 @@
-"""What a person typed into a form, and what is wrong with it.
+"""Parses and validates what a person typed into a form.
 
-Each method reads one field. A value that cannot be used is None, and its message stands beside the field when
-the page is rendered again, with what was typed still there.
+Each method reads one field. It returns None for an unusable value, and records an error message. When the
+page is rendered again, the message appears beside the field, which still has what was typed.
 """
 
 from __future__ import annotations
@@ -49,17 +49,17 @@ def is_id(text: str) -> bool:
 
 
 def local_moment(ms: int, zone_name: str) -> str:
-    """An instant as a field for local date and time has it: "2026-12-05T20:00:00"."""
+    """Formats an instant for a `datetime-local` field, like "2026-12-05T20:00:00"."""
     return f"{datetime.fromtimestamp(ms // 1_000, zone(zone_name)):%Y-%m-%dT%H:%M:%S}"
 
 
 def name_choices(locale: Locale, prefix: str, values: Iterable[str]) -> list[tuple[str, str]]:
-    """The values with their names, for a form: the translations of `{prefix}_{value}`."""
+    """Returns (value, label) pairs for a form, where each label is the translation of `{prefix}_{value}`."""
     return [(value, locale.text(f"{prefix}_{value}")) for value in values]
 
 
 def describe_unreadable(problem: UnreadableValue, locale: Locale) -> str:
-    """What to type instead, in the person's language."""
+    """Returns a translated error message that says what to type instead of an unreadable value."""
     if isinstance(problem, AmbiguousValue):
         first, second = problem.readings
         return locale.text("form_ambiguous", typed=problem.typed, first=first, second=second)
@@ -68,8 +68,8 @@ def describe_unreadable(problem: UnreadableValue, locale: Locale) -> str:
 
 
 class Form:
-    """`values` are the fields as they were typed; none for a form that is shown for the first time. `errors`
-    has the message of each field that is wrong, and under "" what is wrong with the whole."""
+    """A form's input and errors. `values` has the fields as typed, and is empty when the form is first shown.
+    `errors` has a message for each invalid field, and under "" a message about the whole form."""
 
     def __init__(self, values: Mapping[str, str], locale: Locale) -> None:
         self.values = values
@@ -84,15 +84,15 @@ class Form:
         return self.values.get("key") or secrets.token_urlsafe(16)
 
     def was_sent(self, id: str) -> bool:
-        """Whether it is the form `id` of the page that was sent: what was wrong belongs there."""
+        """Whether the page's form `id` is the one that was submitted, and so should show the errors."""
         return self.values.get("sent", id) == id
 
     def key_of(self, id: str) -> str:
-        """The key of the form `id` of a page that may have several."""
+        """Returns the idempotency key for the form `id`, on a page that may have several forms."""
         return self.key if self.was_sent(id) else secrets.token_urlsafe(16)
 
     def text(self, name: str, most: int = 1_000, *, required: bool = True) -> str:
-        """A text without blanks around it, of `most` characters."""
+        """Reads a text of at most `most` characters, without surrounding whitespace."""
         text = self.values.get(name, "").replace("\r\n", "\n").strip()
         if not text and required:
             self.refuse(name, "form_required")
@@ -101,26 +101,26 @@ class Form:
         return text
 
     def line(self, name: str, most: int = 1_000, *, required: bool = True) -> str:
-        """A text in one line, without the tabs and invisible characters that come along when people paste."""
+        """Reads one line of text, without the tabs and invisible characters that pasted text may have."""
         self.values = {**self.values, name: " ".join(clean_text(self.values.get(name, "")).split())}
         return self.text(name, most, required=required)
 
     def id(self, name: str) -> str:
-        """An id of an account, a subscription or something else that events name."""
+        """Reads an id, such as that of an account or a subscription, and checks that events can carry it."""
         id = self.line(name)
         if id and not _ID.fullmatch(id):
             self.refuse(name, "form_id")
         return id
 
     def ids(self, name: str) -> list[str]:
-        """Ids with blanks or commas between them, each once; none where the field is empty."""
+        """Reads ids separated by spaces or commas, without duplicates. An empty field gives an empty list."""
         ids = list(dict.fromkeys(self.values.get(name, "").replace(",", " ").split()))
         if not all(_ID.fullmatch(id) for id in ids):
             self.refuse(name, "form_id")
         return ids
 
     def choice(self, name: str, choices: Sequence[Choice]) -> Choice | None:
-        """One of `choices`."""
+        """Reads a field that must be one of `choices`. Records an error and returns None otherwise."""
         chosen = next((one for one in choices if one == self.values.get(name)), None)
         if chosen is None:
             self.refuse(name, "form_choose")
@@ -129,7 +129,7 @@ class Form:
     def read(
         self, name: str, reader: Callable[[str], Value], *, required: bool = True, most: int = 1_000
     ) -> Value | None:
-        """What one of the readers in `shared.user_input` makes of the field; None where it is empty."""
+        """Parses the field with a `reader` from `shared.user_input`. Returns None if empty or invalid."""
         typed = self.text(name, most, required=required)
         if not typed or name in self.errors:
             return None
@@ -140,7 +140,7 @@ class Form:
             return None
 
     def number(self, name: str, least: int, most: int) -> int | None:
-        """A whole number from `least` to `most`."""
+        """Reads a whole number from `least` to `most`."""
         try:
             number = read_whole_number(self.text(name) or str(least))
         except AmbiguousValue as problem:
@@ -153,60 +153,62 @@ class Form:
         return None if name in self.errors else number
 
     def decimal(self, name: str, *, required: bool = True) -> Decimal | None:
-        """A number that may have decimals."""
+        """Reads a number that may have decimals."""
         return self.read(name, read_decimal, required=required)
 
     def percent(self, name: str, *, required: bool = True) -> Decimal | None:
-        """A percentage: 99.5 for "99,5 %"."""
+        """Reads a percentage, so that "99,5 %" gives 99.5."""
         return self.read(name, read_percent, required=required)
 
     def amount(self, name: str, currency: str | None = None) -> str | None:
-        """An amount of money as our APIs write it: "1234.50". People may name its `currency` beside it."""
+        """Reads an amount of money and returns it like "1234.50". The input may also name the `currency`."""
         amount = self.read(name, partial(read_amount, currency=currency))
         return None if amount is None else format_amount(amount)
 
     def duration(self, name: str, unit_ms: int, *, required: bool = True) -> int | None:
-        """A duration in ms; a bare number counts in `unit_ms`."""
+        """Reads a duration and returns it in ms. A number without a unit is multiplied by `unit_ms`."""
         return self.read(name, partial(read_duration, unit_ms=unit_ms), required=required)
 
     def country(self, name: str, *, required: bool = True) -> str | None:
-        """The code of a country."""
+        """Reads a country and returns its code, such as "CH"."""
         return self.read(name, read_country, required=required)
 
     def currency(self, name: str, *, required: bool = True) -> str | None:
-        """The code of a currency."""
+        """Reads a currency and returns its code, such as "EUR"."""
         code = self.read(name, read_currency, required=required)
         if self.errors.pop(name, None):  # the usual message is about an amount in another currency
             self.refuse(name, "form_currency_code")
         return code
 
     def url(self, name: str, *, required: bool = True) -> WebAddress | None:
-        """A host, or a whole URL."""
+        """Reads a host name or a whole URL."""
         return self.read(name, read_url, required=required)
 
     def addresses(self, name: str, *, required: bool = True) -> list[NamedAddress] | None:
-        """Email addresses, each with or without a name."""
+        """Reads a list of email addresses, each with or without a name."""
         found = self.read(name, read_addresses, required=required, most=10_000)
         if required and not found:
             self.refuse(name, "form_required")
         return None if name in self.errors else found or []
 
     def address(self, name: str) -> NamedAddress | None:
-        """Exactly one email address."""
+        """Reads exactly one email address."""
         found = self.addresses(name)
         if found and len(found) > 1:
             self.refuse(name, "one_address")
         return found[0] if found and name not in self.errors else None
 
     def day(self, name: str) -> date | None:
-        """A date."""
+        """Reads a date. Records an error and returns None if it is missing or invalid."""
         return self.read(name, read_date)
 
     def moment(self, name: str, zone_name: str, *, required: bool = True) -> int | None:
-        """An instant (ms), typed as local date and time.
+        """Reads a local date and time, and returns the instant (ms).
 
-        A field that was filled in may have its instant beside it, in a hidden field `{name}_exact`. It counts
-        unless another time was typed: when the clocks go back, two instants have the same local time."""
+        A prefilled field may have its exact instant in a hidden field `{name}_exact`, which is used unless
+        another time was typed. That matters when the clocks go back, and two instants have the same local
+        time.
+        """
         # A browser's field for date and time has no room for an offset that would tell the two apart.
         reader = partial(read_moment, zone_name=zone_name, earlier_if_repeated=True)
         typed = self.read(name, reader, required=required)
@@ -221,14 +223,14 @@ class Form:
         self.errors.setdefault(name, self._locale.text(message, **values))
 
     def ask(self, name: str, value: str, message: str, /, **values: object) -> None:
-        """Refuses the field `name` with `message`, unless its `ui.confirmation` was ticked for this very
-        `value`."""
+        """Asks the user to confirm `value`: refuses the field `name` with `message`, unless the field's
+        `ui.confirmation` box was ticked for exactly this value."""
         self.questions[name] = value
         if self.values.get(f"{name}_confirmed") != value:
             self.refuse(name, message, **values)
 
     def fits_date_field(self, name: str, type: str) -> bool:
-        """Whether a browser's field of this `type` can show what was sent: it drops anything else."""
+        """Whether an HTML input of this `type` can show the submitted value. If not, browsers drop it."""
         if not (typed := self.values.get(name)):
             return True
         with suppress(ValueError):
@@ -237,15 +239,15 @@ class Form:
 
     @contextmanager
     def sending(self) -> Iterator[None]:
-        """Around a call of a service: what it refuses stands beside the fields that it names, else above the
-        form. `errors` tells afterwards whether it was refused. A service that is away is no matter of the
-        form."""
+        """Wraps a service call, and turns a refusal into form errors: beside the fields that it names, or
+        else above the form. Check `errors` afterwards. ServiceAway (an unreachable service) is not caught."""
         try:
             yield
         except ServiceAway:
             raise
         except RequestRefused as refusal:
-            if self.key in str(refusal):  # an earlier version had its effect, and only the answer got lost
+            # An earlier submission with this key succeeded, and only its response was lost.
+            if self.key in str(refusal):
                 self.values = {**self.values, "key": ""}
                 self.refuse("", "form_sent_before")
                 return

@@ -19,7 +19,7 @@ _BLOCKED_TEXTS = {
 
 
 def word_blocked(locale: Locale, message: str, code: str | None = None) -> str:
-    """Why an invoice waits, in the reader's language; billing's own `message` unless `code` has a text."""
+    """Returns why an invoice is blocked: the translation for `code`, or else billing's own `message`."""
     return locale.text(_BLOCKED_TEXTS[code]) if code in _BLOCKED_TEXTS else message
 
 

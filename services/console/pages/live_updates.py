@@ -1,8 +1,8 @@
-"""Tells open pages what has changed, so that they reload that part: by server-sent events.
+"""Tells open pages by server-sent events what has changed, so that they reload that part.
 
-The topics are read from their ends, and only as a signal: pages get what they show from the services. Some
-changes are on no topic, such as an email that is quarantined; for these the services' counters are read while
-somebody looks.
+Only new records on the topics are read, and only as a signal: pages get their data from the services. Some
+changes, such as a quarantined email, are on no topic. For these, the services' counters are polled while a
+browser is connected.
 """
 
 from __future__ import annotations
@@ -45,21 +45,21 @@ SUBJECTS = {
     UPTIME_CHANGES: "targets",
     TERMS_EVENTS: "terms",
 }
-"""What an event on each topic changes."""
+"""For each topic, the subject that its events change. Pages follow subjects to know when to reload."""
 _UNIMPORTANT = ("TargetObserved", "TargetsObserved")
 """Events that say only that nothing has changed."""
 
 _GATHER_S = 0.3
-"""How long signals are gathered. The services need a moment, too, until they know of the event."""
+"""How long to collect changes before sending them. It also lets the services process the event first."""
 _POLL_S = 2.0
 _RETRY_S = 2.0
 _ALIVE_S = 15.0
-"""How often a connection is used, so that nobody between takes it for dead."""
+"""The seconds between keep-alive messages, so that proxies do not close an idle connection."""
 _IDS_MOST = 100
 
 
 class _Subject(Struct):
-    """The ids in an event by which pages may follow it."""
+    """The type and ids of an event. Pages use the ids to decide whether a change concerns them."""
 
     type: str = ""
     account: str | None = None
@@ -69,7 +69,7 @@ class _Subject(Struct):
 
 
 class LiveUpdates:
-    """`read_counters` returns numbers by the subject that changes with them; it is called in a thread."""
+    """Pushes changes to browsers. `read_counters` is polled in a thread, and returns a value by subject."""
 
     def __init__(self, kafka: KafkaSettings, read_counters: Callable[[], Mapping[str, object]]) -> None:
         logging.getLogger("aiokafka").setLevel(logging.CRITICAL)  # it logs each failed attempt
@@ -85,7 +85,7 @@ class LiveUpdates:
         self._something.set()
 
     def announce_from_thread(self, subject: str, *ids: str) -> None:
-        """The same from any thread."""
+        """Like `announce`, but safe to call from any thread."""
         if self._loop is not None:
             self._loop.call_soon_threadsafe(self.announce, subject, *ids)
 
@@ -97,7 +97,7 @@ class LiveUpdates:
                 tasks.create_task(task)
 
     async def stream(self, is_open: Callable[[], bool]) -> AsyncGenerator[bytes, None]:
-        """The server-sent events for a browser, for as long as `is_open`."""
+        """Yields the server-sent events for one browser, for as long as `is_open()` is true."""
         messages: asyncio.Queue[bytes] = asyncio.Queue(maxsize=100)
         self._browsers.add(messages)
         try:
@@ -121,7 +121,7 @@ class LiveUpdates:
             data = {subject: sorted(ids)[:_IDS_MOST] for subject, ids in changed.items()}
             message = b"data: " + msgspec.json.encode(data) + b"\n\n"
             for browser in self._browsers:
-                if not browser.full():  # one that does not read gets everything anew when it comes back
+                if not browser.full():  # a stalled browser reloads everything when it reconnects
                     browser.put_nowait(message)
 
     async def _read_topics(self) -> None:

@@ -12,6 +12,7 @@ _Row = TypeVar("_Row")
 def cut_page(
     rows: list[_Row], most: int, following: Callable[[_Row], Mapping[str, object]]
 ) -> tuple[list[_Row], str]:
-    """The first `most` rows, and the query of the next page, which `following` builds from the last of them.
-    Pass up to `most` + 1 rows: the extra row shows that a next page exists. Otherwise the query is empty."""
+    """Returns the first `most` rows and the next page's query, which `following` builds from the last of
+    them. Pass up to `most` + 1 rows: the extra row shows that a next page exists. Without it, the query is
+    ""."""
     return rows[:most], urlencode(following(rows[most - 1])) if len(rows) > most else ""

@@ -1,4 +1,4 @@
-"""Passes on a PDF of billing's."""
+"""Forwards a PDF from the billing service to the browser."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from fastapi.responses import Response
 from garant import client as api_client
 
 _POLICY = "default-src 'none'; style-src 'unsafe-inline'; object-src 'self'; frame-ancestors 'none'"
-"""What Chrome's viewer needs."""
+"""The Content-Security-Policy for PDFs, which allows what Chrome's PDF viewer needs."""
 
 
 def pass_on_pdf(pdf: api_client.Response) -> Response:

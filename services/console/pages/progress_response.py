@@ -1,7 +1,7 @@
-"""A response that tells the browser how far its work is, and ends with the page.
+"""A streaming response that reports the progress of its work to the browser, and ends with the result page.
 
-Work, progress and result belong to one request. So it does not matter which of several consoles gets it, and
-nothing has to be kept for a later one. console.js moves the form's progress bar.
+Work, progress and result belong to one request. So any instance of the console can handle it, and nothing is
+stored for a later request. console.js moves the form's progress bar.
 """
 
 from __future__ import annotations
@@ -13,16 +13,16 @@ from concurrent.futures import Executor
 from fastapi.responses import Response, StreamingResponse
 
 Progress = Callable[[int, int], None]
-"""Is told how many of how many steps are done."""
+"""A callback that receives the number of steps done and the total number of steps."""
 
 _REPORT_EVERY_S = 0.3
 _HEADERS = {"Content-Encoding": "identity", "X-Accel-Buffering": "no"}
-"""Compression and proxies would hold the progress back."""
+"""Headers that turn off compression and proxy buffering, which would delay the progress reports."""
 
 
 def respond_with_progress(workers: Executor, work: Callable[[Progress], Response]) -> Response:
-    """Runs `work` to its end, even if the browser leaves. The status is sent before it is known how that
-    goes, so `work` must answer its failures with a page."""
+    """Runs `work` to its end, even if the browser leaves, and streams its progress and then its page. The
+    HTTP status is sent first, so `work` must report a failure by returning an error page."""
     percent = 0
 
     def advance(done: int, total: int) -> None:

@@ -1,5 +1,5 @@
-"""Renders pages from `templates/`. The texts of a screen are beside its templates, those of all pages in
-`layout/`; each language has a file."""
+"""Renders pages from `templates/`. Translations are in one file per language: beside a screen's templates, or
+in `layout/` if all pages share them."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _PACKAGE = "services.console"
 
 
 class PageRequest(Protocol):
-    """What rendering needs of a `PageContext`."""
+    """The parts of a `PageContext` that rendering needs."""
 
     locale: Locale
     form: Form
@@ -47,8 +47,7 @@ class PageRequest(Protocol):
 
 @cache
 def read_locale(language: Language, screen: str, *more: str) -> Locale:
-    """A language with the texts of all pages, those of a screen, and those of `more` folders; the last one
-    wins."""
+    """Returns a locale with the translations of `layout`, `screen` and the `more` folders. Later ones win."""
     texts = read_translations(_PACKAGE, "templates/layout", language)
     for folder in (screen, *more):
         if files(_PACKAGE).joinpath("templates", folder, f"{language}.toml").is_file():
@@ -58,14 +57,13 @@ def read_locale(language: Language, screen: str, *more: str) -> Locale:
 
 @cache
 def asset_url(name: str) -> str:
-    """The address of a file in `static/`: another one for other content, so that browsers may keep it for
-    ever."""
+    """Returns the URL of a file in `static/`, with a content hash so that browsers may cache it for ever."""
     content = files(_PACKAGE).joinpath("static", name).read_bytes()
     return f"/static/{name}?{hashlib.sha256(content).hexdigest()[:10]}"
 
 
 def render_page(template: str, context: PageRequest, values: dict[str, Any]) -> str:
-    """The page as HTML. Beside `values` it has what README.md lists."""
+    """Renders a page as HTML, with `values` and the common variables that the console's README.md lists."""
     locale = context.locale
 
     def milliseconds(instant: str | int) -> int:
@@ -95,8 +93,8 @@ def render_template(template: str, /, **values: Any) -> str:
 
 class _Environment(Environment):
     def getitem(self, obj: Any, argument: Any) -> Any:
-        """Filters such as `map` and `selectattr` try a key before an attribute. In an answer, that would
-        find the raw JSON: the text of a date, not the date."""
+        """Looks up an API `Answer`'s attribute instead of its key. Filters like `map` and `selectattr` try
+        the key first, which would give the raw JSON, such as a date's text instead of the date."""
         return self.getattr(obj, argument) if isinstance(obj, Answer) else super().getitem(obj, argument)
 
 
