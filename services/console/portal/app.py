@@ -1,5 +1,5 @@
-"""The portal as a process: pages for customers over the routes below `/portal` of the other services. It has
-no database, none of staff's routes, and no secret but its own token."""
+"""The portal's web application. Its pages get their data from the other services' `/portal` routes. The
+portal has no database, no routes for staff, and no secret except its own token."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ log = structlog.get_logger()
 
 
 async def serve(settings: PortalSettings, kafka: KafkaSettings, home: Path) -> None:
-    """Runs until SIGTERM or SIGINT. Raises PortTaken and TokenMissing."""
+    """Serves the portal until SIGTERM or SIGINT. Raises PortTaken and TokenMissing."""
     health.check_port(settings.host, settings.port, "GARANT_PORTAL_PORT")
     await health.serve(build_app(settings, kafka, home), settings.host, settings.port)
 
@@ -49,13 +49,13 @@ async def serve(settings: PortalSettings, kafka: KafkaSettings, home: Path) -> N
 def build_app(
     settings: PortalSettings, kafka: KafkaSettings, home: Path, clock: Clock = wall_clock
 ) -> FastAPI:
-    """The application. It creates the portal's token where there is none."""
+    """Builds the portal's application, and creates the portal's token if none exists yet."""
     service_token(PORTAL_TOKEN, settings.token, home)
     portal = Portal(settings, clock)
 
     @contextlib.asynccontextmanager
     async def lifespan(_app: FastAPI) -> AsyncIterator[None]:
-        if not read_step():  # the demonstration needs the processor first
+        if not read_step():  # leave the CPU to a demonstration that is still being prepared
             prepare_processes(MODULES)  # so that the first credit is explained as quickly as the others
         log.info("portal.started", port=settings.port)
         yield

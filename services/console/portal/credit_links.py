@@ -1,5 +1,5 @@
-"""Passes customers' credit links on to the console, which alone can check their signatures. So their public
-name can point at the portal, and the console need not be reachable from outside."""
+"""Proxies customers' credit links to the console, which alone can check their signatures. The links' public
+host name can then point at the portal, and the console need not be reachable from outside."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ log = structlog.get_logger()
 
 ROUTES = APIRouter(prefix="/credits/shared")
 Link = Annotated[str, Path(pattern=r"^[0-9]{1,20}-[A-Za-z0-9_-]{43}$")]
-"""Nothing else reaches the console, so no address can lead to another of its pages."""
+"""The last part of a credit link. The strict pattern keeps requests from reaching other console pages."""
 _TIMEOUT_S = 15.0
 
 
@@ -31,12 +31,13 @@ def show(request: Request, link: Link) -> Response:
 
 @ROUTES.get("/{link}/explanation")
 def show_explanation(request: Request, link: Link, after: int = 0) -> Response:
-    """The part of the page that takes a moment."""
+    """The credit's explanation, which the page loads separately because it is slow to calculate."""
     return _ask_console(request, f"{link}/explanation?after={after}")
 
 
 def _ask_console(request: Request, path: str) -> Response:
-    """The console's page. Of the request only the language goes along: no cookie, and no other header."""
+    """Fetches a credit link's page from the console. Forwards only the language: no cookie or other
+    header."""
     port = os.environ.get("GARANT_CONSOLE_PORT") or ConsoleSettings.model_fields["port"].default
     console = request.app.state.portal.settings.console_url or f"http://127.0.0.1:{port}"
     headers = {"Accept-Language": preferred_language(request.headers.get("accept-language", "")) or "en"}

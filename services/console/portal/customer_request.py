@@ -1,4 +1,4 @@
-"""What the portal's handlers work with: which contact asks, the services, and the pages to answer with."""
+"""The request context of the portal's handlers: the signed-in contact, service clients and page rendering."""
 
 from __future__ import annotations
 
@@ -34,9 +34,9 @@ BILLING, SUPPORT, STATUS = (
 )
 LANGUAGE_COOKIE = "garant-portal-language"
 _NAMES_TIMEOUT_S = 2.0
-"""A page that only lacks names shows ids instead, so it does not wait long for them."""
+"""The timeout for looking up names. It is short, because a page can show ids instead."""
 _FOLDERS = ("portal", "portal-pages")
-"""The templates and texts of the layout, and those of the pages."""
+"""The template and text folders of the portal's layout and of its pages."""
 _MENU = (
     ("overview", "/", "status-page"),
     ("tickets", "/tickets", "tickets"),
@@ -44,11 +44,11 @@ _MENU = (
     ("invoices", "/invoices", "invoices"),
     ("statements", "/statements", "terms"),
 )
-"""The name, address and icon of each entry."""
+"""The name, URL and icon of each menu entry."""
 
 
 class Portal:
-    """What all requests share."""
+    """The state that all requests to the portal share."""
 
     def __init__(self, settings: PortalSettings, clock: Clock) -> None:
         self.settings, self.clock = settings, clock
@@ -58,8 +58,8 @@ class Portal:
 
 
 class CustomerContext(PageContext):
-    """A request to the portal. `billing`, `support` and `status` call the services with the portal's token;
-    a 404 of theirs becomes the page "not found"."""
+    """A request to the portal. `billing`, `support` and `status` call the services with the portal's token.
+    If a service answers 404, the customer gets the "not found" page."""
 
     notice_cookie = "garant-portal-notice"
     billing: ServiceClient = BILLING
@@ -103,7 +103,7 @@ class CustomerContext(PageContext):
 
     @cached_property
     def own_account(self) -> OwnAccount | None:
-        """The contact's account, or None while billing is away. A page that has read it may set this."""
+        """The contact's account, or None if billing is unreachable. A page that has read it may set this."""
         with suppress(RequestRefused):
             return self.billing.call(GET_OWN_ACCOUNT, self.account, timeout_s=_NAMES_TIMEOUT_S)
         return None
@@ -115,7 +115,8 @@ class CustomerContext(PageContext):
 
     @cached_property
     def plans(self) -> dict[str, str | None]:
-        """The plans by which the page names the account's subscriptions: today's, unless it sets others."""
+        """Each subscription's plan, for naming subscriptions. Defaults to today's plans; a page may set
+        others."""
         return (
             {one.subscription: one.plan for one in self.own_account.subscriptions} if self.own_account else {}
         )
@@ -152,8 +153,9 @@ class CustomerContext(PageContext):
         return "" if self.session is None else self.session.form_token()
 
     def own_ids(self, *ids: str | int) -> tuple[str | int, ...]:
-        """This account and `ids`, for an endpoint of the portal. Raises HTTPException for an id that a proxy
-        on the way could read as a step out of the account."""
+        """Returns the contact's account followed by `ids`, as path parameters for a `/portal` endpoint.
+        Raises HTTPException for an id such as "..", which a proxy could resolve to a path outside the
+        account."""
         if any({"", ".", ".."} & set(re.split(r"[/\\]", str(one))) for one in ids):
             raise HTTPException(404)
         return self.account, *ids
@@ -183,14 +185,14 @@ class CustomerContext(PageContext):
 
 
 def read_session(request: Request) -> Session | None:
-    """The session of a request, as support knows it at this moment."""
+    """Asks support for the session in the request's cookie. Returns None if nobody is signed in."""
     return check_session(SUPPORT, request.cookies.get(request.app.state.portal.cookie_name, ""))
 
 
 async def read_customer(
     request: Request, session: Annotated[Session | None, Depends(read_session)]
 ) -> CustomerContext:
-    """The context of a request of a contact who is signed in. Raises SignInNeeded and ForeignForm."""
+    """Builds the request context for a signed-in contact. Raises SignInNeeded and ForeignForm."""
     if session is None:
         raise SignInNeeded
     request.state.session = session  # for the pages of errors

@@ -1,4 +1,4 @@
-"""What customers see when something goes wrong. No page repeats what a service said: that is for staff."""
+"""The portal's error pages. They never show a service's error message, which is meant for staff."""
 
 from __future__ import annotations
 
@@ -21,7 +21,8 @@ log = structlog.get_logger()
 
 
 def add_error_pages(app: FastAPI) -> None:
-    """Answers each exception with a page. The handlers are plain functions, since a page may ask support."""
+    """Registers an error page for each exception. The handlers are not async, as rendering may call
+    support."""
     for kind, handler in (
         (SignInNeeded, _sign_in),
         (ForeignForm, lambda request, _error: _page(request, "expired", 403)),
@@ -40,7 +41,7 @@ def _page(request: Request, name: str, status: int) -> Response:
 
 
 def _sign_in(request: Request, _error: Exception) -> Response:
-    """Leads to the sign-in, and from there back to the page that was asked for, or that had the form."""
+    """Redirects to the sign-in, which then returns to the requested page or to the page with the form."""
     if "hx-request" in request.headers or request.method != "GET":
         page = urlsplit(request.headers.get("hx-current-url") or request.headers.get("referer", ""))
         path, query = page.path or "/", page.query
@@ -54,7 +55,8 @@ def _sign_in(request: Request, _error: Exception) -> Response:
 
 
 def _refused(request: Request, error: Exception) -> Response:
-    if isinstance(error, RequestRefused) and error.status in (404, 405, 422):  # no such id, or none at all
+    # the id is unknown or malformed
+    if isinstance(error, RequestRefused) and error.status in (404, 405, 422):
         return _page(request, "missing", 404)
     log.warning("portal.request.refused", reason=str(error))
     return _page(request, "away", 503)
@@ -69,5 +71,5 @@ def _failed(request: Request, error: Exception) -> Response:
     route = getattr(request.scope.get("route"), "path", "")  # the path itself may be a credit link
     log.error("portal.failed", route=route, error=type(error).__name__, exc_info=error)
     response = _page(request, "failed", 500)
-    add_security_headers(response.headers, request.app.state.portal.settings.secure)  # no middleware sees it
+    add_security_headers(response.headers, request.app.state.portal.settings.secure)  # a 500 skips middleware
     return response

@@ -1,5 +1,5 @@
-"""Who is signed in to the portal. The cookie holds a random secret, and support says at each request whose it
-is: so the portal needs no key, and a session that has ended has ended on every instance."""
+"""The portal's sessions. The cookie holds a random secret, which support looks up on every request. So the
+portal needs no signing key, and ending a session takes effect on every instance."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from shared.locales.locale import Language
 from shared.web.refusals import ignore_refusal
 
 SECRET = re.compile(r"[A-Za-z0-9_-]{43}")
-"""The form of the secrets of sessions and of links."""
+"""The pattern of a session's or a link's secret."""
 
 
 class Contact(Struct, frozen=True):
-    """A person of a customer. `name` is the address where support knows no name."""
+    """A person at a customer. `name` is the email address if support knows no name."""
 
     contact: str
     account: str
@@ -35,7 +35,7 @@ class Session(Struct, frozen=True):
     contact: Contact
 
     def form_token(self) -> str:
-        """What forms must send along. It differs each time, or compressed pages would give it away."""
+        """A CSRF token for forms. It differs on each call, so that page compression cannot leak it."""
         salt = secrets.token_hex(8)
         return f"{salt}.{self._sign(salt)}"
 
@@ -49,7 +49,7 @@ class Session(Struct, frozen=True):
 
 
 def check_session(support: ServiceClient, secret: str) -> Session | None:
-    """The session with this secret; None where there is none, or no longer. Raises RequestRefused."""
+    """Returns the session with this secret, or None if it is unknown or has ended. Raises RequestRefused."""
     if SECRET.fullmatch(secret):
         with ignore_refusal(404):
             found = support.call(CHECK_SESSION, body={"secret": secret})

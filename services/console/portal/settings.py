@@ -9,17 +9,17 @@ from shared.settings import Settings, check_web_address
 
 
 class PortalSettings(Settings):
-    """An empty `token` is the one in `GARANT_HOME/portal.token`."""
+    """The portal's settings. If `token` is empty, the token in `GARANT_HOME/portal.token` is used."""
 
     model_config = SettingsConfigDict(env_prefix="GARANT_PORTAL_", extra="ignore", env_ignore_empty=True)
 
     host: str = "127.0.0.1"
     port: int = Field(default=28086, ge=1, le=65_535)
     public_url: str = ""
-    """Where customers find the portal, such as https://my.example.com; empty: on this machine at `port`."""
+    """The portal's URL for customers, such as https://my.example.com. Empty means this machine at `port`."""
     token: SecretStr = SecretStr("")
     console_url: str = ""
-    """Where the portal reaches the console, to which it passes credit links on; empty: on this machine."""
+    """The console's URL, to which the portal forwards credit links. Empty means this machine."""
 
     _check_addresses = field_validator("public_url", "console_url")(check_web_address)
 

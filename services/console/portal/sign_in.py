@@ -1,7 +1,7 @@
 """Signing in by an emailed link, signing out, and the choice of a language.
 
-The link's secret follows a `#`, so opening it sends nothing and uses nothing up: a mail scanner may do that.
-A script puts the secret into a form, and only the person's click sends it.
+The link's secret is in the URL fragment, so a mail scanner that opens the link neither sends the secret nor
+uses it up. A script puts the secret into a form, and only the person's click sends it.
 """
 
 from __future__ import annotations
@@ -44,20 +44,20 @@ async def _read_visitor(request: Request) -> CustomerContext:
 
 
 Visitor = Annotated[CustomerContext, Depends(_read_visitor)]
-"""A request of anybody."""
+"""A request that needs no sign-in."""
 
 
 @ROUTES.get("/sign-in")
 def show(
     request: Visitor, session: Annotated[Session | None, Depends(read_session)], after: str = "/"
 ) -> Response:
-    """The form for the address. Whoever is signed in goes on: the link may have been used in another tab."""
+    """Shows the sign-in form. Redirects a visitor who is already signed in, perhaps from another tab."""
     return _show_form(request, after) if session is None else RedirectResponse(_own_page(after), 303)
 
 
 @ROUTES.post("/sign-in")
 def request_link(request: Visitor) -> Response:
-    """Answers the same for every address."""
+    """Asks support to email a sign-in link. The response is the same for known and unknown addresses."""
     page = _own_page(request.form.values.get("after", "/"))
     if (found := request.form.address("address")) is None:
         return _show_form(request, page)
@@ -67,13 +67,13 @@ def request_link(request: Visitor) -> Response:
 
 @ROUTES.api_route("/sign-in/link", methods=["GET", "HEAD"])
 def show_link(request: Visitor) -> Response:
-    """Where the link leads."""
+    """The page that the emailed sign-in link opens."""
     return request.render("portal/link.html")
 
 
 @ROUTES.post("/sign-in/link")
 def use_link(request: Visitor) -> Response:
-    """Starts a session in this browser, whichever one asked for the link."""
+    """Signs in with the link's secret, even if another browser requested the link."""
     started = None
     if secret := _LINK_SECRET.search(request.form.values.get("link", "")):
         with ignore_refusal(404):
@@ -102,7 +102,7 @@ def sign_out(request: CustomerRequest) -> Response:
 
 @ROUTES.post("/language")
 def choose_language(request: Visitor) -> Response:
-    """Sets the language of this browser. That of the contact's emails stays."""
+    """Sets the portal's language for this browser. The language of the contact's emails does not change."""
     response = RedirectResponse(_own_page(request.form.values.get("after", "/")), 303)
     if (language := request.form.values.get("language", "")) in LANGUAGES:
         response.set_cookie(
@@ -123,6 +123,6 @@ def _form_address(page: str) -> str:
 
 
 def _own_page(address: str) -> str:
-    """`address` if it is a page of the portal, else the first page."""
+    """Returns `address` if it is a path within the portal and not too long, and otherwise "/"."""
     page = quote(local_path(address), safe="/:@?&=%+")
     return page if len(page) <= _LONGEST_PAGE else "/"

@@ -1,4 +1,4 @@
-"""Whose portal it is, as support knows it."""
+"""The name, brand and other details of the vendor who runs the portal, fetched from support."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class Vendor(Struct, frozen=True):
 
 
 class KnownVendor:
-    """Keeps support's last answer, so that pages have a name also while support is away."""
+    """Caches the vendor's details, so that pages can show them even while support is unreachable."""
 
     def __init__(self, support: ServiceClient, clock: Clock) -> None:
         self._support, self._clock = support._replace(timeout_s=_TIMEOUT_S), clock
@@ -44,14 +44,15 @@ class KnownVendor:
         self._ask_at = 0
 
     def serve_file(self, name: str) -> Response:
-        """The stylesheet or the logo. Another pod may have named a newer version than this one knows."""
+        """Serves the stylesheet or the logo. If `name` is of another version, which another pod may have
+        linked to, browsers must not cache the response."""
         if (file := self.read().files.get(name.rpartition(".")[2])) is None:
             return Response(status_code=404)
         cache = "public, max-age=31536000, immutable" if file.name == name else "no-store"
         return Response(file.content, headers={"Cache-Control": cache}, media_type=file.media_type)
 
     def read(self) -> Vendor:
-        """The vendor. Now and then it waits for support."""
+        """Returns the cached vendor. Every ten seconds, a call blocks to refresh the cache from support."""
         if self._vendor is None or self._clock() >= self._ask_at:
             self._ask_at = self._clock() + _ASK_AFTER_MS
             with suppress(RequestRefused, TokenMissing):

@@ -1,1 +1,1 @@
-"""The console's screens, one a module. Each has a `SCREEN`, and is found by it."""
+"""The console's screens, one in each module. The console discovers a screen by its module's `SCREEN`."""

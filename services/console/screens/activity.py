@@ -32,7 +32,7 @@ _LINKS = {
     "template": "/tickets/templates",
     "organization": "/tickets/organizations",
 }
-"""The page of each kind of object."""
+"""The URL template of the page that a log entry links to, by its action or kind of object."""
 
 
 @SCREEN.get()

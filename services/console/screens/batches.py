@@ -66,7 +66,7 @@ def show_batch(request: StaffRequest, batch: str) -> Response:
 
 @SCREEN.post("/{batch}/download", Role.BILLING)
 def download(request: StaffRequest, batch: str) -> Response:
-    """The batch as a file."""
+    """Downloads the batch as a file in the chosen format."""
     form = request.form
     chosen = form.choice("format", batches.FILE_FORMATS)
     options: dict[str, Any] = {"format": chosen, "item": form.line("item", 100, required=False)}

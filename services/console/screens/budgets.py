@@ -1,4 +1,4 @@
-"""Error budgets: what uses them, and whose they are."""
+"""The Error budgets screen: the causes that use up budgets, and the customers whose budgets they use."""
 
 from __future__ import annotations
 
@@ -26,8 +26,8 @@ def show(
     tight: bool = False,
     after: Annotated[int, Query(ge=0)] = 0,
 ) -> Response:
-    """A line for each cause; or the budgets of one `cause`, or of those who depend on a `target`. `tight`
-    leaves out those that Today does not count."""
+    """Lists the causes that use up error budgets or, with `cause` or `target`, the budgets that it affects.
+    `tight` keeps only the budgets that need attention, which the Today page counts."""
     chosen = {name: value for name, value in (("cause", cause), ("target", target)) if value is not None}
     query = {**chosen, **TIGHT} if tight else chosen
     page = {"after": after, "limit": _SHOWN_MOST + 1}

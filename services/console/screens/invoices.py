@@ -1,4 +1,4 @@
-"""Invoices: those that come next, those that were issued, and each with what to do about it."""
+"""The Invoices screen: upcoming and issued invoices, and the actions on each."""
 
 from __future__ import annotations
 
@@ -56,13 +56,13 @@ _DAY = timedelta(days=1)
 
 _SHOWN_MOST = 50
 _DRAFTS_MOST = 25
-"""Each is calculated when it is shown."""
+"""The number of drafts on a page. It is small, because each draft is calculated when it is shown."""
 _DAYS_AHEAD = 31
 
 
 @SCREEN.get()
 def show(request: StaffRequest, q: str = "", before: str = "") -> Response:
-    """The invoices that were issued, the newest first. A vendor without any gets the credits to deduct."""
+    """Lists the issued invoices, newest first. A vendor who invoices elsewhere sees the credits to deduct."""
     if not (request.uses("invoicing") or request.uses("invoices")):
         return show_next(request)
     search = q.strip()[:200]
@@ -95,15 +95,15 @@ def download(request: StaffRequest) -> Response:
 
 @SCREEN.get("/next")
 def show_next(request: StaffRequest, after: str = "", after_credit: int = 0) -> Response:
-    """The invoices of the coming month as they would be issued now, and those that wait for approval. Where
-    another system issues them: what it is to deduct, and why it does not have that yet."""
+    """Lists drafts of the coming month's invoices, and the invoices that wait for approval. If another system
+    issues the invoices, lists the credits that it should deduct and why they are not transferred yet."""
     through = request.today + timedelta(days=_DAYS_AHEAD)
     drafts = request.billing.call(LIST_DRAFTS, through=through, after=after, limit=_DRAFTS_MOST + 1)
     drafts, more = cut_page(
         drafts, _DRAFTS_MOST, lambda last: {"after": f"{last.term_start}/{last.subscription}"}
     )
     waits_for = None
-    with ignore_refusal(404):  # during an upgrade; otherwise this brings the transfers up to date
+    with ignore_refusal(404):  # 404 during an upgrade; the call also brings the transfers up to date
         waits_for = request.billing.call(LIST_CREDITS_TO_BATCH, limit=1, timeout_s=60).waits_for
     transfers = request.billing.call(LIST_TRANSFERS, waiting=True, after=after_credit, limit=_SHOWN_MOST + 1)
     transfers = [] if waits_for == "start" else transfers
@@ -142,7 +142,7 @@ def show_draft(request: StaffRequest, subscription: str) -> Response:
 def _read_waivers(request: StaffRequest, subscription: str) -> list[LedgerEntryResponse]:
     with ignore_refusal(404):
         return request.billing.call(LIST_WAIVERS, subscription)
-    return []  # during an upgrade, from a billing service that has none yet
+    return []  # during an upgrade, an older billing service lacks the route
 
 
 @SCREEN.post("/next/{subscription}/final", Role.BILLING)
@@ -176,7 +176,7 @@ def waive(request: StaffRequest, subscription: str) -> Response:
 
 @SCREEN.post("/next/{subscription}", Role.BILLING)
 def issue(request: StaffRequest, subscription: str) -> Response:
-    """Issues the invoice now, and those of all other terms that have begun."""
+    """Issues the subscription's next invoice now, and those of its other billing periods that have begun."""
     today = request.today.isoformat()
     with request.form.sending():
         through = max(today, request.form.values.get("term_start", today))
@@ -215,7 +215,8 @@ def show_waiting(request: StaffRequest, after: str = "") -> Response:
 
 @SCREEN.post("/waiting/{decision}", Role.BILLING)
 def decide_waiting(request: StaffRequest, decision: Literal["release", "invoiced-elsewhere"]) -> Response:
-    """Decides for one subscription or for all, if as many invoices still wait as the person saw."""
+    """Releases the waiting invoices of one subscription or of all, or marks them as invoiced elsewhere.
+    Refuses if the number of waiting invoices has changed since the page was shown."""
     form = request.form
     which = {"all": True} if "all" in form.values else {"subscription": form.values.get("subscription", "")}
     endpoint = RELEASE_WAITING if decision == "release" else MARK_INVOICED_ELSEWHERE
@@ -270,7 +271,7 @@ def show_pdf(request: StaffRequest, number: str) -> Response:
 
 @SCREEN.get("/{number}/email")
 def show_email(request: StaffRequest, number: str) -> Response:
-    """Leads to the last email with an invoice, which has the PDF as it was sent."""
+    """Redirects to the latest email that carried this invoice, which has the PDF as it was sent."""
     emails = request.support.call(LIST_INVOICE_EMAILS, number=number)
     last = max(emails, key=lambda one: one.resent_at or 0).id if emails else f"invoice/{number}"
     return request.redirect(f"/tickets/emails/sent/{quote_path(last)}")
@@ -278,7 +279,7 @@ def show_email(request: StaffRequest, number: str) -> Response:
 
 @SCREEN.post("/{number}/void", Role.BILLING)
 def void(request: StaffRequest, number: str) -> Response:
-    """Voids an invoice, and replaces it where that is wanted."""
+    """Voids an invoice, and issues a replacement if the form asks for one."""
     form, before = request.form, request.billing.call(GET_INVOICE, number)
     body: dict[str, Any] = {"replace": "replace" in form.values, "reason": before.void_reason}
     if before.voided_at is None:
@@ -303,7 +304,7 @@ def void(request: StaffRequest, number: str) -> Response:
 
 @SCREEN.search
 def find_invoice(request: RequestContext, text: str) -> Iterator[Match]:
-    """Invoices by a part of their number."""
+    """Finds invoices by a part of their number."""
     if any(letter.isdigit() for letter in text):
         for one in request.billing.call(LIST_INVOICES, search=text, newest_first=True, limit=8):
             total = request.locale.money(one.total, one.currency)
@@ -311,7 +312,7 @@ def find_invoice(request: RequestContext, text: str) -> Iterator[Match]:
 
 
 def _render(request: RequestContext, template: str, **values: Any) -> Response:
-    """A page that names months and periods."""
+    """Renders `template` with helper functions that format months, billing periods and days."""
     locale = request.locale
 
     def month(month: str) -> str:

@@ -28,13 +28,13 @@ _MEDIA_TYPES = {".png": "image/png", ".yaml": "text/plain"}
 
 @SCREEN.get()
 def show_contents(request: StaffRequest) -> Response:
-    """Leads to the list of all pages."""
+    """Redirects to the manual's table of contents."""
     return request.redirect(_CONTENTS)
 
 
 @SCREEN.get("/{name:path}")
 def show(request: StaffRequest, name: str) -> Response:
-    """A page, or a picture or other file that a page links to."""
+    """Serves a page of the manual, or a picture or other file that a page links to."""
     if (file := _list_files().get(name)) is None:
         raise HTTPException(404)
     if file.suffix != ".md":
@@ -45,7 +45,7 @@ def show(request: StaffRequest, name: str) -> Response:
 
 @cache
 def _list_files() -> dict[str, Path]:
-    """The files of the manual by name. Addresses are looked up here, so none can lead to another file."""
+    """The manual's files by name. Only these are served, so a URL cannot reach any other file."""
     files = [MANUAL_ROOT / "README.md", MANUAL_ROOT / "CHANGELOG.md", *(MANUAL_ROOT / "docs").rglob("*")]
     served = (".md", *_MEDIA_TYPES)
     return {one.relative_to(MANUAL_ROOT).as_posix(): one for one in files if one.suffix in served}

@@ -1,4 +1,4 @@
-"""People: who uses the console. Where staff sign in by email, admins invite, change and remove them."""
+"""The People screen lists the console's users. With email sign-in, admins invite, change and remove them."""
 
 from __future__ import annotations
 
@@ -39,8 +39,9 @@ def switch_ticket_emails(request: StaffRequest) -> Response:
 def _list_own_switches(
     request: StaffRequest, people: Sequence[staff.StaffMember]
 ) -> list[staff.TicketEmails]:
-    """The addresses for which the person may switch emails: their own. The settings can name addresses that
-    belong to nobody known, such as a team's list. Those are for admins, and for people without an address."""
+    """Returns the addresses whose ticket emails the person may switch on or off: normally only their own.
+    Admins and people without an address also get the addresses that belong to nobody, such as a team's
+    list."""
     if not request.uses("tickets"):
         return []
     known = {one.person: one.email.lower() for one in people if one.email and one.roles != []}
@@ -55,7 +56,7 @@ def _list_own_switches(
 
 @SCREEN.post("", Role.ADMIN)
 def change(request: StaffRequest) -> Response:
-    """Invites somebody, or saves the roles of the form's `person`, or removes them."""
+    """Invites a new person, saves the roles of the form's `person`, or removes that person."""
     if not request.console.settings.email_sign_in:
         raise HTTPException(404)
     form, support = request.form, request.support

@@ -31,7 +31,7 @@ _STARTS: dict[Feature, str] = {
     "invoicing": "/system/seller",
     "on_premises": "/customers/subscriptions/new?deployment=on-premises",
 }
-"""Where a vendor starts to use each feature."""
+"""For each feature, the page on which a vendor starts to use it."""
 _ALERTS_NEED: dict[str, Feature] = {"ticket": "tickets", "budget": "uptime", "outage": "uptime"}
 
 
@@ -42,7 +42,7 @@ def _list_alert_kinds(request: StaffRequest) -> tuple[str, ...]:
 @SCREEN.get()
 def show(request: StaffRequest) -> Response:
     def read_chats() -> list[tuple[str, webhooks.WebhookWithCallsResponse]]:
-        """Each with its host. The rest of its address is a secret."""
+        """Returns the chat webhooks, each with the host of its URL. The rest of the URL is a secret."""
         return [
             (urlsplit(one.url).netloc, request.status.call(webhooks.GET_WEBHOOK, one.hook))
             for one in request.status.call(webhooks.LIST_WEBHOOKS)
@@ -77,7 +77,7 @@ def save(request: StaffRequest) -> Response:
     if not (offered := [one for one in LANGUAGES if f"offer-{one}" in form.values]):
         form.refuse("languages", "languages_choose")
     body["languages"] = ",".join(offered) if len(offered) < len(LANGUAGES) else ""
-    if "outage_severity_before" in form.values:  # only a change is sent: an older support service lacks it
+    if "outage_severity_before" in form.values:  # send only a change: older support services lack the field
         chosen = "" if "outage_severity" in form.values else "off"
         body |= {"outage_severity": chosen} if chosen != form.values["outage_severity_before"] else {}
     if (logo := request.read_file("logo_file")) or "remove_logo" in form.values:
@@ -92,7 +92,7 @@ def save(request: StaffRequest) -> Response:
             except RequestRefused as refusal:
                 if not logo or refusal.status != 422 or refusal.fields:
                     raise
-                form.refuse("logo_file", "logo_refused")  # support speaks only English
+                form.refuse("logo_file", "logo_refused")  # support's own message is only in English
     return show(request)
 
 

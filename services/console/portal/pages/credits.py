@@ -1,6 +1,6 @@
-"""A customer's credits: why each was granted, what became of it, and the claim where the terms want one.
+"""A customer's credits: why each was granted, how it was settled, and how to claim it if the terms require.
 
-Billing is asked first, and refuses another account's credit: only then is anything explained.
+A credit is explained only after billing has returned it, and billing refuses another account's credit.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ def show_list(request: CustomerRequest, after: After = 0) -> Response:
 
 @ROUTES.get("/{credit:path}/explanation")
 def show_explanation(request: CustomerRequest, credit: str, after: int = 0) -> Response:
-    """The part of the page that takes a moment, once there is more than the `after` steps that it shows."""
+    """The credit's explanation, loaded separately. Waits for more steps than the `after` already shown."""
     record = request.billing.call(GET_OWN_CREDIT, *request.own_ids(credit))
     request.add_texts("credits")
     values = add_explanation(
@@ -65,12 +65,12 @@ def show(request: CustomerRequest, credit: str) -> Response:
 
 @ROUTES.post("/{credit:path}/claim")
 def claim(request: CustomerRequest, credit: str) -> Response:
-    """Billing records one claim for a credit, however often it is asked."""
+    """Claims the credit. Billing records only one claim, even if the form is sent again."""
     with ignore_refusal(409):
         body = {"contact": request.contact.contact}
         request.billing.call(CLAIM_OWN_CREDIT, *request.own_ids(credit), body=body)
         return request.redirect(address_of(credit), request.locale.text("claim_received"))
-    return request.redirect(address_of(credit))  # its last day is over, and the page says what to do
+    return request.redirect(address_of(credit))  # the deadline has passed, and the page says what to do
 
 
 def _history(record: OwnCreditRecord) -> list[tuple[str, str, OwnEntry | None]]:

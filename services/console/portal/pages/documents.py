@@ -26,7 +26,7 @@ ROUTES = APIRouter()
 
 _TYPESETTING_S = 30.0
 _PDFS_AT_A_TIME = 3
-"""Of one account. Each is typeset anew, by the service that also issues everybody's invoices."""
+"""The limit for each account. Billing typesets every PDF anew, and must also issue everybody's invoices."""
 _typesetting, _lock = Counter[str](), Lock()
 
 
@@ -47,7 +47,7 @@ def download_invoice(request: CustomerRequest, number: str) -> Response:
 @ROUTES.get("/statements")
 def show_statements(request: CustomerRequest) -> Response:
     found = []
-    with ignore_refusal(404):  # which is the answer for an account without a subscription
+    with ignore_refusal(404):  # billing answers 404 for an account without a subscription
         found = request.billing.call(LIST_OWN_STATEMENTS, *request.own_ids())
     with suppress(RequestRefused):  # without the status service, all months are listed
         empty = request.status.call(GET_PORTAL_MONTH, request.account, "current").empty_months
@@ -72,7 +72,7 @@ def _download(request: CustomerContext, name: str, address: str, **query: str) -
 
 @contextmanager
 def _taking_turn(account: str) -> Iterator[None]:
-    """Raises HTTPException where the account waits for enough PDFs already."""
+    """Counts a PDF as in progress for the account. Raises HTTPException if too many already are."""
     with _lock:
         if _typesetting[account] >= _PDFS_AT_A_TIME:
             raise HTTPException(503)

@@ -31,7 +31,8 @@ def download(request: CustomerRequest) -> Response:
 
 
 def _prepare(request: CustomerContext, wait_s: float, *, again: bool = False) -> EvidenceTask:
-    """Nothing that the customer sends is in the task's key, so they cannot have more than one file made."""
+    """Starts or joins the task that makes the account's evidence file, and waits up to `wait_s` for it. The
+    task's key contains no user input, so a customer cannot have more than one file made."""
     files: EvidenceFiles = request.request.app.state.evidence
     credits = request.billing.read_all(LIST_OWN_CREDITS, *request.own_ids())
     return files.prepare(

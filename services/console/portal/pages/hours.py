@@ -1,5 +1,5 @@
-"""The time entries behind a subscription's support quota. They come from the status service with the quota
-itself, so they add up to it. Support adds the descriptions and subjects, which no event contains."""
+"""The time entries behind a subscription's support quota. The status service returns the entries and the
+quota together, so the two agree. Support adds the descriptions and subjects, which no event contains."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ ROUTES = APIRouter()
 
 @ROUTES.get("/hours/{starts_on}/{subscription:path}")
 def show_hours(request: CustomerRequest, starts_on: date, subscription: str, after: After = 0) -> Response:
-    """Lists the entries of the year that begins on `starts_on`, the newest first. Warnings link here."""
+    """Lists the time entries of the quota year from `starts_on`, newest first. Quota warnings link here."""
     year = _read_quota(request, subscription, starts_on, starts_on)
     if year:  # A month's figures stop at its end, so only the year's latest month has all entries.
         year = _read_quota(request, subscription, starts_on, min(request.today, year.ends_on - timedelta(1)))

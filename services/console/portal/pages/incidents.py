@@ -27,8 +27,8 @@ def show_incident(request: CustomerRequest, incident: str) -> Response:
 
 
 def read_incidents(request: CustomerContext, month: date, figures: AccountMonth) -> OwnIncidents | None:
-    """The incidents of a month and of its outages, which may reach into other months. None while the status
-    service is away, or too old to have them."""
+    """Returns the incidents during a month and during its outages, which may extend into other months.
+    Returns None if the status service is unreachable or too old to list incidents."""
     times = [day_start(month, figures.zone), day_start(next_month(month), figures.zone)]
     outages = (outage for subscription in figures.subscriptions for outage in subscription.outages)
     times += [at for outage in outages for at in (outage.starts_at, outage.ends_at)]

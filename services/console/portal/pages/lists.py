@@ -1,4 +1,4 @@
-"""What the pages with lists share: their length, and how they ask billing."""
+"""Helpers for the portal's lists: the page length, and the calls to billing."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _Row = TypeVar("_Row", OwnCredit, OwnInvoice)
 def read_with_account(
     request: CustomerContext, endpoint: Endpoint[_T], *ids: str, **query: Any
 ) -> tuple[_T, OwnAccount]:
-    """Billing's answer about the account, and the account. Raises HTTPException while billing is away."""
+    """Returns billing's answer from `endpoint`, and the account. Raises HTTPException if billing is down."""
     wanted = request.start(lambda: request.billing.call(endpoint, *request.own_ids(*ids), **query))
     own_account = request.start(lambda: request.billing.call(GET_OWN_ACCOUNT, *request.own_ids()))
     answer, account = wanted(), own_account()
@@ -42,7 +42,8 @@ def read_list(request: CustomerContext, endpoint: Endpoint[list[_Row]], after: i
 
 
 def read_settlements(request: CustomerContext, credits: list[OwnCredit]) -> dict[str, str]:
-    """The documents that settled these credits, in words and by credit. Billing's list lacks them."""
+    """Returns a text for each settled credit that names the settling documents, which billing's list
+    lacks."""
     found = {}
     with suppress(RequestRefused, HTTPException):
         for credit in (one.credit for one in credits if one.status == "deducted" and one.granted != "0.00"):

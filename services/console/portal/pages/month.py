@@ -1,4 +1,4 @@
-"""A customer's month: the present one, which keeps itself up to date, or an earlier one."""
+"""The page of a customer's month: the current month, which refreshes itself, or an earlier month."""
 
 from __future__ import annotations
 
@@ -54,13 +54,13 @@ def claim_period(request: CustomerRequest, month: MonthName, subscription: str) 
             ids = request.own_ids(f"{subscription}/uptime/{claim.period}")
             request.billing.call(CLAIM_OWN_PERIOD, *ids, body={"contact": request.contact.contact})
             return request.redirect(address, request.locale.text("claim_received"))
-    return request.redirect(address)  # the page says that the last day is over
+    return request.redirect(address)  # the page says that the deadline has passed
 
 
 def read_own_month(request: CustomerContext, month: str) -> AccountMonth | None:
-    """The figures of the contact's account in a month such as "2027-01", with what is under review."""
+    """The figures of the contact's account in a month such as "2027-01", noting credits under review."""
     reviews = {}
-    with suppress(RequestRefused):  # while billing is away, the status service decides by what it knows
+    with suppress(RequestRefused):  # if billing is down, the status service uses its own data
         reviews = dict(request.billing.call(GET_OWN_REVIEWS, *request.own_ids()))
     return ask_status(request, GET_PORTAL_MONTH, month, **reviews)
 
@@ -77,7 +77,7 @@ def _render(request: CustomerContext, month: date) -> Response:
     figures, budgets, account, credits = own_month(), own_budgets() or [], own_account(), own_credits() or []
     subscriptions = account.subscriptions if account else []
     if figures is None and any(one.starts_on <= today for one in subscriptions):
-        request.away.append("status")  # one that does not know the account yet, or has no such figures
+        request.away.append("status")  # the service does not know the account yet, or has no such figures
     request.own_account, request.target_names = account, figures.target_names if figures else {}
     request.plans |= {one.subscription: one.plan for one in figures.subscriptions} if figures else {}
     months = figures.months if figures else []
@@ -98,7 +98,8 @@ def _render(request: CustomerContext, month: date) -> Response:
 
     notes, earlier = word_claims(figures), None
     if is_present and (past := [one for one in months if one < name]) and request.uses("claims"):
-        # The last period's deadline runs while its credit still waits for the close or for usage.
+        # The previous period's claim deadline is running, even while its credit waits for the month's close
+        # or for usage.
         earlier = request.unless_away(lambda: ask_status(request, GET_PORTAL_MONTH, past[-1]))
     of_month = [one for one in credits if is_for_month(one.period, month, request.zone)]
     postponed = {one.ticket: word_postponements(request, one.changes) for one in responses}

@@ -1,4 +1,4 @@
-"""A customer's tickets, and the emails of one. Support decides which of them the customer may read."""
+"""A customer's tickets and their emails. Support decides what the customer may read."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def open_ticket(request: CustomerRequest) -> Response:
 @ROUTES.get("/{ticket}")
 def show(request: CustomerRequest, ticket: str) -> Response:
     found = request.support.call(GET_OWN_TICKET, *request.own_ids(ticket))
-    if found.ticket != ticket:  # it was merged into that one
+    if found.ticket != ticket:  # the ticket was merged into another
         return request.redirect(f"/tickets/{quote_path(found.ticket)}")
     changes = _read_changes(request, [ticket]).get(ticket)
     postponed = word_postponements(request, changes)
@@ -72,7 +72,8 @@ def show(request: CustomerRequest, ticket: str) -> Response:
 
 
 def word_postponements(request: CustomerContext, changes: TicketChanges | None) -> list[str]:
-    """The changes of a ticket that gave the vendor more time. Customers see these without a click."""
+    """Describes the changes to a ticket that gave the vendor more time. Customers see them without a
+    click."""
     if changes is None:
         return []
     rank, name, shared = get_args(Severity).index, request.name_severity, late_locale(request.locale.language)
@@ -89,13 +90,14 @@ def word_postponements(request: CustomerContext, changes: TicketChanges | None) 
 
 
 def _read_changes(request: CustomerContext, ids: list[str]) -> dict[str, TicketChanges]:
-    """While the status service is away there are none, and the page says that a part is missing."""
+    """Returns the changes by ticket. If the status service is down, returns none and the page says so."""
     return request.unless_away(lambda: ask_status(request, GET_PORTAL_CHANGES, ticket=ids)) or {}
 
 
 @ROUTES.get("/{ticket}/files/{email}/{number}")
 def download(request: CustomerRequest, ticket: str, email: str, number: int) -> Response:
-    """Nobody has checked the file, so browsers only store it."""
+    """Serves an email's attachment. Nobody has checked the file, so browsers may only save it, not show
+    it."""
     address = request.own("tickets", ticket, "emails", email, "attachments", number)
     file = request.support.request("GET", address)
     headers = {"Content-Disposition": file.headers["Content-Disposition"]}
@@ -103,14 +105,14 @@ def download(request: CustomerRequest, ticket: str, email: str, number: int) -> 
 
 
 def ask_status(request: CustomerContext, endpoint: Endpoint[_T], *ids: str, **query: Any) -> _T | None:
-    """None where the status service has never heard of the account, or is too old for the request."""
+    """Calls the status service for the contact's account. Returns None if the account or route is unknown."""
     with ignore_refusal(404):
         return request.status.call(endpoint, *request.own_ids(*ids), **query)
     return None
 
 
 def read_tickets(request: CustomerContext, ids: Sequence[str]) -> dict[str, OwnTicket]:
-    """The first of these tickets, by id; none while support is away."""
+    """Returns the first `_NAMED_MOST` of these tickets, keyed by id. Empty if support is unreachable."""
     if not (ids := list(dict.fromkeys(ids))[:_NAMED_MOST]):
         return {}
     found = request.unless_away(

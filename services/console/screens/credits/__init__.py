@@ -1,4 +1,5 @@
-"""Credits: their list, and each with why it was granted, for staff and for its customer."""
+"""The Credits screen: the list of credits, and the pages that explain a credit to staff and to its
+customer."""
 
 from services.console.screens.credits import goodwill, paid_before  # first, or a credit's page would match
 

@@ -11,7 +11,7 @@ from services.console.staff.request import RequestContext
 
 
 def read_claim(request: RequestContext, first_day: date | None, last_day: str | None) -> dict[str, Any]:
-    """What the form says of a claim that can be made from `first_day` on, and is late after `last_day`."""
+    """Reads a claim from the form. Refuses a date before `first_day`, and needs a reason after `last_day`."""
     form = request.form
     asked_on, reason = form.day("asked_on"), read_reason(form, "reason", required=False)
     if asked_on and asked_on > request.today:
@@ -25,7 +25,7 @@ def read_claim(request: RequestContext, first_day: date | None, last_day: str | 
 
 
 def send_claim(request: RequestContext, subscription: str, credit: str, claim: dict[str, Any]) -> None:
-    """Has billing record the claim. Raises RequestRefused."""
+    """Sends the claim to billing, which records it. Raises RequestRefused."""
     body = {"claim": f"console-{request.form.key}", "credit": credit, "author": request.person.id, **claim}
     request.billing.call(CLAIM_CREDIT, subscription, body=body)
     request.announce("credits", subscription)

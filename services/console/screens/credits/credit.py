@@ -1,4 +1,4 @@
-"""One credit: why it was granted, what became of it, and what to do about it."""
+"""The page of one credit: why it was granted, its history, and the actions that staff can take."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ _EVIDENCE_WAIT_S = 5.0
 
 @SCREEN.get("/{credit:path}/explanation")
 def show_explanation(request: StaffRequest, credit: str, after: int = 0) -> Response:
-    """The part of the page that takes a moment, once there is more than the `after` steps that it shows."""
+    """The credit's explanation, loaded separately. Waits for more steps than the `after` already shown."""
     record = request.billing.call(GET_CREDIT, credit)
     read_month = partial(_read_month, request, record.account)
     values = add_explanation(request, record, after, may_wait=True, read_month=read_month)
@@ -62,8 +62,8 @@ def _read_month(request: RequestContext, account: str, month: str) -> AccountMon
 
 @SCREEN.get("/{credit:path}/evidence")
 def download_evidence(request: StaffRequest, credit: str, step: str = "") -> Response:
-    """The replay file of the credit's customer; while it is being made, a page that asks again. An unsigned
-    file comes only after a warning."""
+    """Downloads the replay file of the credit's customer. While the file is being made, shows a page that
+    reloads itself. Shows a warning before it serves an unsigned file."""
     record = request.billing.call(GET_CREDIT, credit)
     files: EvidenceFiles = request.request.app.state.evidence
     version = credit, read_last_revision(record).revision
@@ -101,7 +101,7 @@ def show_outages(request: StaffRequest, credit: str) -> Response:
 
 @SCREEN.get("/{credit:path}")
 def show(request: StaffRequest, credit: str) -> Response:
-    """Everything about a credit."""
+    """Shows a credit with its explanation and history."""
     return _render(request, request.billing.call(GET_CREDIT, credit))
 
 
@@ -140,7 +140,7 @@ def _history(record: CreditRecordResponse) -> list[CreditStep]:
     """What happened to a credit, in order: its ledger entries, its releases and its claim."""
     lines = []
     for one in record.entries:
-        # The notes of a forfeit and of an offset are in English.
+        # Hide the notes of forfeits and offsets, which exist only in English.
         note = one.decline_reason if one.kind == "write-off" or one.is_offset else one.note
         if one.document:
             note = f"{one.document} · {note}".removesuffix(f" · deducted by {one.document}")
@@ -161,7 +161,7 @@ def _history(record: CreditRecordResponse) -> list[CreditStep]:
 
 @takes_json
 def name_entry(entry: LedgerEntryResponse | OwnEntry) -> str:
-    """What a ledger entry did, as the texts of a credit's history call it."""
+    """Returns the kind of step, such as "lowered", under which a credit's history shows a ledger entry."""
     is_less = entry.amount.startswith("-")
     if entry.kind == "credit" and (entry.revision or 0) > 1:
         return "lowered" if is_less else "conditions" if entry.amount == "0.00" else "raised"
@@ -219,7 +219,7 @@ def release(request: StaffRequest, credit: str) -> Response:
 
 @SCREEN.post("/{credit:path}/decline", Role.BILLING)
 def decline(request: StaffRequest, credit: str) -> Response:
-    """Declines the unpaid part of a credit. Only a credit that was never promised needs no reason."""
+    """Declines the unpaid part of a credit. A reason is required unless the credit was never promised."""
     form, record = request.form, request.billing.call(GET_CREDIT, credit)
     is_hidden = record.held and record.review == "unpromised"
     reason = read_reason(form, "decline_reason", required=not is_hidden) or None
@@ -235,7 +235,7 @@ def decline(request: StaffRequest, credit: str) -> Response:
 
 @SCREEN.post("/{credit:path}/reinstate", Role.BILLING)
 def reinstate(request: StaffRequest, credit: str) -> Response:
-    """Takes the decline of a credit back."""
+    """Reinstates a declined credit."""
     request.billing.call(WITHDRAW_DECLINES, body={"credits": [credit], "author": request.person.id})
     request.announce("credits")
     return request.redirect(address_of(credit))
@@ -270,7 +270,7 @@ def settle(request: StaffRequest, credit: str) -> Response:
 
 @SCREEN.post("/{credit:path}/document-date", Role.BILLING)
 def correct_document_date(request: StaffRequest, credit: str) -> Response:
-    """Records the right date of another system's document that has deducted the credit."""
+    """Corrects the date of the external document, such as an invoice, that deducted the credit."""
     form, record = request.form, request.billing.call(GET_CREDIT, credit)
     body = {"settlement": f"console-{form.key}", "credit": credit, "document": form.line("dated", 200)}
     day = _read_document_date(request, record, "right_date", required=True)
@@ -307,14 +307,14 @@ def undo_settlement(request: StaffRequest, credit: str) -> Response:
 
 @SCREEN.post("/{credit:path}/retry", Role.BILLING)
 def retry_transfer(request: StaffRequest, credit: str) -> Response:
-    """Has the other billing system asked about the credit now."""
+    """Asks billing to retry the credit's transfer to the external billing system now."""
     request.billing.call(RETRY_TRANSFERS, body={"credit": credit})
     return request.redirect(address_of(credit), request.locale.text("transfer_retried"))
 
 
 @SCREEN.post("/{credit:path}/link", Role.BILLING, Role.SUPPORT)
 def switch_link(request: StaffRequest, credit: str) -> Response:
-    """Makes the link for the customer, or switches it off."""
+    """Creates or disables the link at which the customer can see the credit without a sign-in."""
     if request.form.values.get("link") == "off":
         request.billing.call(END_CREDIT_LINK, credit)
         return request.redirect(address_of(credit), request.locale.text("link_is_off"))

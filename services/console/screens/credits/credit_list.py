@@ -1,4 +1,4 @@
-"""The list of credits, by what became of them."""
+"""The list of credits, filtered by status."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from shared.web.refusals import ignore_refusal
 STATUSES = ("held", "open", "deducted")
 _SHOWN_MOST = 50
 _SHOWN = "credit:"
-"""The beginning of the fields that hold the credits of the list with their amounts."""
+"""The name prefix of the form fields that hold each listed credit's amount."""
 
 
 @SCREEN.get()
@@ -91,7 +91,7 @@ def claim_ahead(request: StaffRequest) -> Response:
 
 @SCREEN.post("/release", Role.BILLING)
 def release_all(request: StaffRequest) -> Response:
-    """Releases every held credit that the list has shown, unless it has changed since: after an outage of all
+    """Releases every held credit that the list showed, unless it has changed since. After an outage of all
     customers there may be hundreds."""
     form = request.form
     reason = read_reason(form, "release_reason")
@@ -106,7 +106,7 @@ def release_all(request: StaffRequest) -> Response:
 
 @SCREEN.search
 def find_credit(request: RequestContext, text: str) -> Iterator[Match]:
-    """Credits by a part of their customer, subscription or month."""
+    """Finds credits by a part of their customer, subscription or month."""
     credits = request.billing.call(LIST_CREDITS, search=text, limit=8)
     request.customers.read_names(one.account for one in credits)
     for one in credits:
@@ -116,7 +116,7 @@ def find_credit(request: RequestContext, text: str) -> Iterator[Match]:
 
 
 def _total(credits: Sequence[BookedCreditResponse]) -> str | None:
-    """What is open of all these credits together; None where their currencies differ."""
+    """The sum of the credits' open amounts, or None unless they have exactly one currency."""
     if len({one.currency for one in credits}) != 1:
         return None
     return format_amount(sum(parse_amount(one.open) for one in credits))

@@ -1,7 +1,7 @@
-"""The page that explains a credit to its customer: without a sign-in, at an address that nobody can guess.
+"""The page that explains a credit to its customer. It needs no sign-in, but its URL cannot be guessed.
 
-The address has the number of a link that billing knows, and our signature. So billing is asked only about
-links that we have made, and a link can be switched off.
+The URL contains the link's number in billing, and the console's signature. So billing is asked only about
+genuine links, and a link can be switched off.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ def _sign(console: Console, number: int | str) -> str:
 
 @SCREEN.get("/shared/{link}")
 def show(request: Request, link: str) -> Response:
-    """Why the customer got a credit, without anything that only staff should know."""
+    """Shows why the customer got a credit, and leaves out details that only staff should see."""
     context, record = _open(request, link)
     response = context.render("customer_page.html", **add_explanation(context, record))
     response.headers["X-Robots-Tag"] = "noindex"
@@ -41,13 +41,13 @@ def show(request: Request, link: str) -> Response:
 
 @SCREEN.get("/shared/{link}/explanation")
 def show_explanation(request: Request, link: str, after: int = 0) -> Response:
-    """The part of the page that takes a moment."""
+    """The credit's explanation, which the page loads separately because it is slow to calculate."""
     context, record = _open(request, link)
     return context.render("explanation.html", **add_explanation(context, record, after, may_wait=True))
 
 
 def _open(request: Request, link: str) -> tuple[RequestContext, CreditRecordResponse]:
-    """Returns the credit that a link leads to. Raises HTTPException where it was never made or is off."""
+    """Returns an anonymous context and the link's credit. Raises HTTPException for a bad or disabled link."""
     console: Console = request.app.state.console
     number, _, signature = link.partition("-")
     if not compare_digest(signature.encode(), _sign(console, number).encode()):

@@ -1,4 +1,4 @@
-"""What the pages of a credit show of its explanation: the calculation, and what was down when."""
+"""Builds the explanation on a credit's pages: the calculation, and which targets were down when."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ _WAIT_S = 5.0
 
 
 class SumLine(Struct, frozen=True):
-    """A line of the calculation: what it is for, how it comes about, and its unrounded amount."""
+    """A line of a credit's calculation: its label, its formula, and its unrounded amount."""
 
     what: str
     how: str
@@ -54,7 +54,7 @@ class Sum(Struct, frozen=True):
     lines: list[SumLine]
     exact: str
     limits: list[SumLine] = []
-    """How the minimum or a cap leads from there to the credit."""
+    """The lines that apply the minimum or a cap, and so lead from `exact` to the credited amount."""
     is_capped: bool = False
 
 
@@ -74,7 +74,8 @@ def _read_sum(request: PageContext, credit: Credit, found: Explanation | None) -
 
 
 def _read_limits(request: PageContext, credit: Credit, found: Explanation | None) -> Iterator[SumLine]:
-    """A link can be passed on, so its page only sums up the customer's other credits."""
+    """Yields the calculation's lines for the minimum and the cap. A link can be forwarded, so without a
+    sign-in the other credits that used the cap appear only as a sum."""
     locale, currency = request.locale, credit.currency
 
     def line(what: str, how: str, amount: str) -> SumLine:
@@ -100,7 +101,7 @@ def _read_limits(request: PageContext, credit: Credit, found: Explanation | None
 def _read_fee(
     request: PageContext, fee: Sequence[FeeLine], currency: str, months: Fraction = Fraction(1)
 ) -> Sum:
-    """The days that make up a fee, and its mean where that is taken over several `months`."""
+    """Returns a fee's calculation, a line for each range of days, and its mean if `months` is more than 1."""
     locale, lines = request.locale, []
     for one in fee:
         price = locale.money(format_amount(one.price), currency) + (f" / {one.months}" * (one.months > 1))
@@ -117,7 +118,7 @@ def _read_fee(
 
 
 def _describe_occasion(request: PageContext, credit: Credit, index: int) -> tuple[str, str]:
-    """Describes the share that a late response earns, the blocks of downtime, or one date with an outage."""
+    """Returns the label and formula for a late response, for blocks of downtime, or for one outage date."""
     locale, calculation = request.locale, credit.calculation
     what, times = locale.text("sum_late"), None
     if dates := calculation.get("dates"):
@@ -155,7 +156,7 @@ def _describe_rate(locale: Locale, day: dict[str, Any], currency: str) -> str:
 
 
 def _describe_day(request: PageContext, credit: Credit, index: int) -> tuple[str, str]:
-    """Describes what is credited at the rate of one day, and that rate."""
+    """Returns the label and formula for the part of a credit that is calculated from one day's rate."""
     locale, calculation = request.locale, credit.calculation
     day = calculation["days"][index]
     name = locale.short_day(date.fromisoformat(day["date"]))
@@ -178,7 +179,7 @@ def _number(request: PageContext, value: str) -> str:
 
 
 def _describe_rule(request: PageContext, credit: Credit) -> tuple[str, str]:
-    """Describes a credit that is a part of the period's fee, or none any more."""
+    """Returns the label and formula for a credit that is a share of the period's fee, or is no longer due."""
     locale, calculation = request.locale, credit.calculation
     if calculation["rule"] != "tiers":
         return locale.text("sum_none"), ""
@@ -190,16 +191,16 @@ def _describe_rule(request: PageContext, credit: Credit) -> tuple[str, str]:
 
 
 def _format_fee(request: PageContext, fee: Fraction, currency: str) -> str:
-    """A sum of daily fees has four decimals unless it is a whole number of cents."""
+    """Formats a fee as money, with four decimals unless it is a whole number of cents."""
     if (hundredths := fee * 100).denominator == 1:
         return request.locale.money(format_amount(int(hundredths)), currency)
     return f"{currency} {request.locale.decimal(format_fraction(fee))}"
 
 
 def _quote_promise(request: PageContext, found: Explanation) -> str:
-    """The promise in the words of the SLA page; empty where the terms that apply no longer make it."""
+    """The promise behind the credit, as the SLA page words it. Empty if the terms no longer make it."""
     locale, cause = request.locale, found.credit.cause
-    if found.terms == BUILT_IN:  # they have a published page of their own
+    if found.terms == BUILT_IN:  # the built-in terms have a published page with its own wording
         percent = locale.percent(str(BUILT_IN_UPTIME.target_percent))
         return locale.text(f"promise_{cause}", percent=percent, hours=BUILT_IN_OUTAGE.longer_than_hours)
     return " ".join(word_promise(cause, found.terms, locale.language)).strip()
@@ -218,7 +219,7 @@ def word_settlements(request: PageContext, record: CreditRecordResponse | OwnCre
             if number := getattr(entry, kind):
                 sums[kind, number] -= Decimal(entry.amount)
     parts = [(kind, number, amount) for (kind, number), amount in sums.items()]
-    parts.append(("excess", "", sum(sums.values()) - Decimal(record.granted)))  # it was lowered afterwards
+    parts.append(("excess", "", sum(sums.values()) - Decimal(record.granted)))  # the credit was lowered later
     return " ".join(
         text(f"settled_{kind}", number=number, amount=request.locale.money(str(amount), record.currency))
         for kind, number, amount in parts
@@ -258,8 +259,8 @@ def add_explanation(
     may_wait: bool = False,
     read_month: _MonthReader = lambda _: None,
 ) -> dict[str, Any]:
-    """What `explanation.html` needs to explain the credit `record`. With `may_wait` it waits until there
-    are more steps than the `after` that the browser already has. `read_month` gives a customer's month."""
+    """Returns the values for `explanation.html` that explain the credit `record`. With `may_wait`, waits for
+    more steps than the `after` that the browser already has. `read_month` fetches a customer's month."""
     event, wait_s = read_last_revision(record), _WAIT_S if may_wait else 0
     of_any_credit = {"record": record, "event": event, "settled": word_settlements(request, record)}
     if isinstance(event, GoodwillRevision):  # it has a reason, and nothing to replay
@@ -270,7 +271,7 @@ def add_explanation(
     task = explanations.explain(record.credit, event.revision, after, wait_s, event.account)
     found = task.found.explanation if task.found else None
     path = request.request.url.path
-    if request.request.method == "POST":  # a form came back with a mistake, from an address below the page's
+    if request.request.method == "POST":  # a form with errors is shown again, at a URL below the page's
         path = path.rpartition("/")[0]
     months = Fraction((found.credit if found else event).calculation.get("mean_of_months", 1))
     return of_any_credit | {

@@ -21,7 +21,7 @@ _SHOWN_MOST = 20
 
 
 class GapRow(TypedDict):
-    """A gap, the status of its target, and the addresses of the two forms that can mend it."""
+    """A monitoring gap, its target's status, and the URLs to correct the time or change the subscription."""
 
     span: ObservedSpan
     status: str
@@ -31,7 +31,7 @@ class GapRow(TypedDict):
 
 @takes_json
 def describe_gaps(request: RequestContext, credit: CreditResponse) -> dict[str, Any]:
-    """For `gaps.html`: the longest `gaps` and how many `more` there are, or the `problem` that hides them."""
+    """Returns the values for `gaps.html`: the longest `gaps` and a count of `more`, or else a `problem`."""
     kafka, dates = request.request.app.state.kafka, period_dates(credit.period)
     try:
         gaps = find_gaps(kafka, credit.account, credit.subscription, dates, request.now) if dates else []

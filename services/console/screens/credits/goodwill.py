@@ -1,4 +1,4 @@
-"""The form that gives goodwill, or takes a `credit` back. The query fills in its fields."""
+"""The form that gives or withdraws a goodwill credit. Query parameters prefill its fields."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def show(request: StaffRequest) -> Response:
 
 @SCREEN.post("/goodwill", Role.BILLING)
 def decide(request: StaffRequest) -> Response:
-    """Shows a preview, and acts once the person has confirmed that very preview."""
+    """Previews the goodwill or its withdrawal, and applies it once the person confirms that exact preview."""
     form, credit, preview, digest = request.form, request.form.values.get("credit"), None, ""
     body = {"credit": credit, "all": "all" in form.values} if credit else _read_gift(request)
     body |= {"reason": read_reason(form, "reason"), "author": request.person.id}

@@ -1,4 +1,4 @@
-"""The screen that the modules beside this one add their pages to, and what these share."""
+"""The Credits screen, to which this package's modules add their pages, and their shared helpers."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def address_of(credit: str) -> str:
 
 
 def read_reason(form: Form, name: str, *, required: bool = True) -> str:
-    """The field `name`, which billing keeps beside a decision and wants to say something."""
+    """Reads the reason for a decision from the field `name`. Refuses a reason of one or two characters."""
     reason = form.line(name, required=required)
     if 0 < len(reason) < 3:
         form.refuse(name, "reason_too_short")
@@ -27,7 +27,7 @@ def read_reason(form: Form, name: str, *, required: bool = True) -> str:
 
 
 def release_credit(request: RequestContext, credit: str, amount: str, reason: str, key: str) -> None:
-    """Releases a credit where exactly `amount` of it is held. Raises RequestRefused."""
+    """Releases a credit, provided that exactly `amount` of it is held. Raises RequestRefused."""
     body = {
         "release": f"console-{key}",
         "credit": credit,

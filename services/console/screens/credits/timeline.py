@@ -1,6 +1,6 @@
-"""The picture of an outage or a month: a bar for each target, and for each location that probed it.
+"""The timeline chart of an outage or a month: a row for each target, and for each location that probed it.
 
-Places and widths are percentages of the time that is shown, so that the picture fits every window.
+Positions and widths are percentages of the time that is shown, so that the chart fits every window.
 """
 
 from __future__ import annotations
@@ -20,11 +20,12 @@ from shared.calendar import day_start, local_date, zone
 
 _MARKS_MOST = 6
 _STEPS = (*(hours * HOUR for hours in (1, 2, 3, 6, 12)), *(days * DAY for days in (1, 2, 5, 10, 20, 40, 70)))
-"""The possible distances of the marks on the axis (ms)."""
+"""The possible intervals between the marks on the time axis, in ms."""
 
 
 class Bar(Struct, frozen=True):
-    """Part of a row. `state`: up, down, unmeasured, unknown, corrected, imported, excluded or credited."""
+    """A segment of a row. `state` is up, down, unmeasured, unknown, corrected, imported, excluded or
+    credited."""
 
     x: float
     width: float
@@ -34,7 +35,8 @@ class Bar(Struct, frozen=True):
 
 
 class Row(Struct, frozen=True):
-    """A target, what was stated of it, a location that probed it, or what is credited: `kind` says."""
+    """A row of the timeline. `kind` is "target", "location", "credited", or "stated" for corrected, imported
+    or excluded time."""
 
     name: str
     kind: str
@@ -42,21 +44,21 @@ class Row(Struct, frozen=True):
 
 
 class Mark(Struct, frozen=True):
-    """An instant on the axis."""
+    """A labelled tick on the time axis."""
 
     x: float
     label: str
 
 
 class Timeline(Struct, frozen=True):
-    """All rows share the axis with its marks."""
+    """A timeline chart: its rows, and the marks of the time axis that they share."""
 
     rows: list[Row]
     marks: list[Mark]
 
 
 class _Scale(Struct, frozen=True):
-    """Places the time from `start` to `end` (ms)."""
+    """Maps the times from `start` to `end` (ms) to positions from 0 to 100."""
 
     start: int
     end: int
@@ -75,7 +77,7 @@ class _Scale(Struct, frozen=True):
 
 
 def draw_timeline(request: PageContext, explained: ExplainedCredit) -> Timeline:
-    """The picture of what a credit is for. A link can be passed on, so its page only numbers the targets."""
+    """Builds a credit's timeline. Without a sign-in targets get numbers, as a link can be forwarded."""
     found = explained.explanation
     periods = found.target_periods
     start = min([found.starts_at, *(one.starts_at for one in periods)])
@@ -90,7 +92,7 @@ def draw_timeline(request: PageContext, explained: ExplainedCredit) -> Timeline:
             else request.locale.text("your_server", n=number)
         )
         own = [period for period in periods if period.target == target]
-        is_month = found.figures is not None  # of which only the other states are known
+        is_month = found.figures is not None  # a month lists only the periods that were not up
         up = [scale.bar(start, end, "up")] if is_month else []
         bars = [scale.bar(one.starts_at, one.ends_at, one.state) for one in own]
         rows.append(Row(name, "target", up + bars))
@@ -102,7 +104,7 @@ def draw_timeline(request: PageContext, explained: ExplainedCredit) -> Timeline:
 
 
 def _stated_rows(scale: _Scale, found: Explanation, target: str) -> Iterator[Row]:
-    """Time that a person has corrected has a row with that name, and so have imported and excluded time."""
+    """Yields a row each for the target's corrected, imported and excluded time, if it has any."""
     for source in ("corrected", "imported"):
         own = [one for one in found.stated_times if one.target == target and one.source == source]
         if own:
@@ -114,8 +116,8 @@ def _stated_rows(scale: _Scale, found: Explanation, target: str) -> Iterator[Row
 
 
 def _location_rows(scale: _Scale, explained: ExplainedCredit, target: str) -> Iterator[Row]:
-    """The rows of a target's locations. Before their results are known they are empty, so that nothing
-    jumps when these come. A month has none."""
+    """Yields a row for each location that probed the target. The rows are empty until the results are loaded,
+    so that the layout does not jump. A month's timeline has no such rows."""
     found = explained.explanation
     if explained.locations is None and found.figures is None:
         own = [period for period in found.target_periods if period.target == target]
@@ -130,7 +132,7 @@ def _location_rows(scale: _Scale, explained: ExplainedCredit, target: str) -> It
 
 
 def _credited_days(scale: _Scale, found: Explanation) -> Iterator[Bar]:
-    """The started 24 hours of an outage that was down without a break, each with what it earns."""
+    """Yields a bar with the earned amount for each started 24 hours of an uninterrupted outage."""
     credit, days = found.credit, found.credit.calculation.get("days", [])
     is_whole = found.ends_at - found.starts_at == found.down_ms
     if credit.cause != "outage" or credit.calculation["rule"] != "started-day" or not is_whole:
@@ -142,7 +144,7 @@ def _credited_days(scale: _Scale, found: Explanation) -> Iterator[Bar]:
 
 
 def _marks(scale: _Scale) -> Iterable[Mark]:
-    """Round local times, at most six: hours, or the beginnings of days."""
+    """Yields at most six axis marks at round local times: full hours or midnights."""
     length, zone_name = scale.end - scale.start, scale.request.zone
     step = next((one for one in _STEPS if length / one <= _MARKS_MOST), _STEPS[-1])
     locale = scale.request.locale

@@ -1,4 +1,5 @@
-"""Customers: their list, and each with its subscriptions, people, credits, invoices and tickets."""
+"""The Customers screen: the list, and each customer's subscriptions, contacts, credits, invoices and
+tickets."""
 
 from services.console.screens.customers import (
     address,

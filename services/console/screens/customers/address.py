@@ -1,4 +1,4 @@
-"""Who a customer is: the company, and the address that its invoices go to."""
+"""The form for a customer's billing details: the company, and the address that its invoices go to."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from services.console.staff.request import RequestContext, StaffRequest
 from shared.user_input.countries import country_names
 
 _EXPLAINED = ("vat_number", "email")
-"""What has a text of its own for a value that billing refuses."""
+"""The fields that have their own error message when billing refuses their value."""
 
 
 def read_address(request: RequestContext, account: str) -> Customer | None:
-    """The billing details of a customer; None where there are none yet."""
+    """The billing details of a customer, or None if there are none yet."""
     return unless_missing(lambda: request.billing.call(GET_CUSTOMER, account))
 
 
@@ -42,11 +42,11 @@ def show_vat(request: StaffRequest, country: str = "") -> Response:
 
 
 def describe_vat(request: RequestContext, country: str, *, has_number: bool = False) -> str:
-    """Which VAT a customer in this country is charged; "" where Garant does not invoice or cannot say."""
+    """Describes the VAT for a customer in `country`. Returns "" if Garant does not invoice or cannot tell."""
     name = country_names(request.locale.language).get(country) if request.uses("invoicing") else None
     try:
         rate = request.start(lambda: request.billing.call(GET_VAT_RATE, country=country))() if name else None
-    except RequestRefused:  # the seller's details have a mistake, which Today names
+    except RequestRefused:  # the seller's details are invalid, which the Today page reports
         return ""
     if rate is None:
         return ""
@@ -58,7 +58,8 @@ def describe_vat(request: RequestContext, country: str, *, has_number: bool = Fa
 
 
 def _render_form(request: RequestContext, account: str, country: str | None, printed: str = "") -> Response:
-    """`country` is the one that was sent, and `printed` what PDFs make of a script that they lack."""
+    """Renders the billing details form. `country` is the submitted country, if any. `printed` shows how PDFs
+    will print text in a script that they do not support."""
     details, text = read_address(request, account), request.locale.text
     details = details or Customer.model_construct(name="", country=request.region.country or "CH")
     if country:

@@ -1,4 +1,4 @@
-"""The people of a customer: adds, changes, removes and erases them."""
+"""The pages that add, change, remove and erase a customer's contacts."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _NEW = "new"
 
 @SCREEN.get("/{account}/contacts/{contact}")
 def show_contact(request: StaffRequest, account: str, contact: str) -> Response:
-    """The form for a person; `new` is one that does not exist yet."""
+    """Shows the form for a contact. The id "new" gives an empty form."""
     language = request.profile.language or request.locale.language
     details = Contact(contact, account, addresses=(), name="", language=language)
     if contact != _NEW:
@@ -39,7 +39,7 @@ def show_contact(request: StaffRequest, account: str, contact: str) -> Response:
 
 @SCREEN.post("/{account}/contacts/{contact}", Role.SUPPORT, Role.BILLING)
 def save_contact(request: StaffRequest, account: str, contact: str) -> Response:
-    """Saves the person, who may write to support from each of the addresses."""
+    """Saves the contact, who may then write to support from any of the given email addresses."""
     form = request.form
     addresses = form.addresses("addresses", required=False) or []
     named = next((one.name for one in addresses if one.name), "")
@@ -79,7 +79,7 @@ def remove_contact(request: StaffRequest, account: str, contact: str) -> Respons
 
 @SCREEN.post("/{account}/contacts/{contact}/erase", Role.SUPPORT)
 def erase_contact(request: StaffRequest, account: str, contact: str) -> Response:
-    """Erases everything that says who somebody is, for good."""
+    """Permanently erases the contact's personal data."""
     return _erase(request, {"contact": contact}, account)
 
 
@@ -104,5 +104,5 @@ def _erase(request: StaffRequest, who: dict[str, str], *accounts: str) -> Respon
 
 
 def _new_id(account: str, key: str) -> str:
-    """An id that does not say who somebody is; the same one where the form is sent again."""
+    """Returns a contact id without personal data. Sending the form again gives the same id."""
     return f"{account[:80]}-{hashlib.sha256(key.encode()).hexdigest()[:8]}"

@@ -60,13 +60,13 @@ _SHOWN_MOST = 5
 """How many credits, invoices and tickets are shown; the others are behind a link."""
 _HISTORY_MOST = 20
 _NAMED_MOST = 20
-"""So many ids of targets fit into the address of a request."""
+"""The most target ids that fit into the URL of a request."""
 _MISSING = (404,)
-"""The service does not know the customer or, being older, the route."""
+"""The status with which a service answers for an unknown customer, or for a route that it is too old for."""
 
 
 class Month(Struct, frozen=True):
-    """A month of a subscription; `figures` are billing's, None where it is not closed."""
+    """A month of a subscription. `figures` come from billing, and are None until the month is closed."""
 
     name: str
     short_name: str
@@ -74,8 +74,8 @@ class Month(Struct, frozen=True):
 
 
 class SubscriptionDetails(Struct, frozen=True):
-    """What is shown of a subscription. `state` is coming, running or ended; `cancellation` says who set its
-    end; `next_invoice` is as it would be issued now."""
+    """A subscription as the customer's page shows it. `state` is "coming", "running" or "ended".
+    `cancellation` is the event that set its end, and `next_invoice` is a draft."""
 
     id: str
     values: SubscriptionResponse
@@ -85,15 +85,15 @@ class SubscriptionDetails(Struct, frozen=True):
     quota: RemainingQuota | None
     months: list[Month]
     coming: list[str]
-    """What will change, and when."""
+    """A description of each scheduled change, with its date."""
     targets: list[tuple[str, str | None]]
-    """Each with its state, if that is down."""
+    """Each target's id, paired with its state if it is down and with None otherwise."""
     quarters: list[tuple[str, PeriodResponse]] = []
     """The quarters and years that were judged as a whole, each with its name."""
 
 
 class Entry(Struct, frozen=True):
-    """What was done to a subscription, by whom (None: a program), and when."""
+    """A line of the history: what was done to a subscription, by whom (None for a program), and when."""
 
     subscription: str
     text: str
@@ -102,7 +102,7 @@ class Entry(Struct, frozen=True):
 
 
 class _Account(Struct, frozen=True):
-    """What the services have about all subscriptions of an account. The newest of the `events` is first."""
+    """The services' data about all subscriptions of an account. `events` has the newest first."""
 
     events: list[tuple[SubscriptionEventResponse, SubscriptionEvent]]
     months: list[MonthResponse]
@@ -113,7 +113,7 @@ class _Account(Struct, frozen=True):
 
 @SCREEN.get("/{account}")
 def show(request: StaffRequest, account: str) -> Response:
-    """The customer with everything that staff ask about."""
+    """Shows the customer's page, with subscriptions, contacts, credits, invoices and tickets."""
     today = request.today
     first_month = add_months(month_of(today), -_MONTHS)
     with Batch(request, request.billing) as billing:
@@ -212,7 +212,8 @@ def show(request: StaffRequest, account: str) -> Response:
 def _read_deciding_targets(
     request: RequestContext, account: str, present: AccountMonth | None, months: list[MonthResponse]
 ) -> dict[str, list[tuple[str, str]]]:
-    """By subscription, each missed period and the target that decided it, where targets are judged apart."""
+    """Returns each missed period and its deciding target, by subscription, if targets are judged
+    separately."""
     deciding = dict[str, list[tuple[str, str]]]()
     apart = {one.subscription for one in present.subscriptions if one.by_target} if present else set()
     missed = [
@@ -232,7 +233,7 @@ def _read_deciding_targets(
 
 
 def _read_down(request: RequestContext, targets: list[str] | None) -> list[TargetStateResponse]:
-    """An older SLA service ignores `targets`, and gives all that are down."""
+    """Returns the targets that are down. An older SLA service ignores the `targets` filter."""
     call = partial(request.sla.call, LIST_TARGET_STATES, state="down", target=targets)
     return request.unless_away(lambda: unless_missing(call)) or []
 
@@ -244,8 +245,8 @@ def _or_empty(wait: Callable[[], list[T] | None]) -> Callable[[], list[T]]:
 def _find_common_promise(
     request: RequestContext, sold: list[SubscriptionResponse], budgets: list[Budget]
 ) -> str | None:
-    """The uptime promised to subscriptions of which billing names none. The list of targets is the last
-    resort, because it is slow with thousands of them."""
+    """Returns the promised uptime for the subscriptions for which billing reports none. It comes from their
+    budgets or, as a last resort, from the list of targets, which is slow with thousands of them."""
     without = {one.subscription for one in sold if "promised_percent" not in one.model_fields_set}
     promised = next((one.target_percent for one in budgets if one.subscription in without), None)
     if promised is None and without:
@@ -341,7 +342,7 @@ def _list_changes(
     targets: Sequence[str] | UnsetType | None,
     plan: str | UnsetType | None,
 ) -> str:
-    """New values in words: "CHF 5,200.00 · shop". Only for the `plan` is None a change: back to the base."""
+    """Formats new values: "CHF 5,200.00 · shop". None means unchanged, but for `plan` the base terms."""
     locale, changes = request.locale, []
     if price:
         changes.append(locale.money(price, currency))

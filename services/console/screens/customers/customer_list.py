@@ -1,4 +1,4 @@
-"""The list of customers, found by what people remember of them."""
+"""The searchable list of customers."""
 
 from __future__ import annotations
 
@@ -53,10 +53,10 @@ def show(request: StaffRequest, q: str = "", after: str = "", sort: str = "name"
 
 
 def _find_page(request: RequestContext, search: str, sort: str, after: str) -> tuple[CustomerPage, str]:
-    """Returns the page and its order. The order is `sort`, or "name" if the service that owns the column is
-    away or older."""
+    """Returns a page of customers and its actual order. The order is `sort`, or "name" if the service that
+    owns the column is unreachable or too old."""
     accounts, ranks = request.customers.find_ids(search), None
-    if sort.endswith("uptime"):  # ties go by name, so billing cuts this page, too
+    if sort.endswith("uptime"):  # ties are sorted by name, so billing paginates this order too
         ranks = request.unless_away(lambda: fetch_budgets(request.status, LIST_UPTIME_RANKS))
         if ranks is None:
             sort = "name"
@@ -75,7 +75,7 @@ def _find_page(request: RequestContext, search: str, sort: str, after: str) -> t
 
 @SCREEN.search
 def find_customer(request: RequestContext, text: str) -> Iterator[Match]:
-    """Customers by company, account, subscription, and the name or address of a person."""
+    """Finds customers by company, account, subscription, or a contact's name or email address."""
     for one in request.customers.search(text):
         name, people = request.customers.name(one.account), ", ".join(one.contacts[:3])
         yield Match(

@@ -15,7 +15,7 @@ from shared.settings import KafkaSettings
 
 
 def describe_credits(request: RequestContext, events: Sequence[Event]) -> dict[str, Any]:
-    """For a template: the `credits`, or as `credits_unknown` why the journal cannot be read."""
+    """Returns template values: the `credits` that `events` would cause, or an error as `credits_unknown`."""
     kafka: KafkaSettings = request.request.app.state.kafka
     try:
         wait_for_broker(kafka.model_copy(update={"wait_s": 0.0}))
