@@ -1,4 +1,4 @@
-"""Imports customers from a spreadsheet: a preview, and then exactly what it showed.
+"""Imports customers from a spreadsheet. It shows a preview first, and then imports exactly what it showed.
 
 The file stays in the browser, which sends it again with the confirmation.
 """
@@ -57,13 +57,13 @@ _REGION = ("zone", "country", "currency")
 
 @SCREEN.get("/subscriptions/import")
 def show(request: StaffRequest) -> Response:
-    """The form for the file."""
+    """Shows the form for uploading a spreadsheet of customers."""
     return _render(request)
 
 
 @SCREEN.get("/subscriptions/import/template")
 def download_template(request: StaffRequest) -> Response:
-    """A file with every column. It has no example row, which somebody might import."""
+    """Downloads an empty CSV file with every column. It has no example row, which somebody might import."""
     text, columns = io.StringIO(), COLUMNS
     with suppress(ServiceAway):
         columns = COLUMNS | (PLAN_COLUMN if sells_plans(request.billing) else {})
@@ -75,7 +75,7 @@ def download_template(request: StaffRequest) -> Response:
 
 @SCREEN.post("/subscriptions/import", Role.BILLING)
 def import_file(request: StaffRequest) -> Response:
-    """Previews the file; with the field `seen` of a preview, imports it."""
+    """Previews the uploaded file, or imports it if the form's `seen` digest confirms that preview."""
     data = request.read_file("file")
     if data is None:
         return _render(request, problem=request.locale.text("import_choose"))
@@ -150,7 +150,7 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
             for subject in ("subscriptions", "contacts", "invoices"):
                 request.announce(subject)
             remember()
-            # The preview has told of the credits.
+            # The preview has already shown the credits.
             report.warnings = [one for one in report.warnings if one.code != "credits_may_follow"]
             return _render(request, **describe_report(request, report), cells=cells)
     report = preview_import(sheet, services, progress=progress, choices=choices)
@@ -169,7 +169,7 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
 
 
 def _decide(request: RequestContext, picker: TargetPicker) -> ImportChoices:
-    """First targets apply from the start unless the person has unticked that."""
+    """Reads the import choices. By default, a subscription's first targets apply from its start."""
     sent = request.form.values
     if "all_targets" in sent:
         request.form.values = {**sent, "picked": " ".join(picker.probed), "targets": ""}
@@ -182,7 +182,7 @@ def _decide(request: RequestContext, picker: TargetPicker) -> ImportChoices:
 
 
 def _choose_currency(request: RequestContext) -> str | None:
-    """The currency that was typed, or at first the installation's. None: the person has to be asked."""
+    """Returns the typed currency, or the installation's until the form asks. None means ask the person."""
     if "currency" in request.form.values:
         return request.form.read("currency", read_currency)
     return request.billing.call(GET_CURRENCIES).currency

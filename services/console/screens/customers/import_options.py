@@ -1,4 +1,4 @@
-"""What the form of an import says about reading its file, and which values the person is asked about."""
+"""Reads the import form's options for parsing the file, and lists the values to ask the person about."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ from shared.user_input.sheets.amounts import Separator
 DATE_ORDERS: tuple[DateOrder, ...] = ("month-first", "day-first")
 _SEPARATORS: tuple[Separator, ...] = ("thousands", "decimal")
 _MOST_VALUES = 100
-"""A form may have only 1,000 fields."""
+"""The most values to ask about at once, because a form may have only 1,000 fields."""
 
 
 class ValueQuestion(NamedTuple):
-    """What does `typed` mean in the column `field`? `meant` is None until somebody has said."""
+    """A question about what the value `typed` means in the column `field`. `meant` is None until answered."""
 
     field: str
     typed: str
@@ -35,13 +35,13 @@ class ValueQuestion(NamedTuple):
 
     @property
     def picker_name(self) -> str:
-        """The field in which targets are picked. It has no number, as numbers change between previews."""
+        """The name of the target picker's field. It has no number, as numbers change between previews."""
         return f"meant-{self.typed.encode().hex()}"
 
 
 def choose_options(request: RequestContext, columns: SheetColumns, remembered: SheetOptions) -> SheetOptions:
-    """What is remembered, with what the form changes of it. The form may have been shown for an earlier
-    version of the file, so it names its headers and their guesses."""
+    """Returns the remembered options with the form's changes applied. The form may have been shown for an
+    earlier version of the file, so it sends along its own headers and the fields guessed for them."""
     sent, guessed = request.form.values, columns.list_fields({})
     try:
         shown = json.decode(sent.get("guessed", ""), type=dict[str, str])
@@ -62,7 +62,7 @@ def choose_options(request: RequestContext, columns: SheetColumns, remembered: S
             picked = request.pickers["targets"].read(name)
             ids += [] if name in request.form.errors else picked
         ticked = ", ".join(ids)
-        # An answer begins with "=", because the empty value is one too: the base terms, or no target.
+        # An answer begins with "=", since an empty value is a valid answer: the base terms, or no target.
         if field in CHOICE_COLUMNS and (answer := ticked or sent.get(f"value-{number}")):
             values.setdefault(field, {})[typed] = answer.removeprefix("=")
         elif field in values:
@@ -86,7 +86,7 @@ def choose_options(request: RequestContext, columns: SheetColumns, remembered: S
 def ask_about_values(
     request: RequestContext, sheet: Sheet, options: SheetOptions, report: Report, picker: TargetPicker
 ) -> list[ValueQuestion]:
-    """The values that were not understood, and those that are mapped already."""
+    """Returns a question for each value in the sheet that was not understood or already has a mapping."""
     found = (one for row in report.rows for one in (*row.problems, *row.warnings))
     unknown = {(one.column, one.values.get("typed") or one.values.get("target")) for one in found}
     asked = [

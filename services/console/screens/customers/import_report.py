@@ -27,7 +27,7 @@ _LABELS = {
 
 
 def describe_report(request: RequestContext, report: Report) -> dict[str, Any]:
-    """The values of import_report.html."""
+    """Returns the template values for `import_report.html`."""
     locale, rows = request.locale, defaultdict(list)
     for row in report.rows:
         rows[row.outcome].append(row)
@@ -58,7 +58,7 @@ def describe_report(request: RequestContext, report: Report) -> dict[str, Any]:
 
 
 def describe_with_credits(request: RequestContext, report: Report) -> dict[str, Any]:
-    """Recorded outages earn credits for subscriptions that began in the past."""
+    """Like `describe_report`, but adds the credits that past outages earn for backdated subscriptions."""
     if not report.events:
         return describe_report(request, report)
     following = describe_credits(request, report.events)
@@ -70,7 +70,7 @@ def describe_with_credits(request: RequestContext, report: Report) -> dict[str, 
 
 
 def explain_finding(locale: Locale, finding: Finding) -> str:
-    """What is wrong, and what to do about it."""
+    """Returns the translated message for an import's problem or warning, with advice on what to do."""
     keys = f"finding_{finding.code}_{finding.values.get('kind')}", f"finding_{finding.code}"
     key = next((one for one in keys if one in locale.translations), None)
     column = name_column(locale, finding.column)
@@ -78,7 +78,7 @@ def explain_finding(locale: Locale, finding: Finding) -> str:
 
 
 def name_column(locale: Locale, column: str) -> str:
-    """What the list of a file's columns calls this one."""
+    """Returns the translated label of an import column, or `column` itself if it has none."""
     keys = (key for key in (f"column_{column}", _LABELS.get(column, column)) if key in locale.translations)
     return next(map(locale.text, keys), column)
 
@@ -93,7 +93,7 @@ def _describe_price(locale: Locale, price: Price) -> str:
 
 
 def _describe_start(locale: Locale, event: SubscriptionStarted, targets: dict[str, str]) -> str:
-    """How a new subscription was read: "Starts on 1 Feb 2027 · shop"."""
+    """Summarises a new subscription: "Starts on 1 Feb 2027 · shop"."""
     plan = [] if event.plan is None else [locale.text("plan_named", plan=event.plan)]
     begins = locale.text("begins", day=locale.short_day(event.starts_on))
     return " · ".join((begins, *plan, *(targets[id] for id in event.targets)))

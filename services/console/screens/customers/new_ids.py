@@ -1,4 +1,4 @@
-"""Proposes the ids of a new customer or subscription, and refuses one that is taken, in whatever case."""
+"""Proposes ids for a new customer or subscription, and refuses ids that are taken, ignoring case."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ def propose_subscription(request: RequestContext, account: str) -> str:
 
 
 def read_ids(request: RequestContext, *, is_new_customer: bool) -> tuple[str, str, str]:
-    """The ids of account and subscription, as typed or else derived, and the account of a customer who
-    already has the new one's id or name."""
+    """Returns (account, subscription, owner). The first two ids are typed or derived. `owner` is the existing
+    account that already has the new customer's id or name, or ""."""
     form, sent = request.form, request.form.values
     is_derived = is_new_customer and not sent.get("account", "").strip()
     name = form.line("name", 70, required=is_derived)
@@ -38,13 +38,13 @@ def read_ids(request: RequestContext, *, is_new_customer: bool) -> tuple[str, st
 
 
 def check_ids(request: RequestContext, account: str, subscription: str, *, is_new_customer: bool) -> str:
-    """Says beside each field that its id is taken. Returns the account that has the new customer's id; ""
-    where none has."""
+    """Adds a form error for each id that is taken. Returns the existing account that has the new customer's
+    id, or "" if there is none."""
     form = request.form
     ids = {"account": account, "subscription": subscription}
     taken = _find_taken(request, **{name: id for name, id in ids.items() if name not in form.errors})
     if any((one.account, one.subscription) == (account, subscription) for one in taken.subscriptions):
-        return ""  # perhaps the same form again, whose answer got lost: billing tells by its key
+        return ""  # perhaps a resent form whose response was lost: billing recognises its key
     if taken.subscriptions:
         form.refuse("subscription", "subscription_exists")
     if not is_new_customer or "account" in form.errors:
@@ -56,7 +56,7 @@ def check_ids(request: RequestContext, account: str, subscription: str, *, is_ne
 
 
 def refuse_account(request: RequestContext, owner: str) -> None:
-    """Says which customer has the id, or the name from which it would be derived."""
+    """Adds a form error saying that the customer `owner` already has the typed id or name."""
     field = "account" if request.form.values.get("account") else "name"
     request.form.refuse(
         field, "account_exists" if field == "account" else "name_exists", name=request.customers.name(owner)
@@ -73,6 +73,7 @@ def _find_taken(
 
 
 def _find_in_support(request: RequestContext, account: str) -> str:
-    """Support also knows customers that have only contacts."""
+    """Returns the account that support knows by this id, or "". It knows customers with only contacts,
+    too."""
     found = (one.account for one in request.support.read_all(LIST_ACCOUNTS, search=account))
     return next((one for one in found if one.lower() == account.lower()), "")

@@ -1,4 +1,4 @@
-"""What is left of everybody's support quota, and the work that does not count yet."""
+"""The page with each customer's remaining support quota, and the work that does not count against it yet."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The screen that the modules beside this one add their pages to."""
+"""The Customers screen, to which this package's modules add their pages."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ T = TypeVar("T")
 SCREEN = Screen("customers", position=4, shortcut="c")
 
 LANGUAGE_CHOICES = [(language, read_locale(language, "layout").name) for language in LANGUAGES]
-"""The languages in which customers get our emails and invoices, by their own names."""
+"""The code and native name of each language in which customers can get emails and invoices."""
 
 
 def address_of(account: str) -> str:
@@ -34,7 +34,7 @@ def comes_from_stripe(request: RequestContext, id: str) -> bool:
 
 
 def unless_missing(call: Callable[[], T]) -> T | None:
-    """The result of a call; None where the service does not know the customer or, being older, the route."""
+    """Returns the result of `call`, or None on a 404: an unknown customer, or a route that is too new."""
     with ignore_refusal(404):
         return call()
     return None

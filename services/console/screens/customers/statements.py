@@ -10,7 +10,7 @@ from services.console.screens.customers.screen import SCREEN
 from services.console.staff.request import StaffRequest
 
 _TIMEOUT_S = 30.0
-"""Billing asks two other services, and others' documents may be typeset first."""
+"""The timeout for a statement's PDF. Billing asks two other services, and may typeset other PDFs first."""
 
 
 @SCREEN.get("/{account}/statements/{month}.pdf")

@@ -1,4 +1,4 @@
-"""Stripe as the source of subscriptions: its products, a preview, and what cannot be mapped."""
+"""The pages for syncing subscriptions from Stripe: its products, a preview, and what cannot be mapped."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ _PATH = "/subscriptions/stripe"
 _PAGE = f"/customers{_PATH}"
 _SHOWN_MOST = 500
 _MOST_CONTACTS = 2_000
-"""In one request to support."""
+"""The most contacts to send to support in one request."""
 
 
 @SCREEN.get(_PATH)
@@ -112,13 +112,14 @@ def save_product(request: StaffRequest, id: str = "") -> Response:
 
 @SCREEN.get(f"{_PATH}/preview")
 def show_preview(request: StaffRequest) -> Response:
-    """What following Stripe would do."""
+    """Previews the changes that syncing from Stripe would make."""
     return _render_preview(request, *_preview(request))
 
 
 @SCREEN.post(f"{_PATH}/preview", Role.BILLING)
 def follow(request: StaffRequest) -> Response:
-    """Starts following, unless that would no longer do what the preview showed."""
+    """Starts syncing from Stripe. If the result would differ from the preview, shows a new preview
+    instead."""
     report, names = _preview(request)
     if request.form.values.get("seen") != report.digest:
         return _render_preview(request, report, names, is_outdated=True)
@@ -138,7 +139,7 @@ def _render_preview(
 
 
 def _preview(request: RequestContext) -> tuple[Report, dict[str, str]]:
-    """The report, and the customer's name for each subscription, including those without an SLA."""
+    """Returns the sync's preview and the customer's name for each subscription, even those without an SLA."""
     pending, report = request.billing.read_all(LIST_STRIPE_PENDING), Report([])
     products = {one.product: one.name for one in request.billing.call(LIST_STRIPE_PRODUCTS)}
     contacts = list[tuple[RowResult, dict[str, str]]]()
@@ -156,7 +157,7 @@ def _preview(request: RequestContext) -> tuple[Report, dict[str, str]]:
 
 
 def _read_row(pending: PendingSubscription, products: dict[str, str]) -> RowResult:
-    """Its problems call `products` by their names."""
+    """Converts a Stripe subscription to a report row, replacing product ids in its problems with names."""
     row = convert(dict(pending, line=0), RowResult)
     for one in row.problems:
         one.values["detail"] = products.get(one.values["detail"], one.values["detail"])

@@ -51,9 +51,9 @@ _LONGEST_GAP_DAYS = 62
 _TERMS = tuple(TERM_MONTHS)
 _CURRENCIES = ("CHF", "EUR", "USD", "GBP")
 _PRICE_LIMIT = 10**14
-"""In hundredths: billing takes twelve digits."""
+"""The exclusive upper limit of a price, in hundredths. Billing accepts twelve digits before the point."""
 _SUSPICIOUS_FACTOR = 5
-"""A price that changes by so much may have a digit too many or too few, also where it was meant to change."""
+"""A price change by this factor or more needs confirmation: a digit may be missing or extra."""
 
 
 @SCREEN.get("/subscriptions/new")
@@ -63,7 +63,7 @@ def new(request: StaffRequest, account: str = "") -> Response:
 
 
 def _render_start(request: RequestContext, account: str, picker: TargetPicker, owner: str = "") -> Response:
-    """`owner` is the customer who has the id that was typed for a new one."""
+    """Renders the new subscription form. `owner` is the account that already has the typed id or name."""
     found = request.billing.call(GET_CURRENCIES)
     currencies = [(one, one) for one in dict.fromkeys((found.currency, *found.in_use, *_CURRENCIES)) if one]
     return request.render(
@@ -85,9 +85,9 @@ def _render_start(request: RequestContext, account: str, picker: TargetPicker, o
 
 @SCREEN.post("/subscriptions/new", Role.BILLING)
 def start(request: StaffRequest, account: str = "") -> Response:
-    """Starts a subscription, and with it the promise."""
+    """Starts a subscription, and creates its customer unless `account` names an existing one."""
     form, picker = request.form, TargetPicker(request)
-    if joined := form.values.get("join"):  # the customer who has the id was meant
+    if joined := form.values.get("join"):  # the person meant the existing customer with this id
         account, form.values = joined, {**form.values, "account": joined}
     currency = form.currency("currency")
     id, subscription, owner = read_ids(request, is_new_customer=not account)
@@ -135,14 +135,14 @@ def start(request: StaffRequest, account: str = "") -> Response:
 
 @SCREEN.get("/subscriptions/{subscription}/change")
 def show_change(request: StaffRequest, subscription: str) -> Response:
-    """The form for another price, deployment, targets or plan."""
+    """Shows the form that changes a subscription's price, deployment, targets or plan."""
     details = _read_shown(request, subscription)
     return _render_change(request, subscription, TargetPicker(request, details.targets))
 
 
 def _read_shown(request: RequestContext, subscription: str) -> SubscriptionResponse:
-    """The subscription as its form shows it: today, or on the date in the address. A correction of the past
-    must not start from today's price and targets."""
+    """Returns the subscription as of today, or as of the date in the query parameter `on`. A correction of
+    the past must not start from today's price and targets."""
     return request.billing.call(
         GET_SUBSCRIPTION, subscription, on=request.request.query_params.get("on") or None
     )
@@ -172,9 +172,9 @@ def _never_had_targets(request: RequestContext, subscription: str) -> bool:
 
 @SCREEN.post("/subscriptions/{subscription}/change", Role.BILLING)
 def change(request: StaffRequest, subscription: str) -> Response:
-    """Changes from a date on what was typed differently from what the form showed. Where only the date was
-    typed, what it showed applies from that date on. The button `preview` changes nothing, and shows
-    the credits that would follow."""
+    """Applies the fields that the person edited, from the chosen date on. If only the date was edited, the
+    values that the form showed apply from that date. The `preview` button saves nothing, and shows the
+    credits that would follow."""
     form, before = request.form, _read_shown(request, subscription)
     effective_on = _day_after_start(request, "effective_on", before)
     picker, price = TargetPicker(request, before.targets), read_price(request, before.currency)
@@ -211,7 +211,7 @@ def change(request: StaffRequest, subscription: str) -> Response:
 
 
 def _question_promise(request: RequestContext, subscription: str, change: dict[str, Any]) -> None:
-    """Asks before a change of plan whose uptime promise begins later than the change."""
+    """Asks for confirmation if the new plan's uptime promise begins later than the change of plan."""
     form = request.form
     with suppress(RequestRefused):  # saving reports what is wrong with the change
         checked = request.billing.call(CHECK_CHANGE, subscription, body=change)
@@ -224,13 +224,14 @@ def _question_promise(request: RequestContext, subscription: str, change: dict[s
 
 
 def _question_credits(request: RequestContext, credits: CreditPreview, currency: str) -> None:
-    """Asks before a backdated change pays out: an invoice or credit note may follow within a minute."""
+    """Asks for confirmation if a backdated change pays out. An invoice or credit note may follow within a
+    minute."""
     if more := sum(max(one.payable, one.difference, 0) for one in credits.changes if not one.needs_claim):
         request.form.ask("plan", request.locale.money(format_amount(more), currency), "cost_question")
 
 
 def _preview(request: RequestContext, subscription: str, body: dict[str, Any]) -> dict[str, Any]:
-    """What the form shows of the credits that would follow from a change; nothing where it is refused."""
+    """Returns template values for the credits that a change would cause. Empty if billing refuses it."""
     with request.form.sending():
         try:
             event = request.billing.call(CHECK_CHANGE, subscription, body=body)
@@ -245,7 +246,7 @@ def _preview(request: RequestContext, subscription: str, body: dict[str, Any]) -
 
 @SCREEN.post("/subscriptions/{subscription}/rename", Role.BILLING)
 def rename(request: StaffRequest, subscription: str) -> Response:
-    """Sets the product name. Unlike a change, it has no date."""
+    """Sets the subscription's product name. Unlike other changes, this has no effective date."""
     product = request.form.line("product", 100, required=False)
     if request.form.errors:
         return show_product(request, subscription)
@@ -263,7 +264,7 @@ def show_product(request: StaffRequest, subscription: str) -> Response:
 
 @SCREEN.get("/subscriptions/{subscription}/cancel")
 def show_cancellation(request: StaffRequest, subscription: str) -> Response:
-    """The form for the end of a subscription."""
+    """Shows the form that cancels a subscription."""
     return _render(request, "cancel.html", subscription)
 
 
@@ -311,8 +312,8 @@ def _record(
     endpoint: Endpoint[SubscriptionResponse],
     body: dict[str, Any],
 ) -> bool:
-    """Sends what changes. Where somebody else has changed the subscription since this person opened the form,
-    the form says who, and nothing is changed."""
+    """Sends a change or cancellation to billing, and returns whether it was saved. If a colleague has changed
+    the subscription since the form was opened, nothing is saved and the form names the colleague."""
     form = request.form
     body["last_event"] = form.number("last_event", 1, 2**62)
     with form.sending():
@@ -341,7 +342,7 @@ def _render(request: RequestContext, template: str, subscription: str, **values:
 
 
 def _next_term(request: RequestContext, subscription: str) -> str:
-    """When the next term begins; today where none does."""
+    """Returns the ISO date on which the next billing period begins, or today if there is none."""
     today = request.today
     draft = request.billing.call(GET_NEXT_INVOICE, subscription)
     days = (draft.term_start, draft.term_end) if draft else ()
@@ -363,7 +364,7 @@ def read_price(request: RequestContext, currency: str | None, name: str = "price
 
 
 def _question_price(request: RequestContext, before: SubscriptionResponse, price: str) -> None:
-    """Asks about a price that is far from the present one."""
+    """Asks for confirmation if the new price is far from the current price."""
     old, new = parse_amount(before.price), parse_amount(price)
     if old and max(old, new) >= _SUSPICIOUS_FACTOR * min(old, new):
         shown = [request.locale.money(one, before.currency) for one in (before.price, price)]
@@ -371,7 +372,7 @@ def _question_price(request: RequestContext, before: SubscriptionResponse, price
 
 
 def _question_quota(request: RequestContext, subscription: dict[str, Any], day: str) -> None:
-    """Asks about support hours that follow from a quota that seems meant for another currency."""
+    """Asks for confirmation of the support hours if the quota seems meant for another currency."""
     if mismatch := fetch_quota_mismatch(request.billing, subscription, day):
         form = request.form
         form.ask("quota", str(mismatch.hours), "finding_invalid_quota", **dict(mismatch))
@@ -380,8 +381,8 @@ def _question_quota(request: RequestContext, subscription: dict[str, Any], day: 
 
 
 def _question_gap(request: RequestContext, account: str, starts_on: date) -> None:
-    """Asks about a start shortly after the end of another subscription whose credit lapses. The form proposes
-    today, so a successor that is entered some days late would leave a gap by mistake."""
+    """Asks for confirmation if the subscription starts shortly after the end of another whose credit lapses.
+    The form proposes today, so a successor that is entered some days late would leave a gap by mistake."""
     for one in request.billing.read_all(LIST_SUBSCRIPTIONS, account=account):
         if one.ends_on and 0 < (starts_on - one.ends_on).days <= _LONGEST_GAP_DAYS:
             with suppress(RequestRefused):  # an older billing has no such route
@@ -393,7 +394,7 @@ def _question_gap(request: RequestContext, account: str, starts_on: date) -> Non
 
 
 def _day_after_start(request: RequestContext, name: str, subscription: SubscriptionResponse) -> str:
-    """The date in a field, which must not be before the subscription's first day."""
+    """Reads the field `name` as an ISO date, and refuses a date before the subscription's first day."""
     day, first = request.form.day(name), subscription.starts_on
     if day is not None and day < first:
         request.form.refuse(name, "before_start", day=request.locale.short_day(first))
@@ -401,7 +402,7 @@ def _day_after_start(request: RequestContext, name: str, subscription: Subscript
 
 
 def _find_changes(known: SubscriptionResponse, typed: Mapping[str, object]) -> dict[str, object]:
-    """The typed values that differ from the subscription's. The plan "" is the base of the terms."""
+    """The typed values that differ from the subscription's. The plan "" means the base terms."""
     values = {
         "price": known.price,
         "deployment": known.deployment,
@@ -412,8 +413,8 @@ def _find_changes(known: SubscriptionResponse, typed: Mapping[str, object]) -> d
 
 
 def _name_plans(request: RequestContext, current: str | None = None) -> list[tuple[str, str]]:
-    """The choice of plans; empty where there is nothing to choose. A `current` plan that the terms lack is
-    offered too, or saving the form would change it unasked."""
+    """Returns the options of the plan field, or [] if there are no plans. A `current` plan that the terms
+    lack is offered too, since saving the form would otherwise change it silently."""
     plans = [(one, one) for one in fetch_plans(request.billing)]
     if current and (current, current) not in plans:
         plans.append((current, request.locale.text("plan_not_offered", plan=current)))

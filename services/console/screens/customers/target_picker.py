@@ -1,4 +1,5 @@
-"""The targets of a subscription or a location in a form, and the search behind every `ui.picker`."""
+"""The form field that picks a subscription's or location's targets, and the search behind every
+`ui.picker`."""
 
 from __future__ import annotations
 
@@ -16,7 +17,7 @@ from services.console.staff.request import RequestContext, StaffRequest
 
 @SCREEN.get("/names/{kind}")
 def list_options(request: StaffRequest, kind: str, q: str = "", first: str = "") -> Response:
-    """What a picker offers for the text `q`. Until something is typed, it offers the ids in `first`."""
+    """Renders a picker's options for the search text `q`, or the ids in `first` until something is typed."""
     if (picker := request.pickers.get(kind)) is None:
         raise HTTPException(404)
     names = picker.read_names(first.split()) if first and not q else picker.search(q)
@@ -24,8 +25,8 @@ def list_options(request: StaffRequest, kind: str, q: str = "", first: str = "")
 
 
 class TargetPicker:
-    """The field `targets`. `present` are the targets that are picked at first: they may stay, whether they
-    are probed or not. Only targets that are configured in one of the `sources` are offered."""
+    """The form field `targets`. It offers only targets that are configured in one of the `sources`. `present`
+    are the targets that are selected initially, which stay valid even if they are not probed."""
 
     def __init__(
         self,
@@ -47,7 +48,7 @@ class TargetPicker:
 
     @property
     def offered(self) -> list[TargetResponse]:
-        """All targets of the `sources`. Reading thousands takes seconds, so most forms do without."""
+        """All targets of the `sources`. Reading thousands takes seconds, so most forms avoid this."""
         return self._options.offered
 
     @cached_property
@@ -62,7 +63,7 @@ class TargetPicker:
         return list(dict.fromkeys(values.get("picked", "").split())) if values else self.present
 
     def read(self, unknown: Unknown = "ask") -> list[str]:
-        """The ids that were picked or typed; in their present order where they are the present ones."""
+        """Returns the ids that were picked or typed. An unchanged selection keeps the order of `present`."""
         self._options.allow(self.present)
         ids = self._options.read("targets", unknown=unknown)
         return self.present if set(ids) == set(self.present) else ids

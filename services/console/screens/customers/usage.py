@@ -32,7 +32,7 @@ _SEPARATORS: dict[str, Separator] = {"thousands": "thousands", "decimal": "decim
 
 @SCREEN.get("/subscriptions/usage")
 def show(request: StaffRequest, account: str = "") -> Response:
-    """The form for a sheet or, with an `account`, for one of its months."""
+    """Shows the form that uploads a sheet of usage fees or, with an `account`, enters one month's fee."""
     return _render(request, account)
 
 
@@ -61,7 +61,7 @@ def enter(request: StaffRequest, account: str = "") -> Response:
 
 @SCREEN.post("/subscriptions/usage/import", Role.BILLING)
 def import_file(request: StaffRequest) -> Response:
-    """Previews the file; with the field `seen` of a preview, imports exactly what that showed."""
+    """Previews the uploaded file, or imports it if the form's `seen` digest confirms that preview."""
     data, sent, text = request.read_file("file"), request.form.values, request.locale.text
     if data is None:
         return _render(request, problem=text("import_choose"))

@@ -1,6 +1,6 @@
 """Locations: the agents and other monitors that report on targets, and the forms that add and change them.
 
-The modules are imported in the order in which their addresses count: `location` has `/locations/{location}`.
+Routes match in import order, which matters because `location` has the catch-all `/locations/{location}`.
 """
 
 from services.console.screens.locations import location_list, new_location, location  # isort: skip

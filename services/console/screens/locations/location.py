@@ -25,7 +25,7 @@ from shared.targets.names import TargetNames
 
 @SCREEN.get("/{location}")
 def show(request: StaffRequest, location: str) -> Response:
-    """Everything about a location but its token."""
+    """Shows a location's page, which never includes its token."""
     details, url = request.status.call(GET_LOCATION, location), request.status.call(GET_RECEIVER).url
     return request.render(
         "location.html",
@@ -41,7 +41,7 @@ def show(request: StaffRequest, location: str) -> Response:
 
 @SCREEN.get("/{location}/change")
 def edit(request: StaffRequest, location: str) -> Response:
-    """The form for the location's targets, and for how far a monitor is believed."""
+    """Shows the form for the location's targets and, for a monitor, whether its reports are trusted."""
     details = request.status.call(GET_LOCATION, location)
     picker = TargetPicker(request, details.targets, sources=("console",))
     return request.render("change.html", location=details, address=address_of(location), picker=picker)
@@ -49,7 +49,7 @@ def edit(request: StaffRequest, location: str) -> Response:
 
 @SCREEN.post("/{location}/change", Role.ADMIN)
 def change(request: StaffRequest, location: str) -> Response:
-    """Saves the form of `edit`."""
+    """Saves the location's targets and settings."""
     details = request.status.call(GET_LOCATION, location)
     picker = TargetPicker(request, details.targets, sources=("console",))
     settings = read_settings(request, picker, is_monitor=details.monitor is not None)
@@ -58,7 +58,8 @@ def change(request: StaffRequest, location: str) -> Response:
 
 @SCREEN.post("/{location}/names", Role.ADMIN)
 def assign_name(request: StaffRequest, location: str) -> Response:
-    """Gives one of a monitor's names the target that was typed, a new one without checks, or none."""
+    """Maps a name in a monitor's reports to an existing target, to a new target without checks, or to
+    none."""
     form, known = request.form, TargetNames(TargetPicker(request, sources=("console",)).probed)
     name, then, target = form.values.get("name", ""), form.values.get("then"), None
     if then == "add":
@@ -73,7 +74,8 @@ def assign_name(request: StaffRequest, location: str) -> Response:
 
 @SCREEN.post("/{location}/settle", Role.OPERATIONS, Role.ADMIN)
 def settle(request: StaffRequest, location: str) -> Response:
-    """Ends the outage of the name in `clear` or all expired ones, or dismisses the ids in `dismiss`."""
+    """Ends the monitor's outage named in `clear`, or all expired outages, or dismisses the ids in
+    `dismiss`."""
     body = {"dismiss": request.form.values.get("dismiss", "").split()}
     if name := request.form.values.get("clear"):
         body["clear"] = [name]
@@ -84,7 +86,7 @@ def settle(request: StaffRequest, location: str) -> Response:
 
 
 def _save(request: RequestContext, location: str, body: dict[str, Any]) -> Response | None:
-    """Changes the location and leads to its page; None where the form has errors."""
+    """Saves a change to the location and redirects to its page. Returns None if the form has errors."""
     if not request.form.errors:
         with request.form.sending():
             request.status.call(CHANGE_LOCATION, location, body=body)
@@ -96,14 +98,14 @@ def _save(request: RequestContext, location: str, body: dict[str, Any]) -> Respo
 @SCREEN.get("/{location}/token")
 @SCREEN.get("/{location}/remove")
 def ask_first(request: StaffRequest, location: str) -> Response:
-    """Says what follows from replacing the token, or from removing the location."""
+    """Shows the confirmation page for replacing the token or removing the location."""
     details, action = request.status.call(GET_LOCATION, location), request.request.url.path.rpartition("/")[2]
     return request.render("question.html", location=details, address=address_of(location), action=action)
 
 
 @SCREEN.post("/{location}/token", Role.ADMIN)
 def replace_token(request: StaffRequest, location: str) -> Response:
-    """Shows a new token; the old one stops working."""
+    """Replaces the location's token and shows the new one. The old token stops working."""
     with request.form.sending():
         return show_token(request, request.status.call(REPLACE_LOCATION_TOKEN, location))
     return ask_first(request, location)

@@ -16,7 +16,7 @@ from services.console.staff.request import StaffRequest
 
 @SCREEN.get()
 def show(request: StaffRequest) -> Response:
-    """Every location, and what is wrong with it."""
+    """Lists all locations with their problems."""
     with Batch(request, request.status) as status:
         added, receiver = (
             status.call(LIST_LOCATIONS, unless=IF_OFFERED),

@@ -19,7 +19,7 @@ _KINDS = ("agent", *FORMATS)
 
 @SCREEN.get("/new")
 def begin(request: StaffRequest) -> Response:
-    """An empty form; or how to switch the receiver on."""
+    """Shows the form for a new location, or explains how to switch the receiver on if it is off."""
     return _render_form(request, TargetPicker(request, sources=("console",)))
 
 
@@ -31,7 +31,7 @@ def add(request: StaffRequest) -> Response:
     if name == "new" or not re.fullmatch(TARGET, name):
         form.refuse("location", "name_wrong")
     if any(one.location == name for one in request.status.call(LIST_LOCATIONS)):
-        form.refuse("location", "name_taken")  # also after an answer that got lost, with its token
+        form.refuse("location", "name_taken")  # also if the response with the token was lost
         return _render_form(request, picker, taken=name)
     monitor = kind if kind in FORMATS else None
     body = {"location": name, "monitor": monitor} | read_settings(request, picker, is_monitor=bool(monitor))

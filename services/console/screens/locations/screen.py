@@ -1,4 +1,4 @@
-"""The screen that the modules beside this one add their pages to, and what they share."""
+"""The Locations screen, to which this package's modules add their pages, and their shared helpers."""
 
 from __future__ import annotations
 
@@ -19,19 +19,19 @@ SCREEN = Screen("locations", position=6, shortcut="l", parent="targets")
 
 
 def address_of(location: str) -> str:
-    """Where the console shows a location."""
+    """The URL path of a location's page."""
     return f"/locations/{quote_path(location)}"
 
 
 def is_local(url: str | None) -> bool:
-    """Whether other machines cannot reach the receiver at this URL."""
+    """Whether the receiver's URL is a loopback address, which other machines cannot reach."""
     return url is not None and is_loopback_host(urlsplit(url).hostname or "")
 
 
 def read_settings(request: RequestContext, picker: TargetPicker, *, is_monitor: bool) -> dict[str, Any]:
-    """The fields that adding and changing a location have in common, as the status service takes them."""
+    """Reads the fields shared by the forms that add and change a location, for the status service."""
     form = request.form
-    # An agent needs a check to run.
+    # An agent can only probe a target that has a check.
     every = [one.target for one in picker.offered if is_monitor or one.checks] if "all" in form.values else []
     if "all" in form.values and picker.is_away:  # an empty list would take all targets from the location
         form.refuse("targets", "targets_away")
@@ -45,7 +45,7 @@ def read_settings(request: RequestContext, picker: TargetPicker, *, is_monitor: 
 
 
 def show_token(request: RequestContext, answer: LocationToken) -> Response:
-    """The one page that has a token. Reloading it leads to the location, where the token can be replaced."""
+    """Renders the only page that shows a token. A reload opens the location, where it can be replaced."""
     address, url = address_of(answer.location.location), answer.receiver_url
     page = request.render(
         "token.html",

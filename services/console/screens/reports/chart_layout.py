@@ -1,5 +1,5 @@
-"""Where the parts of a chart stand, in percent of its width and height: so it fits any screen, and its texts
-keep their size."""
+"""Lays out a chart in percent of its width and height, so that it fits any screen and its texts keep their
+size."""
 
 from __future__ import annotations
 
@@ -13,21 +13,21 @@ _LABELS_MOST = 12
 
 
 class Column(NamedTuple):
-    """What a chart shows of one month or severity. `title` says it in words."""
+    """A chart's data for one month or severity. `title` describes the values in words."""
 
     label: str
     title: str
     bar: Decimal | int = 0
     bad_bar: int = 0
-    """Stands on the bar."""
+    """The height of a second bar, stacked on `bar`, for the responses that were late or missing."""
     point: Decimal | None = None
     is_bad: bool = False
     limit: Decimal | None = None
-    """What was promised."""
+    """The promised value, such as the promised uptime or the included hours."""
 
 
 class PlacedColumn(NamedTuple):
-    """Each `y` counts from the top."""
+    """A column with its coordinates in percent. Each `y` is measured from the top."""
 
     column: Column
     x: float
@@ -45,7 +45,7 @@ class Chart(NamedTuple):
 
 
 def lay_out_chart(columns: Sequence[Column], write: Callable[[Decimal], str], least_step: Decimal) -> Chart:
-    """Bars stand on zero; points are percentages, and hang from 100. `write` labels the axis."""
+    """Places the columns. The axis starts at 0 for bars, and ends at 100 % for points. `write` labels it."""
     limits = [one.limit for one in columns if one.limit is not None]
     if points := [one.point for one in columns if one.point is not None]:
         depth = 100 - min(*points, *limits)

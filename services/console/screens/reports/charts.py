@@ -1,4 +1,4 @@
-"""What each chart of the report shows."""
+"""Builds the report's charts from its monthly figures."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _ONE, _HUNDREDTH = Decimal(1), Decimal("0.01")
 class Charts(NamedTuple):
     uptime: Chart
     credits: dict[str, Chart]
-    """By currency."""
+    """A chart of credits for each currency."""
     responses: Chart
     severities: Chart
     quota: Chart
@@ -58,12 +58,12 @@ def draw_charts(locale: Locale, months: Sequence[MonthReport], total: ReportFigu
 
 
 def _write_number(locale: Locale, value: Decimal) -> str:
-    """Short enough for the margin of the axis."""
+    """Formats a number for the axis, abbreviating millions so that it fits the margin."""
     return f"{locale.number(value / 10**6)}\u00a0M" if value >= 10**6 else locale.number(value)
 
 
 def _names(locale: Locale, months: Sequence[MonthReport], month: MonthReport) -> tuple[str, str]:
-    """The month on the axis, and in full."""
+    """Returns the month's short label for the axis, and its full name."""
     day = first_day(month.month)
     label = (
         f"{day.month}/{day:%y}" if len(months) > 12 else locale.translations["months_short"][day.month - 1]

@@ -9,7 +9,7 @@ from shared.calendar import add_months, quarter_of
 
 
 def first_day(month: str) -> date:
-    """Of a month such as "2027-01"."""
+    """Returns the first day of a month such as "2027-01"."""
     return date.fromisoformat(f"{month}-01")
 
 
@@ -25,7 +25,7 @@ def list_months(report: Report) -> list[str]:
 
 
 def list_usual_periods(present: date) -> dict[str, dict[str, str | None]]:
-    """The query of each, by its name."""
+    """Returns the `from` and `to` query of each preset period, such as "last_quarter", by name."""
     quarter, year = quarter_of(present), present.replace(month=1)
     periods = {
         "last_quarter": (add_months(quarter, -3), add_months(quarter, -1)),

@@ -34,7 +34,8 @@ def _read_scope(
     last: Annotated[str, Query(alias="to")] = "",
     account: str = "",
 ) -> dict[str, str]:
-    """What the report is about, as the status service takes it. It refuses what is no month."""
+    """Returns the report's months and account as a query for the status service, which validates the
+    months."""
     months = [_read_month(first), _read_month(last)]
     if all(months):
         months.sort()
@@ -56,7 +57,7 @@ Scope = Annotated[dict[str, Any], Depends(_read_scope)]
 
 @SCREEN.get()
 def show(request: StaffRequest, scope: Scope, q: str = "", offset: int = 0) -> Response:
-    """The figures of a period, of all customers or of one."""
+    """Shows the report for a range of months, for all customers or for one."""
     search, offset = q.strip()[:200], max(offset, 0)
     named, is_cut = request.customers.find_by_name(search)
     try:
@@ -112,7 +113,7 @@ def download(request: StaffRequest, scope: Scope, by: str = "month", csv_format:
     """The whole report for a spreadsheet, a row for each month or each customer."""
     by = "customer" if by == "customer" else "month"
     report = request.status.call(GET_REPORT, **scope, limit=None if by == "customer" else 0)
-    if report.is_updating:  # a file cannot say so
+    if report.is_updating:  # a CSV file could not warn of this
         return request.render("refused.html", 503, problem="updating")
     names = _read_names(request, scope.get("account")) if by == "customer" else {}
     chosen = csv_format if csv_format in CSV_FORMATS else guess_csv_format(request)
@@ -143,7 +144,7 @@ def _read_names(request: RequestContext, account: str | None) -> dict[str, str]:
 
 
 def guess_csv_format(request: RequestContext) -> str:
-    """What spreadsheets expect in the region of the browser's first language."""
+    """Guesses the CSV format that spreadsheets expect, from the browser's first language and its region."""
     tag = re.split("[,;]", request.request.headers.get("accept-language", ""))[0].strip().lower()
     if tag.endswith(("-ch", "-li")):
         return "semicolon"

@@ -20,7 +20,7 @@ from shared.user_input.dates import read_date
 
 _MAX_ROWS = 100
 _TIMEOUT_S = 60
-"""A year of a large ledger takes longer than other pages wait."""
+"""The timeout for the roll-forward. A year of a large ledger needs longer than other pages wait."""
 _DIFFERENCES = ("dated_outside", "booked_outside", "open_batches")
 _GROUPS = {
     "movements": ALL_FIGURES[: ALL_FIGURES.index("closing") + 1],
@@ -36,7 +36,8 @@ _RECONCILIATION = {"reconciliation": ("deducted", *_DIFFERENCES, "documents", "c
 def show_roll_forward(
     request: StaffRequest, figure: str = "", currency: str = "", offset: int = 0, csv_format: str = ""
 ) -> Response:
-    """The figures of a range of days, with the rows of one `figure`. With `csv_format`, it is a download."""
+    """Shows the credits' roll-forward over a date range, and the rows of `figure`. `csv_format` downloads
+    it."""
     periods = _list_periods(month_of(request.today))
     days = {name: request.request.query_params.get(name, day) for name, day in periods["last_month"].items()}
     form = request.form = Form(days, request.locale)

@@ -1,6 +1,6 @@
-"""The status page: what staff write about incidents and maintenance, with a preview.
+"""The Status page screen, on which staff write and preview posts about incidents and maintenance.
 
-The modules are imported in the order in which their addresses count.
+Routes match in the order in which the modules are imported.
 """
 
 from services.console.screens.status_page import (

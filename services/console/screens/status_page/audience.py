@@ -1,4 +1,4 @@
-"""Whom a post is sent to: the part of each form that counts them before sending, and lets staff choose."""
+"""The part of each form that counts a post's recipients before it is sent, and lets staff choose them."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from services.console.staff.request import RequestContext, StaffRequest
 
 
 class Reach(Struct, frozen=True):
-    """Whom a post would reach. `audience` is None where they cannot be counted now. `fixed` are the hidden
-    fields that describe the incident which the post belongs to."""
+    """The recipients of a post. `audience` is None if they cannot be counted now. `fixed` holds the hidden
+    form fields that describe the post's incident."""
 
     audience: Audience | None
     is_private: bool
@@ -32,8 +32,8 @@ def read_audience(
     targets: Sequence[str] = (),
     incident: IncidentResponse | None = None,
 ) -> Reach | None:
-    """Counts who would get a post about the components and targets, or about the ticked ones if the form was
-    sent. Returns None if the status service is of an earlier release, which tells only subscribers."""
+    """Counts the recipients of a post about the components and targets, or about those ticked in a submitted
+    form. Returns None if the status service is of an earlier release, which notifies only subscribers."""
     values = request.form.values
     if "asks_audience" in values:
         components, targets = read_components(request.form), read_targets(request.form)
@@ -44,7 +44,7 @@ def read_audience(
         fixed["private"] = "yes" if incident.is_private else ""
     is_private = bool(fixed.get("private", (targets or values.get("targets")) and not components))
     if request.request.method == "GET" and "garant-live" in request.request.headers:
-        return Reach(None, is_private, fixed)  # a page that reloads itself keeps the count that it has
+        return Reach(None, is_private, fixed)  # a self-reloading page keeps its earlier count
     form = Form(values, request.locale)  # a copy, so that an unfinished date of maintenance shows no error
     times = {
         name: format_instant(at) if (at := form.moment(name, request.zone)) else fixed.get(hidden) or None
@@ -54,14 +54,14 @@ def read_audience(
     query["incident"] = fixed.get("incident")
     try:
         audience = request.status.call(GET_AUDIENCE, **query)
-    except RequestRefused as refusal:  # staff must be able to tell customers all the same
+    except RequestRefused as refusal:  # staff must still be able to notify customers
         return None if refusal.status == 404 else Reach(None, is_private, fixed)
     request.customers.read_names(one.account for one in audience.unreachable[:5])
     return Reach(audience, is_private, fixed)
 
 
 def read_notify(form: Form) -> dict[str, Any]:
-    """The fields of a post that say whom it notifies; none if the form has not asked."""
+    """Returns a post's `notify_subscribers` and `notify_customers`, or {} if the form did not ask."""
     names = ("notify_subscribers", "notify_customers") if "asks_audience" in form.values else ()
     return {name: name in form.values for name in names}
 

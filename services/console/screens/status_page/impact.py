@@ -1,4 +1,4 @@
-"""What an incident's page shows beside its updates: outages, customers, who was told, and the cost."""
+"""An incident's impact, as shown on its page: outages, affected customers, who was notified, and the cost."""
 
 from __future__ import annotations
 
@@ -31,14 +31,14 @@ from services.console.staff.task import call_if_offered
 
 MAX_LISTED = 200
 _GOODWILL_WITHIN_MS = 90 * DAY
-"""Goodwill names no incident, so the page shows all that was given soon after."""
+"""Goodwill is not linked to an incident, so the page shows all that was given up to this long after it."""
 _COST_TIMEOUT_S = 2
-"""The status service goes on calculating, and the page asks again: during an outage it must open quickly."""
+"""A short timeout, as the page must open quickly in an outage. It asks again while the cost is calculated."""
 
 
 class CustomerRow(Struct, frozen=True):
-    """An affected customer, the latest email to each of their contacts, the credits that differ, and the
-    goodwill that they have got since."""
+    """An affected customer, with the latest email to each contact, the credits that the outages change, and
+    the goodwill given since the incident began."""
 
     customer: AffectedCustomer
     emails: list[ToldContact]
@@ -107,8 +107,8 @@ def read_impact(request: RequestContext, incident: IncidentResponse) -> dict[str
 def _read_tickets(
     request: RequestContext, incident: IncidentResponse, impact: IncidentImpact | None
 ) -> IncidentTickets | None:
-    """The affected customers' tickets, until a day after the incident: people ask about a night's outage in
-    the morning."""
+    """Returns the affected customers' tickets up to a day after the incident, because people ask about a
+    night's outage in the morning."""
     if impact is None or not impact.customers or impact.tickets_since is None or incident.withdrawn_at:
         return None
     end = parse_instant(incident.resolved_at) if incident.resolved_at else request.now
@@ -126,7 +126,7 @@ def _read_credits(request: RequestContext, incident: str) -> list[CreditShare] |
 
 
 def _sum_downtime(outages: list[IncidentOutage], now: int) -> int:
-    """For how long at least one of the targets was down (ms). `outages` are the oldest first."""
+    """Returns how long at least one target was down, in ms. `outages` must be sorted oldest first."""
     total = reached = 0
     for outage in outages:
         start, end = parse_instant(outage.starts_at), parse_instant(outage.ends_at) if outage.ends_at else now
@@ -136,7 +136,7 @@ def _sum_downtime(outages: list[IncidentOutage], now: int) -> int:
 
 
 def _sum_cost(credits: list[CreditShare]) -> dict[str, str]:
-    """What the outages add to these credits, by currency."""
+    """Returns the amount that the outages add to these credits, by currency."""
     totals: dict[str, Decimal] = defaultdict(Decimal)
     for credit in credits:
         totals[credit.currency] += Decimal(credit.with_outages) - Decimal(credit.without_outages)
@@ -148,7 +148,7 @@ def _read_unconfirmed(
 ) -> dict[str, list[UnconfirmedOutage]]:
     """By target, the parts of these outages that only a monitor has reported."""
     found, now = defaultdict(list), format_instant(request.now)
-    with suppress(RequestRefused):  # the page must open without the database of monitors' votes, too
+    with suppress(RequestRefused):  # the page must open even without the database of monitors' votes
         for part in request.status.call(LIST_UNCONFIRMED_OUTAGES) if outages else ():
             own = (outage for outage in outages if outage.target == part.target)
             if any(one.starts_at < part.ends_at and part.starts_at < (one.ends_at or now) for one in own):
@@ -162,8 +162,8 @@ def _link_goodwill(
     outages: list[IncidentOutage],
     rows: list[CustomerRow],
 ) -> str:
-    """The form for goodwill to the affected customers; "" if they do not fit into a link. Staff then give it
-    for each outage."""
+    """Returns the URL of a goodwill form for the affected subscriptions. Returns "" if there are none, or too
+    many for a URL: staff then give goodwill for each outage."""
     subscriptions = [name for row in rows for name in row.customer.subscriptions]
     fields = {
         "subscriptions": " ".join(subscriptions),

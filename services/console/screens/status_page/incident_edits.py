@@ -60,7 +60,7 @@ def edit(request: StaffRequest, incident: str, part: str) -> Response:
     """Replaces the title, the post-mortem or an update's text in all languages."""
     form, old = request.form, _read_part(request, request.status.call(GET_INCIDENT, incident), part)
     new = read_texts(form, "title", TITLE_MOST) if part == "title" else read_texts(form, "text", TEXT_MOST)
-    # What staff want to be rid of, such as a customer's name, may still stand in a tab that is not shown.
+    # Text that staff want to remove, such as a customer's name, may remain in another language's tab.
     kept = [language for language, text in old.items() if text.split() == new.get(language, "").split()]
     if kept and len(kept) < len(new):
         names = ", ".join(read_locale(language, "layout").name for language in kept)
@@ -93,7 +93,7 @@ def choose_outage(request: StaffRequest, incident: str) -> Response:
 
 @SCREEN.post("/incidents/{incident}/withdrawal", *WRITERS, is_routine=True)
 def withdraw(request: StaffRequest, incident: str) -> Response:
-    """Withdraws the incident, or shows it again."""
+    """Withdraws the incident from the status page, or reinstates it."""
     endpoint = REINSTATE_INCIDENT if "reinstate" in request.form.values else WITHDRAW_INCIDENT
     return _change(request, endpoint, incident) or show(request, incident)
 
@@ -101,7 +101,7 @@ def withdraw(request: StaffRequest, incident: str) -> Response:
 def _change(
     request: RequestContext, endpoint: Endpoint[Any], incident: str, *ids: str, **body: Any
 ) -> Response | None:
-    """Makes the change and leads back to the incident; None if the form has an error to show."""
+    """Calls `endpoint` to change the incident, and redirects to it. Returns None if the form has errors."""
     if not request.form.errors:
         with request.form.sending():
             request.status.call(endpoint, incident, *ids, body=body or None)

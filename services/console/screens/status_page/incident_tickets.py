@@ -1,4 +1,4 @@
-"""The tickets of an incident's customers, and one reply to many of them."""
+"""Sends one reply to many tickets of the customers whom an incident affects."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from shared.locales.locale import LANGUAGES
 
 @SCREEN.post("/incidents/{incident}/replies", Role.SUPPORT, is_routine=True)
 def reply_to_tickets(request: StaffRequest, incident: str) -> Response:
-    """Sends the reply, or its translation, to each ticked ticket; `then` may say to close them."""
+    """Sends the reply or its translation to each ticked ticket, and closes them if `then` is "close"."""
     form, locale = request.form, request.locale
     ticked = [name.removeprefix("ticket-") for name in form.values if name.startswith("ticket-")]
     if not ticked:
         form.refuse("", "tick_tickets")
     language = form.choice("reply_language", LANGUAGES)
-    texts = {language: form.text(f"reply-{language}", TEXT_MOST)}  # the first text is for all other languages
+    texts = {language: form.text(f"reply-{language}", TEXT_MOST)}  # the first text is also the fallback
     texts |= {
         one: text for one in LANGUAGES if (text := form.text(f"reply-{one}", TEXT_MOST, required=False))
     }

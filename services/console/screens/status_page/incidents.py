@@ -1,4 +1,4 @@
-"""Incidents: write about a new one, update and resolve it."""
+"""The pages that open, update and resolve an incident."""
 
 from __future__ import annotations
 
@@ -40,10 +40,11 @@ _MAX_NAMED = 3
 
 @SCREEN.get("/incidents/new")
 def begin(request: StaffRequest, component: Chosen = (), target: Chosen = ()) -> Response:
-    """A form in which each `component` is ticked. With a `target`, it is filled in for its outage."""
+    """Shows the form for a new incident with each `component` ticked, prefilled for the outage of
+    `target`."""
     page = request.status.call(GET_PAGE)
     own = [one for one in page.components if not set(target).isdisjoint(one.targets)]
-    # A component whose targets are all affected says that by itself.
+    # A target need not be listed if all targets of its component are affected.
     implied = {name for one in own if set(one.targets) <= set(target) for name in one.targets}
     components, targets = (
         [*component, *(one.component for one in own)],
@@ -89,7 +90,7 @@ def _describe_form(
 
 
 def _list_sentences() -> dict[str, dict[str, str]]:
-    """The message that the forms offer, by language and status."""
+    """Returns the suggested message for each status, by language and then by status."""
     locales = (read_locale(language, SCREEN.name) for language in LANGUAGES)
     return {one.language: {status: one.text(f"sentence_{status}") for status in STATUSES} for one in locales}
 
@@ -97,14 +98,14 @@ def _list_sentences() -> dict[str, dict[str, str]]:
 def choose_texts(
     typed: Mapping[str, str], status: str, sentences: Mapping[str, Mapping[str, str]]
 ) -> dict[str, str]:
-    """The texts to publish. What the person wrote replaces the offered sentences in all languages, because
-    those may contradict it. If they wrote nothing, the sentences are those of `status`."""
+    """Returns the texts to publish. Any text that the person wrote replaces the suggested sentences in all
+    languages, as those may contradict it. If they wrote nothing, the suggestions for `status` are used."""
     own = {language: text for language, text in typed.items() if text not in sentences[language].values()}
     return own or {language: sentences[language].get(status, text) for language, text in typed.items()}
 
 
 def _read_post(request: RequestContext, status: str | None) -> dict[str, Any]:
-    """What an incident and its updates have in common. An earlier status service knows only components."""
+    """Reads the fields that incidents and updates share. Omits `targets` for an older status service."""
     form = request.form
     post = {
         "text": choose_texts(read_texts(form, "text", TEXT_MOST), status or "", _list_sentences()),
@@ -114,7 +115,8 @@ def _read_post(request: RequestContext, status: str | None) -> dict[str, Any]:
     counted = read_targets(form)
     form.values = {**form.values, "picked": " ".join(counted)}
     notify, targets = read_notify(form), request.pickers["targets"].read("targets", unknown="ask")
-    if {*read_targets(form)} - {*counted} and not form.errors:  # a typed target can make it private for good
+    # A typed target can make the incident permanently private.
+    if {*read_targets(form)} - {*counted} and not form.errors:
         form.refuse("targets", "check_audience")
     return post | notify | ({"targets": targets} if targets or notify else {})
 
@@ -133,7 +135,7 @@ def open_incident(request: StaffRequest) -> Response:
     status = form.choice("status", STATUSES)
     body = _read_post(request, status) | {"title": own or titles, "status": status}
     tick, *outage = form.values.get("ended", "").split(" ")
-    # The outage that the form was opened for, unless its target was taken off.
+    # Attach the outage that the form was opened for, unless its target was deselected.
     if tick in (*form.values, *(f"target-{one}" for one in read_targets(form))):
         body["outages"] = [dict(zip(("target", "starts_at", "ends_at"), outage, strict=False))]
     if not form.errors:
@@ -146,7 +148,7 @@ def open_incident(request: StaffRequest) -> Response:
 
 @SCREEN.get("/incidents/{incident}")
 def show(request: StaffRequest, incident: str) -> Response:
-    """An incident with its updates, a form for the next one, and what it means for customers."""
+    """Shows an incident with its updates, a form for the next update, and its impact on customers."""
     details, page = request.status.call(GET_INCIDENT, incident), request.status.call(GET_PAGE)
     impact, targets = read_impact(request, details), details.targets
     named = (*details.components, *details.former_components)
@@ -168,11 +170,11 @@ def show(request: StaffRequest, incident: str) -> Response:
 
 @SCREEN.post("/incidents/{incident}", *WRITERS, is_routine=True)
 def update(request: StaffRequest, incident: str) -> Response:
-    """Adds an update; `then` may say that it resolves the incident."""
+    """Adds an update to the incident, and resolves the incident if the field `then` is "resolve"."""
     form = request.form
     resolves = form.values.get("then") == "resolve"
     status = "resolved" if resolves else form.choice("status", STATUSES)
-    is_same = status == form.values.get("status_before")  # so it stays as it is
+    is_same = status == form.values.get("status_before")  # an unchanged status is not sent
     body = _read_post(request, status) | {"status": None if is_same else status}
     if not form.errors and not _was_updated_meanwhile(request, incident):
         with form.sending():
@@ -183,8 +185,8 @@ def update(request: StaffRequest, incident: str) -> Response:
 
 
 def _was_updated_meanwhile(request: RequestContext, incident: str) -> bool:
-    """Whether a colleague has written since the person opened the page. The text then stays, to be read again
-    beside what is new."""
+    """Whether a colleague has posted an update since the page was opened. If so, adds a form error, so that
+    the person can check their text against the new update."""
     latest = request.status.call(GET_INCIDENT, incident).updates[0]
     seen = request.form.values.get("seen", "")
     if seen in ("", latest.update) or latest.author == request.person.id:

@@ -1,4 +1,4 @@
-"""Maintenance: plan, change and cancel it."""
+"""The pages that plan, change and cancel maintenance."""
 
 from __future__ import annotations
 
@@ -36,12 +36,12 @@ from shared.calendar import day_start, local_date
 
 _OVER = (Phase.DONE, Phase.CANCELLED)
 _USUAL_MOST_MS = 7 * DAY
-"""Longer maintenance may be a slip in the month or year, and subscribers get it by email at once."""
+"""Longer maintenance needs confirmation: the date may be mistyped, and subscribers are emailed at once."""
 
 
 @SCREEN.get("/maintenance/new")
 def begin(request: StaffRequest, component: Chosen = ()) -> Response:
-    """A form for the day after tomorrow, in the evening, in which each `component` is ticked."""
+    """Shows the form for new maintenance, preset to the evening in two days, with each `component` ticked."""
     evening = day_start(local_date(request.now + 2 * DAY, request.zone), request.zone) + 20 * HOUR
     return _render_form(request, None, evening, evening + 2 * HOUR, component)
 
@@ -62,14 +62,14 @@ def plan(request: StaffRequest) -> Response:
 
 @SCREEN.get("/maintenance/{maintenance}")
 def show(request: StaffRequest, maintenance: str) -> Response:
-    """A maintenance, to change it as long as it is not over."""
+    """Shows a maintenance, which can be edited until it is over."""
     details = request.status.call(GET_MAINTENANCE, maintenance)
     return _render_form(request, details, parse_instant(details.starts_at), parse_instant(details.ends_at))
 
 
 @SCREEN.post("/maintenance/{maintenance}", *WRITERS)
 def change(request: StaffRequest, maintenance: str) -> Response:
-    """Changes texts and times."""
+    """Saves a maintenance's new texts and times."""
     body = _read_plan(request)
     if not request.form.errors and not _is_over(request, maintenance):
         with request.form.sending():
@@ -81,7 +81,7 @@ def change(request: StaffRequest, maintenance: str) -> Response:
 
 @SCREEN.post("/maintenance/{maintenance}/cancel", *WRITERS)
 def cancel(request: StaffRequest, maintenance: str) -> Response:
-    """Cancels it, or ends it now."""
+    """Cancels the maintenance, or ends it now if it has begun."""
     if not _is_over(request, maintenance):
         with request.form.sending():
             request.status.call(CANCEL_MAINTENANCE, maintenance, **read_notify(request.form))
@@ -134,7 +134,8 @@ def _read_plan(request: RequestContext) -> dict[str, Any]:
 
 
 def _is_over(request: RequestContext, maintenance: str) -> bool:
-    """Whether it is over already. Then the page says who has cancelled it, and when."""
+    """Whether the maintenance is over. If so, adds a form error, which says who cancelled it, if anybody
+    did."""
     details = request.status.call(GET_MAINTENANCE, maintenance)
     if details.phase not in _OVER:
         return False

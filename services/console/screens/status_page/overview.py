@@ -1,4 +1,4 @@
-"""What is on the status page now, what is planned, and what was."""
+"""The overview of current, planned and past incidents and maintenance."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class Entry(Struct, frozen=True):
 
 @SCREEN.get()
 def show(request: StaffRequest) -> Response:
-    """Everything that staff wrote, the current first."""
+    """Lists the incidents and maintenance, grouped as current, planned and past."""
     page = request.status.call(GET_PAGE)
     entries = list(_read_entries(request, name_components(request, page)))
     groups = {name: [one for one in entries if one.group == name] for name in ("now", "planned", "past")}
@@ -47,7 +47,7 @@ def show(request: StaffRequest) -> Response:
 
 @SCREEN.search
 def find_texts(request: RequestContext, text: str) -> Iterator[Match]:
-    """Incidents and maintenance by title."""
+    """Finds incidents and maintenance by title."""
     for entry in _read_entries(request, {}):
         if matches(text, entry.title):
             yield Match(entry.title, entry.url, entry.state)

@@ -1,4 +1,4 @@
-"""Shows what is being typed as visitors will see it. The status service makes the page."""
+"""Live previews of a post as visitors will see it. The status service renders the page."""
 
 from __future__ import annotations
 
@@ -21,32 +21,32 @@ _UNWRITTEN = "…"
 def stylesheet(request: StaffRequest, name: str) -> Response:
     """A stylesheet or the logo of the public page."""
     found = request.status.request("GET", f"/previews/{quote_path(name)}")
-    headers = {"Cache-Control": "public, max-age=31536000, immutable"}  # other content has another name
+    headers = {"Cache-Control": "public, max-age=31536000, immutable"}  # changed content gets a new name
     return Response(found.body, media_type=found.headers["Content-Type"], headers=headers)
 
 
 @SCREEN.post("/preview/incident", *WRITERS, is_routine=True)
 def preview_incident(request: StaffRequest) -> Response:
-    """A new incident."""
+    """Previews a new incident."""
     return _render(request, "/previews/incidents", _incident(request) | {"title": _texts(request, "title")})
 
 
 @SCREEN.post("/preview/incidents/{incident}", *WRITERS, is_routine=True)
 def preview_update(request: StaffRequest, incident: str) -> Response:
-    """An incident with one more update."""
+    """Previews an incident with the update that is being typed."""
     return _render(request, f"/previews/incidents/{quote_path(incident)}", _incident(request))
 
 
 @SCREEN.post("/preview/incidents/{incident}/post-mortem", *WRITERS, is_routine=True)
 def preview_post_mortem(request: StaffRequest, incident: str) -> Response:
-    """An incident with its post-mortem."""
+    """Previews an incident with the post-mortem that is being typed."""
     path = f"/previews/incidents/{quote_path(incident)}/post-mortem"
     return _render(request, path, {"text": _texts(request, "text")})
 
 
 @SCREEN.post("/preview/maintenance", *WRITERS, is_routine=True)
 def preview_maintenance(request: StaffRequest) -> Response:
-    """Planned maintenance."""
+    """Previews planned maintenance."""
     starts_at = request.form.moment("starts_at", request.zone) or request.now
     ends_at = request.form.moment("ends_at", request.zone) or starts_at
     body = {
@@ -69,7 +69,8 @@ def _incident(request: RequestContext) -> dict[str, Any]:
 
 
 def _texts(request: RequestContext, name: str) -> dict[str, str]:
-    """What is typed so far."""
+    """Returns the texts typed so far into the field `name`, by language, or a placeholder if there are
+    none."""
     typed = {one: request.form.values.get(f"{name}-{one}", "").strip() for one in LANGUAGES}
     return {language: text for language, text in typed.items() if text} or {"en": _UNWRITTEN}
 
@@ -80,5 +81,5 @@ def _render(request: RequestContext, path: str, body: dict[str, Any]) -> Respons
     try:
         page = request.status.request("POST", path, body, query=query).text
     except RequestRefused:
-        return Response(status_code=204)  # what is typed is not complete: the last preview stays
+        return Response(status_code=204)  # the form is incomplete, so keep the last preview
     return request.render("preview.html", 200, page=page)

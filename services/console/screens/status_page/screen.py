@@ -1,4 +1,4 @@
-"""The screen that the modules beside this one add their pages to, and what their forms have in common."""
+"""The Status page screen, to which this package's modules add their pages, and their shared form helpers."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ from shared.locales.locale import LANGUAGES
 SCREEN = Screen("status-page", position=1, shortcut="p")
 
 WRITERS = (Role.OPERATIONS, Role.SUPPORT)
-"""Who may write on the page."""
+"""The roles that may post on the status page."""
 Chosen = Annotated[Sequence[str], Query()]
-"""Components that are ticked when a form is opened, from the address of a link."""
+"""A query parameter with the components or targets to tick when a form opens."""
 TITLE_MOST, TEXT_MOST = 300, 20_000
 
 
 def read_texts(form: Form, name: str, most: int) -> dict[str, str]:
-    """What was typed into the fields `{name}-{language}`, by language. One of them must have a text."""
+    """Reads the fields `{name}-{language}` into texts by language. At least one must be filled in."""
     read = form.line if name == "title" else form.text
     texts = {one: read(f"{name}-{one}", most, required=False).replace("\t", " ") for one in LANGUAGES}
     written: dict[str, str] = {language: text for language, text in texts.items() if text}
@@ -51,7 +51,7 @@ def _read_ticks(form: Form, prefix: str) -> list[str]:
 
 
 def address_of(incident: str) -> str:
-    """Where the console shows an incident."""
+    """The URL path of an incident's page in the console."""
     return f"/status-page/incidents/{quote_path(incident)}"
 
 
@@ -62,14 +62,14 @@ def name_components(request: RequestContext, page: PageResponse) -> dict[str, st
 
 
 def pick(request: RequestContext, texts: dict[Language, str]) -> str:
-    """A text in this person's language, or any other."""
+    """Returns the text in the person's language, or else in any other language."""
     return texts.get(request.locale.language) or next(iter(texts.values()), "")
 
 
 @takes_json
 def form_values(request: RequestContext, page: PageResponse, written: Sequence[str] = ()) -> dict[str, Any]:
-    """What the templates of forms need: the page, the vendor's languages with those that are `written`
-    already, and the language that is shown first, which is the person's own if it has a text."""
+    """Returns the values that form templates need: the page, the languages to offer (the vendor's and those
+    already `written`), and the language to show first, which is the person's own if it has a text."""
     typed = request.form.values
     shown = [one for one in LANGUAGES if one in (*request.languages, *written) or f"text-{one}" in typed]
     usual = (request.locale.language, request.profile.language)

@@ -1,4 +1,4 @@
-"""The status page's subscribers. Like contacts, all staff see them; the page's writers change them."""
+"""The pages for the status page's subscribers. All staff may see them, and the `WRITERS` may change them."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _PAGE = 50
 @SCREEN.get("/subscribers")
 @SCREEN.post("/subscribers", *Role, is_routine=True)
 def list_subscribers(request: StaffRequest, after: str = "") -> Response:
-    """A page of subscribers. A search is posted, so that no address gets into a URL."""
+    """Lists a page of subscribers. A search is sent by POST, so that no email address appears in a URL."""
     search = request.form.values.get("search", "").strip()[:200]
     found = request.status.call(SEARCH_SUBSCRIBERS, body={"search": search}, after=after, limit=_PAGE + 1)
     more = urlencode({"after": found[_PAGE - 1].position}) if found[_PAGE:] else ""
@@ -49,7 +49,7 @@ def list_subscribers(request: StaffRequest, after: str = "") -> Response:
 
 @SCREEN.post("/subscribers/resume", *WRITERS)
 def resume_address(request: StaffRequest) -> Response:
-    """Emails a paused address again."""
+    """Resumes sending emails to a paused address."""
     request.support.call(RESUME_ADDRESS, body={"address": request.form.values.get("address", "")})
     notice = read_locale(request.locale.language, "subscribers").text("address_resumed")
     return request.redirect("/status-page/subscribers", notice)
@@ -72,14 +72,14 @@ def export_subscribers(request: StaffRequest) -> Response:
 
 @SCREEN.get("/subscribers/import")
 def show_import(request: StaffRequest) -> Response:
-    """The form for the file."""
+    """Shows the form for uploading a file of subscribers."""
     return _render(request, "import", result=None, problem="")
 
 
 @SCREEN.post("/subscribers/import", *WRITERS)
 def import_subscribers(request: StaffRequest) -> Response:
-    """Previews the file, which the browser sends each time. With the field `seen` of a preview of the same
-    file and choices, imports it."""
+    """Previews the uploaded file, or imports it if the `seen` digest confirms a preview of the same file and
+    choices. The browser sends the file both times."""
     values, data = request.form.values, request.read_file("file")
     if data is None:
         return show_import(request)

@@ -1,3 +1,3 @@
-"""System: how the services are, the seller, and the emails to customers."""
+"""The System screen: the services' health, the seller's details, and the emails to customers."""
 
 from services.console.screens.system.system import SCREEN as SCREEN

@@ -1,4 +1,5 @@
-"""Outgoing mail, incoming mail, staff sign-in and the portal: the settings that each lacks, and its test."""
+"""Lists the missing settings of outgoing mail, incoming mail, staff sign-in and the portal, and tests
+each."""
 
 from __future__ import annotations
 
@@ -22,7 +23,7 @@ _GUIDES = dict.fromkeys(("sends", "receives"), "/manual/docs/how-to/mailbox.md")
 }
 _PROVIDERS = {"microsoft": "Microsoft 365", "google": "Google Workspace"}
 _WAYS = {"chart": "KUBERNETES_SERVICE_HOST", "compose": "GARANT_IN_COMPOSE", "server": "GARANT_PUBLIC_APART"}
-"""The variable that shows each way to run Garant. The first that is on counts."""
+"""The environment variable that identifies each way of deploying Garant. The first that is set wins."""
 _VARIABLES = {
     "address": "GARANT_SUPPORT_ADDRESS=support@example.com",
     "smtp": "GARANT_SUPPORT_SMTP_HOST=smtp.example.com\nGARANT_SUPPORT_SMTP_PORT=587\n"
@@ -52,8 +53,8 @@ def write_lines(groups: Sequence[str], way: str) -> str:
 
 
 def find_missing(setup: SetupResponse, console: ConsoleSettings | None) -> dict[str, list[str]]:
-    """The groups of settings that each part lacks. Mail servers without an address of the vendor's own are
-    taken to be the demonstration's."""
+    """Returns the missing groups of settings for each part, such as "sends" or "portal". Mail servers count
+    as the demonstration's unless the vendor has set its own address or provider."""
     is_own, own = bool(setup.address or setup.provider), {"address": setup.address}
     parts: dict[str, Mapping[str, object]] = {
         "sends": own | {"smtp": is_own and setup.sends},
@@ -70,7 +71,7 @@ def show_mailbox(request: StaffRequest) -> Response:
 
 
 def try_connection(request: StaffRequest) -> Response:
-    """Tests one part, and shows the result on its page. The form names the part, and never an address."""
+    """Tests one connection, and shows the result. The form names only the part to test, never an address."""
     setup, part = request.support.call(GET_SETUP), request.form.choice("part", list(_GUIDES))
     return (
         _render(request, setup, part, *_try_part(request, setup, part)) if part else _render(request, setup)
@@ -87,7 +88,7 @@ def _try_part(request: StaffRequest, setup: SetupResponse, part: str) -> tuple[s
         return _judge("provider", diagnose(console))
     if part in ("sign_in", "portal"):
         site, url = ("portal", console.portal_url) if part == "portal" else ("console", console.url)
-        if is_missing or getattr(setup, f"{site}_url") not in (url, None):  # an older support does not say
+        if is_missing or getattr(setup, f"{site}_url") not in (url, None):  # None from older support
             return "missing" if is_missing else "other_links", []
         try:
             page = send_request("GET", f"{url}/sign-in", timeout_s=6)
@@ -100,7 +101,7 @@ def _try_part(request: StaffRequest, setup: SetupResponse, part: str) -> tuple[s
             return "other_site", [Diagnosis("error", f"{url}/sign-in: HTTP {page.status}")]
     protocol = "imap" if part == "receives" else "smtp"  # people sign in with an emailed link
     found = [Diagnosis(one.level, one.text) for one in request.support.call(CHECK_MAIL, protocol=protocol)]
-    if found and found[0].level != "ok" and setup.address:  # comes first, whatever else is missing
+    if found and found[0].level != "ok" and setup.address:  # a failed connection is reported first
         return _judge(protocol, found)
     if is_missing or not found:
         return "missing" if is_missing else f"no_{protocol}", found

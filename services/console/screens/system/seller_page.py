@@ -1,4 +1,4 @@
-"""The page with the seller: who sends the invoices. It shows what follows before it saves."""
+"""The form for the seller, the company that issues the invoices. It previews the effects before it saves."""
 
 from __future__ import annotations
 
@@ -37,14 +37,14 @@ _OPTIONAL = (
     *("invoice_prefix", "reference_prefix", "legal_notice"),
 )
 _SENT_IF_SET = ("state", "tax_number", "no_tax_reason", "payment_instructions", "charges_no_tax")
-"""An older billing service refuses these."""
+"""The fields that are sent only if they have a value, because an older billing service refuses them."""
 _EXPLAINED = ("vat_number", "email", "invoice_prefix", "reference_prefix")
-"""What has a text of its own for a value that billing refuses."""
+"""The fields that have their own error message when billing refuses their value."""
 _GUIDE = "/manual/docs/how-to/other-billing-systems.md"
 
 
 def show_seller(request: StaffRequest) -> Response:
-    """The form; only the values where a file has the seller."""
+    """Shows the seller's form, or only the values if the seller is configured in a file."""
     return _render(request, request.billing.call(GET_SELLER))
 
 
@@ -59,7 +59,7 @@ def choose_issuer(request: StaffRequest) -> Response:
 
 
 def save_seller(request: StaffRequest) -> Response:
-    """Shows the invoices and emails that follow, and saves the seller once somebody has seen those."""
+    """Previews the invoices and emails that would follow, and saves the seller once that is confirmed."""
     found, form = request.billing.call(GET_SELLER), request.form
     if "country_changed" in request.request.query_params:
         return _render(request, found)
@@ -122,7 +122,7 @@ def _read_rates(request: RequestContext, before: Seller) -> list[dict[str, str]]
 
 
 def _read_seller(request: RequestContext, before: Seller) -> dict[str, Any]:
-    """What was typed. What the form has no field for stays as it was `before`."""
+    """Reads the seller from the form. Details that have no field keep their values from `before`."""
     form = request.form
     seller = dict(before) | {name: form.text(name) for name in _REQUIRED}
     seller |= {name: form.text(name, required=False) for name in _OPTIONAL}
@@ -141,7 +141,7 @@ def _read_seller(request: RequestContext, before: Seller) -> dict[str, Any]:
     if rates := _read_rates(request, before):
         seller["vat_rates"] = rates
     elif "rate_0" in form.values and (seller.get("vat_rates") or seller["country"] != before.country):
-        seller.pop("vat_rates", None)  # billing knows the Swiss ones
+        seller.pop("vat_rates", None)  # billing knows the Swiss rates
     return {name: value for name, value in seller.items() if value or name not in _SENT_IF_SET}
 
 

@@ -1,4 +1,4 @@
-"""System: is everything all right? Each service, how far behind it is and how full its disk is."""
+"""The System screen's health page: each service's state, lag and disk usage."""
 
 from __future__ import annotations
 
@@ -48,8 +48,8 @@ _CASES_MOST = 100
 
 
 class ServiceRow(Struct, frozen=True):
-    """A service: whether it is ready, not-ready or away, how many events it has still to read and to publish,
-    and the used share of its disk. None where it does not say."""
+    """A service's health. `state` is "ready", "not-ready" or "away" (unreachable). The other fields are its
+    backlogs of events and the used share of its disk, each None if the service does not report it."""
 
     name: str
     state: str
@@ -67,13 +67,13 @@ class Agents(Struct, frozen=True):
 
 @SCREEN.get()
 def show(request: StaffRequest) -> Response:
-    """Every service and every location, with what to do where something is wrong."""
+    """Shows the health of every service and location, with advice for each problem."""
     read = request.start(partial(read_conditions, request.now))
     metrics = request.call_all({one.name: partial(read_metrics, one) for one in SERVICES})
     conditions = [one for one in read() or () if one.role == Role.OPERATIONS or one.page == "/system"]
     services = [_service(one.name, conditions, metrics[one.name]) for one in SERVICES]
     away = {one.name for one in services if one.state == "away"}
-    # The SLA service misses a location only while others report; a condition above says that it is silent.
+    # The SLA service notices a silent location only while others report, so trust the conditions instead.
     silent = {case.subject for one in conditions if one.name in NOT_CALLING for case in one.cases}
     agents = [
         Agents(metric.labels["location"], int(metric.value))
@@ -112,7 +112,7 @@ def _sum(metrics: Sequence[Metric], names: Sequence[str]) -> int | None:
 
 @SCREEN.search
 def find_service(request: RequestContext, text: str) -> Iterator[Match]:
-    """The services by name."""
+    """Finds services by name."""
     for service in SERVICES:
         name = request.locale.text(f"service_{service.name}")
         if matches(text, name):

@@ -1,6 +1,6 @@
-"""Targets: what agents probe, how it is, and a form to add and change it.
+"""The Targets screen: the servers that agents probe, their state, and the form to add and change them.
 
-The modules are imported in the order in which their addresses count: `target` has `/targets/{target}`.
+Routes match in import order, which matters because `target` has the catch-all `/targets/{target}`.
 """
 
 from services.console.screens.targets import target_list, trial, target_form, removal, target  # isort: skip

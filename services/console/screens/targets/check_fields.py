@@ -1,5 +1,5 @@
-"""Which checks a target's form has. The first page and each other kind of check have a field that is always
-seen; further pages, and the options of each check, are in folds."""
+"""The fields for checks in a target's form. The first web page and each other kind of check have a field that
+is always visible. Further pages, and each check's options, are in collapsible sections ("folds")."""
 
 from __future__ import annotations
 
@@ -31,8 +31,8 @@ _FIRST_PAGE = "web-"
 
 
 class Fold(Struct, frozen=True):
-    """The fields of one check, whose names begin with `prefix`, and what stands in them at first. `check` is
-    empty while there is none."""
+    """A collapsible section with the fields of one check, whose names begin with `prefix`. `start` has their
+    initial values. `check` is the check's name, or empty if there is no check yet."""
 
     prefix: str
     kind: Literal["first_page", "page", "port", "ping"]
@@ -43,7 +43,8 @@ class Fold(Struct, frozen=True):
 
 
 def parse_page(scheme: str, typed: str) -> ParsedCheck | None:
-    """The check for "/health" or ":8080/my page"; None for anything else."""
+    """Parses a typed page such as "/health" or ":8080/my page" into a check. Returns None if it is
+    invalid."""
     page = typed.strip() or "/"
     if not page.startswith(("/", ":")):
         return None
@@ -56,7 +57,7 @@ def parse_page(scheme: str, typed: str) -> ParsedCheck | None:
 
 
 def format_page(check: ParsedCheck) -> str:
-    """What `parse_page` reads."""
+    """Formats a check's port and path as a page that `parse_page` can read."""
     return (f":{check.port}" if check.port else "") + check.path
 
 
@@ -76,7 +77,7 @@ def saved_checks(target: TargetResponse | None) -> dict[str, CheckResponse]:
 
 @takes_json
 def first_values(target: TargetResponse | None) -> dict[str, str]:
-    """What stands at first in the fields for checks that are always seen."""
+    """Returns the initial values of the check fields that are always visible."""
     saved = saved_checks(target)
     values = {"web": "" if target else "https", "page": "/"}
     if _FIRST_PAGE in saved:
@@ -89,7 +90,7 @@ def first_values(target: TargetResponse | None) -> dict[str, str]:
 
 @takes_json
 def read_checks(form: Form, target: TargetResponse | None, interval_s: int) -> list[dict[str, Any]]:
-    """The checks that were typed, as the status service takes them."""
+    """Reads the checks from the form, in the format of the status service's API."""
     saved = saved_checks(target)
     names = {f"{kind}-": kind for kind, field in CHECKBOXES.items() if field in form.values}
     for kind in PORT_FIELDS:
@@ -120,7 +121,7 @@ def read_checks(form: Form, target: TargetResponse | None, interval_s: int) -> l
 
 @takes_json
 def list_folds(form: Form, target: TargetResponse | None) -> list[Fold]:
-    """The folds of the form as it is now. The last page is always an empty one."""
+    """Returns the form's collapsible sections. The last section for a web page is always empty."""
     saved, values = saved_checks(target), form.values
 
     def fold(prefix: str, kind: Any, check: str = "") -> Fold:
@@ -183,8 +184,8 @@ def _read_page(form: Form, fields: str) -> ParsedCheck | None:
 
 
 def _read_ports(form: Form, kind: str, saved: dict[str, CheckResponse]) -> dict[str, str]:
-    """The names of the checks in the field of `kind`, by their prefixes. Where as many ports were added as
-    removed, each new one replaces an old one."""
+    """Reads the port field of `kind`, and returns the checks' names by field prefix. If as many ports were
+    added as removed, each new port inherits the options of a removed one."""
     typed = {f"{kind}-{port}-": port for port in _typed_ports(form.values.get(PORT_FIELDS[kind], ""))}
     added = [one for one in typed if one not in saved]
     removed = [one for one in saved if one.startswith(f"{kind}-") and one not in typed]
@@ -208,7 +209,7 @@ def _is_port(text: str) -> bool:
 
 
 def _hand_on_options(form: Form, prefix: str, source: str, start: dict[str, str]) -> None:
-    """A new port begins with the fields of the fold `source`, which began with `start`: that of the port that
-    it replaces, or the one that ports share until they are typed."""
+    """Copies option fields from the prefix `source` to a new port's `prefix`, with `start` as the fallback.
+    The source is the replaced port's section, or the section that is shown until a port is typed."""
     fields = {one: form.values.get(source + one, start.get(one)) for one in ("required", *COMMON_OPTIONS)}
     form.values = {**{prefix + one: text for one, text in fields.items() if text is not None}, **form.values}

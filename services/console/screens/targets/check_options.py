@@ -1,4 +1,4 @@
-"""The folded-away fields of a target's form: the options of each check.
+"""The collapsible fields of a target's form, which hold the options of each check.
 
 The fields of one check share a prefix. A field that was not sent, or not touched, leaves its option exactly
 as it was.
@@ -22,7 +22,7 @@ _REDIRECTS = {"": None, "yes": True, "no": False}
 
 @takes_json
 def format_options(check: CheckResponse | None) -> dict[str, str]:
-    """What stands in the fields of a check as the status service has it, by their names without prefix."""
+    """Returns the form values for a saved check's options, by field name without the prefix."""
     if check is None or (options := check.options) is None:
         options = OptionsResponse.model_validate({})
     return {
@@ -57,7 +57,7 @@ def list_options(locale: Locale, check: CheckResponse) -> list[tuple[str, str]]:
 def read_check(
     form: Form, prefix: str, name: str, before: CheckResponse | None, interval_s: int
 ) -> dict[str, Any]:
-    """The check `name` as the status service takes it. `before` is what its fields began with."""
+    """Reads the check `name` from the form, for the status service. `before` is the saved check, if any."""
     start = format_options(before)
     options = dict(before.options) if before and before.options else {}  # a newer service's options, too
     for option, read in READERS.items():
@@ -137,4 +137,4 @@ READERS: dict[str, Callable[[Form, str], object]] = {
     "timeout_s": _read_timeout,
     "query": lambda form, field: form.text(field, rules.MAX_QUERY_LENGTH),
 }
-"""How the field of each option is read where it is not empty."""
+"""The parser for each option's field, which is called only if the field is not empty."""

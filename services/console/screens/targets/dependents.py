@@ -11,7 +11,7 @@ from services.console.staff.request import RequestContext
 def read_dependents(
     request: RequestContext, targets: list[str], **query: Any
 ) -> dict[str, TargetDependentsResponse]:
-    """The dependents by target, with their customers' names read ahead. Empty where billing is away."""
+    """Returns each target's subscriptions, and prefetches customer names. Empty if billing is unreachable."""
     found = request.start(lambda: request.billing.call(LIST_DEPENDENTS, target=targets, **query))() or []
     request.customers.read_names(each.account for one in found for each in one.subscriptions)
     return {one.target: one for one in found}
