@@ -18,20 +18,21 @@ from services.sla.audit.outage_import.run import exclusion_event
 
 @SCREEN.get("/{target}/decide")
 def ask_which(request: StaffRequest, target: str) -> Response:
-    """Asks whether the measurement was wrong or does not count, and passes the query on to that form."""
+    """Asks whether to correct a wrong measurement or to exclude downtime, and links to the matching form."""
     return render_interval(request, "decide.html", target)
 
 
 @SCREEN.get("/{target}/exclude")
 def begin_exclusion(request: StaffRequest, target: str, start: str = "", end: str = "") -> Response:
-    """The form. The query's `start`, `end`, `clause`, `cause` and repeated `subscription` fill it in."""
+    """Shows the exclusion form, prefilled from the query's `start`, `end`, `clause`, `cause` and repeated
+    `subscription`."""
     chosen = request.request.query_params.getlist("subscription")
     return _render(request, target, chosen, start, end, review=None, planned=None)
 
 
 @SCREEN.post("/{target}/exclude", Role.OPERATIONS)
 def exclude(request: StaffRequest, target: str) -> Response:
-    """Shows what an exclusion changes and who reads its cause, and states it once that is confirmed."""
+    """Previews an exclusion's effect and who will see its cause, and records it once that is confirmed."""
     form, review, planned = request.form, None, None
     start, end = form.moment("starts_at", request.zone), form.moment("ends_at", request.zone)
     clause = form.text("clause", required=False)
@@ -69,7 +70,8 @@ def exclude(request: StaffRequest, target: str) -> Response:
 
 @SCREEN.post("/{target}/withdraw-exclusion", Role.OPERATIONS)
 def withdraw(request: StaffRequest, target: str) -> Response:
-    """Shows the credits that return without an exclusion, and withdraws it once these are confirmed."""
+    """Previews the credits that withdrawing an exclusion restores, and withdraws it once they are
+    confirmed."""
     form, id = request.form, request.form.values.get("exclusion")
     stated = (one for one in request.status.call(GET_TARGET, target).exclusions if not one.withdrawn_at)
     if (one := next((one for one in stated if one.exclusion == id), None)) is None:

@@ -1,5 +1,5 @@
-"""Imports a former monitor's outages: the file is checked, the credits that follow are shown, and then it is
-confirmed. The file stays in the browser, which sends it again each time."""
+"""Imports a former monitor's outages: checks the file, previews the resulting credits, and asks for
+confirmation. The file stays in the browser, which sends it again each time."""
 
 from __future__ import annotations
 
@@ -27,18 +27,18 @@ from shared.user_input.errors import UnreadableValue
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 
 _DATE_ORDERS: dict[str, DateOrder | None] = {"US": "month-first", "CA": None, "PH": None, "": None}
-"""The countries in which 3/1/2025 is not the third of January. None: it can be either."""
+"""The date order in the countries that do not always put the day first. None means either order."""
 
 
 @SCREEN.get("/outages/import")
 def begin_import(request: StaffRequest) -> Response:
-    """A form for the file or the typed outages, and for the observed period."""
+    """Shows the import form: a file or typed outages, and the period that the monitor observed."""
     return _render(request)
 
 
 @SCREEN.post("/outages/import", Role.OPERATIONS)
 def import_outages(request: StaffRequest) -> Response:
-    """Shows what the import would do. Starts it if that is what the person has seen and confirmed."""
+    """Previews the import of outages, and starts it once the person has confirmed that preview."""
     form = request.form
     try:
         found = _read_observations(request)
@@ -49,7 +49,7 @@ def import_outages(request: StaffRequest) -> Response:
     if found is None:
         return _render(request)
     notes = [(_describe(note, request.locale)[1], note.incidents) for note in found.notes]
-    # Equal totals become one, and the page then has nothing to ask.
+    # Duplicates are dropped: if the possible totals are equal, the page has nothing to ask.
     totals = [format_downtime_nowrap(ms) for ms in dict.fromkeys(found.downtime_ms or ())]
     render = partial(_render, request, notes=notes, totals=totals)
     if found.needs_answer:
@@ -68,7 +68,7 @@ def import_outages(request: StaffRequest) -> Response:
 
 @SCREEN.get("/outages/import/{digest}")
 def show_import(request: StaffRequest, digest: str) -> Response:
-    """How far an import is, or how it has ended."""
+    """Shows the progress or the result of an outage import."""
     return request.render("import_progress.html", task=_imports(request).find(digest))
 
 
@@ -78,7 +78,7 @@ def _imports(request: RequestContext) -> OutageImports:
 
 
 def _read_observations(request: RequestContext) -> Observations | None:
-    """None where a field is wrong. Raises ImportRefused."""
+    """Reads the outages from the form's file or text. Returns None on a form error. Raises ImportRefused."""
     form, data, zone = request.form, request.read_file("file"), None
     table = form.text("table", 100_000, required=False)
     lines = form.text("targets", 100_000, required=False).splitlines()
@@ -107,7 +107,7 @@ def _read_observations(request: RequestContext) -> Observations | None:
 
 
 def _describe(problem: Problem, locale: Locale) -> tuple[int, str]:
-    """The line of a problem, and what to do in the person's language."""
+    """Returns a problem's line number in the file, and its translated message."""
     if problem.error is None:
         return problem.line, locale.text(f"problem_{problem.kind}", **asdict(problem))
     if problem.column == "state":

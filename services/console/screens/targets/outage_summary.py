@@ -1,4 +1,5 @@
-"""What an alert's link opens with: what is down, since when, for how many customers, and the incident."""
+"""The outage summary to which alerts link: what is down, since when, for how many customers, and
+incidents."""
 
 from __future__ import annotations
 
@@ -16,13 +17,13 @@ from services.console.screens.status_page.screen import address_of, pick
 from services.console.staff.request import RequestContext
 
 MAX_DOWN = 200
-"""So many targets fit into a link."""
+"""The most targets in a summary, because their ids must fit into a URL."""
 _TIMEOUT_S = 2
 
 
 class OutageSummary(Struct, frozen=True):
-    """`customers` is None where it is not known. `incidents` has the titles of the open incidents about these
-    targets, by their addresses."""
+    """The targets that are down, and the number of affected `customers` (None if unknown). `incidents` has
+    the titles of the open incidents about these targets, by URL."""
 
     targets: Sequence[TargetResponse]
     customers: int | None
@@ -31,7 +32,7 @@ class OutageSummary(Struct, frozen=True):
 
 
 def summarize_outage(request: RequestContext, targets: Sequence[TargetResponse]) -> OutageSummary | None:
-    """The summary of those of the targets that are down. It does not wait for a part that is slow or away."""
+    """Summarises the targets that are down, or returns None if none is. Omits data that is slow to fetch."""
     if not (down := [one for one in targets if one.state == "down"][:MAX_DOWN]):
         return None
     ids, components = [one.target for one in down], {name for one in down for name in one.components}

@@ -1,4 +1,4 @@
-"""The reasons of agents and monitors in people's words: what was found, and what to do about it."""
+"""Turns the failure reasons of agents and monitors into plain words, with advice on what to do."""
 
 from __future__ import annotations
 
@@ -60,17 +60,18 @@ _REASONS = {
     REPEATS_STOPPED: "repeats_stopped",
     REPORTED_BY: "reported",
 }
-"""What begins a reason, and the end of the names of its texts. The first that fits counts."""
+"""Maps the prefix of a reason to the suffix of its translation keys. The first match wins."""
 
 
 def explain_reason(locale: Locale, reason: str) -> tuple[str, str]:
-    """A few words for `reason`, and advice. One that is not known here is shown as it is."""
+    """Returns a short label and advice for a failure `reason`. An unknown reason is its own label."""
     name = next((name for start, name in _REASONS.items() if reason.startswith(start)), None)
     if name is None:
         return reason, locale.text("advice_agent") if reason.startswith("agent: ") else ""
     if name == "status":
         name = "status_redirected" if reason.endswith("redirect") else name
         status = reason.split(" ")[1]
-        advice = "server_error" if name == "status" and status.startswith("5") else name  # never "normal"
+        # a 5xx is never "normal"
+        advice = "server_error" if name == "status" and status.startswith("5") else name
         return locale.text(f"reason_{name}", status=status), locale.text(f"advice_{advice}")
     return locale.text(f"reason_{name}"), locale.text(f"advice_{name}")

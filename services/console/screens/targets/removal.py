@@ -1,4 +1,4 @@
-"""The question before a target is removed, with the subscriptions that would no longer be measured."""
+"""The confirmation page for removing a target, with the subscriptions that would no longer be measured."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The screen that the modules beside this one add their pages to, and what they share."""
+"""The Targets screen, to which this package's modules add their pages, and their shared helpers."""
 
 from __future__ import annotations
 
@@ -23,9 +23,8 @@ _PRESENT_MS = 10 * MINUTE
 
 
 class Finding(Struct, frozen=True):
-    """What a location found last: a round trip or a reason in `text`, and the `tone` to show it in.
-
-    `reason` is as the agent gave it, `label` says it in a few words, and `advice` what to do about it."""
+    """A location's latest result, ready for display. `text` is the round-trip time or the failure, and `tone`
+    its colour. `reason` is the agent's raw text, `label` its short form, and `advice` says what to do."""
 
     location: str
     text: str
@@ -39,7 +38,7 @@ class Finding(Struct, frozen=True):
 
 @takes_json
 def summarize_results(locale: Locale, results: Iterable[ResultResponse]) -> Iterator[Finding]:
-    """One finding for each location: that of its worst check."""
+    """Yields one finding for each location, from the result of its worst check."""
     by_location: dict[str, list[ResultResponse]] = {}
     for result in results:
         by_location.setdefault(result.location, []).append(result)
@@ -48,16 +47,16 @@ def summarize_results(locale: Locale, results: Iterable[ResultResponse]) -> Iter
 
 
 def _badness(result: ResultResponse) -> tuple[int, bool, float]:
-    """The worst result comes first: one that is down, else one with a warning, else the slowest."""
+    """A sort key that puts the worst result first: down, then unknown, then with a warning, then slowest."""
     rank = ("down", "unknown", "up").index(result.outcome)
     return rank, not result.warning, -(result.rtt_ms or 0)
 
 
 @takes_json
 def describe_result(locale: Locale, result: ResultResponse) -> Finding:
-    """One result as people read it."""
+    """Turns a check's result into a finding for display."""
     outcome, rtt = result.outcome, result.rtt_ms
-    # A status service that is not yet upgraded has the warning of a result that is up in `error`.
+    # An older status service puts the warning of a successful result into `error`.
     reason = result.warning or result.error or ("" if outcome == "up" else "?")
     label, advice = explain_reason(locale, reason) if reason else ("", "")
     text, tone = label, "down" if outcome == "down" else "warn" if reason else "up"
@@ -74,7 +73,7 @@ def describe_result(locale: Locale, result: ResultResponse) -> Finding:
 
 
 def grey_out_old(request: RequestContext, finding: Finding, interval_s: int | None) -> Finding:
-    """The finding, or since when there has been none: the last word of a dead agent must not look current."""
+    """Replaces a stale finding with a grey "no result since", so that a dead agent does not look current."""
     at = parse_instant(finding.at)
     if interval_s is None or request.now - at <= 2 * (interval_s * SECOND + MINUTE):
         return finding
@@ -88,5 +87,5 @@ def list_present(locations: Iterable[LocationResponse], now: int) -> list[str]:
 
 
 def address_of(target: str) -> str:
-    """Where the console shows a target."""
+    """The URL path of a target's page."""
     return f"/targets/{quote_path(target)}"

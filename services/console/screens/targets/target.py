@@ -1,4 +1,4 @@
-"""One target: how it is, its uptime, who depends on it, and corrections of what was measured."""
+"""The page of one target: its state, its uptime, who depends on it, and corrections of its measurements."""
 
 from __future__ import annotations
 
@@ -41,7 +41,8 @@ _CORRECT_TO: tuple[State, ...] = ("up", "down", "unmeasured")
 
 
 class _Review(Struct, frozen=True):
-    """What a person sees before confirming a change: its `credits`, or the `problem` that hides them."""
+    """The preview of a change: the `credits` that follow, or the `problem` that kept them from being
+    known."""
 
     digest: str
     credits: CreditPreview | None
@@ -50,7 +51,7 @@ class _Review(Struct, frozen=True):
 
 @SCREEN.get("/{target}")
 def show(request: StaffRequest, target: str) -> Response:
-    """Everything about a target."""
+    """Shows a target's state, latest results, uptime and dependent subscriptions."""
     details = request.status.call(GET_TARGET, target)
     causes = request.start(lambda: fetch_budgets(request.status, LIST_BUDGET_CAUSES, target=target, limit=5))
     unconfirmed = request.start(lambda: _read_unconfirmed(request, target))
@@ -92,7 +93,7 @@ def show(request: StaffRequest, target: str) -> Response:
 
 
 def _read_unconfirmed(request: RequestContext, target: str) -> list[UnconfirmedOutage]:
-    with ignore_refusal(404, 503):  # the page must open beside an earlier release, and without the database
+    with ignore_refusal(404, 503):  # an older release, or its database is down
         return request.status.call(LIST_UNCONFIRMED_OUTAGES, target=target)
     return []
 
@@ -108,14 +109,14 @@ def remove(request: StaffRequest, target: str) -> Response:
 
 @SCREEN.get("/{target}/correct")
 def begin_correction(request: StaffRequest, target: str, start: str = "", end: str = "") -> Response:
-    """A form for the time from `start` until `end`, such as that of an outage. The query's `state` and
-    `reason` fill in those fields."""
+    """Shows the form that corrects a target's state from `start` until `end`, such as during an outage. The
+    query's `state` and `reason` prefill those fields."""
     return _render_correction(request, target, start, end)
 
 
 @SCREEN.post("/{target}/correct", Role.OPERATIONS)
 def correct(request: StaffRequest, target: str) -> Response:
-    """Shows the credits that follow from a correction, and states it once these are confirmed."""
+    """Previews the credits that follow from a correction, and records it once they are confirmed."""
     form = request.form
     start, end = form.moment("starts_at", request.zone), form.moment("ends_at", request.zone)
     state, reason = form.choice("state", _CORRECT_TO), form.text("reason", 1_000)
@@ -137,7 +138,7 @@ def correct(request: StaffRequest, target: str) -> Response:
                 stated = request.status.call(GET_TARGET, target).corrections
                 at_that_time = (one for one in stated if (one.starts_at, one.ends_at) == (starts_at, ends_at))
                 same = next((one for one in at_that_time if one.state == state), None)
-                if same is None:  # another instance of the service has answered, which does not know it yet
+                if same is None:  # the instance that answered has not seen the correction yet
                     raise
                 form.refuse("", "done_already", **request.who_and_when(same.author, same.at))
     return _render_correction(request, target, "", "")

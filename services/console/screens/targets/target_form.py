@@ -1,4 +1,4 @@
-"""The form with which a server is added or changed, and tried from every location before that."""
+"""The form that adds or changes a target, and can try its checks from every location before saving."""
 
 from __future__ import annotations
 
@@ -46,25 +46,25 @@ _LOCATION = "from-"
 
 @SCREEN.get("/new")
 def begin(request: StaffRequest) -> Response:
-    """An empty form."""
+    """Shows an empty form for a new target."""
     return _render_form(request, None, None)
 
 
 @SCREEN.post("/new", Role.OPERATIONS)
 def add(request: StaffRequest) -> Response:
-    """Adds a server, or only tries it."""
+    """Adds a target, or only runs a trial of its checks if the person chose to try them."""
     return _submit(request, None)
 
 
 @SCREEN.get("/{target}/change")
 def edit(request: StaffRequest, target: str) -> Response:
-    """The form as the target is configured now."""
+    """Shows the form with the target's current settings."""
     return _render_form(request, request.status.call(GET_TARGET, target), None)
 
 
 @SCREEN.post("/{target}/change", Role.OPERATIONS)
 def change(request: StaffRequest, target: str) -> Response:
-    """Changes how a target is probed, or only tries it."""
+    """Saves a target's new settings, or only runs a trial of its checks if the person chose to try them."""
     return _submit(request, request.status.call(GET_TARGET, target))
 
 
@@ -99,7 +99,7 @@ def _submit(request: RequestContext, before: TargetDetailsResponse | None) -> Re
 
 
 def _check_is_new(request: RequestContext, name: str) -> None:
-    """Says who has added a target of that name already."""
+    """Adds a form error if a target with this name exists, saying who added it and when."""
     for one in request.status.call(LIST_TARGETS, q=name, limit=20):
         if one.name.casefold() == name.casefold() and one.configured_at:
             who = request.who_and_when(one.author, one.configured_at)
@@ -109,8 +109,8 @@ def _check_is_new(request: RequestContext, name: str) -> None:
 def _read_settings(
     request: RequestContext, before: TargetDetailsResponse | None, monitors: set[str]
 ) -> dict[str, Any]:
-    """What was typed. A field that was not sent stays as it was `before`. A target whose locations are all
-    `monitors` has no checks unless it has a host."""
+    """Reads the target's settings from the form. A field that was not sent keeps its value from `before`. A
+    target whose locations are all `monitors` has no checks unless it has a host."""
     form = request.form
     locations = [one.removeprefix(_LOCATION) for one in form.values if one.startswith(_LOCATION)]
     has_checks = not (locations and monitors.issuperset(locations)) or form.values.get("host", "").strip()
@@ -142,7 +142,7 @@ def _read_id(form: Form) -> str | None:
 
 
 def _read_interval(form: Form, before: TargetDetailsResponse | None) -> int:
-    """The seconds that were typed among the options, else those that were chosen."""
+    """Returns the probe interval in seconds: the custom value if one was typed, else the selected value."""
     chosen = int(form.choice("interval", [str(one) for one in _list_intervals(before)]) or _INTERVALS[0])
     if (ms := form.duration("interval_s", SECOND, required=False)) is None:
         return chosen
@@ -153,13 +153,13 @@ def _read_interval(form: Form, before: TargetDetailsResponse | None) -> int:
 
 
 def _list_intervals(target: TargetDetailsResponse | None) -> list[int]:
-    """The seconds between two probes that one can choose; the target's own are among them."""
+    """The probe intervals to offer, in seconds, including the target's current interval."""
     own = target.interval_s if target else None
     return sorted({*_INTERVALS, own or _INTERVALS[0]})
 
 
 def _read_host(form: Form) -> str:
-    """The host. What else a pasted URL says moves into the fields for it, where people see what is probed."""
+    """Reads the host. The scheme, port and path of a pasted URL move into their own, visible fields."""
     typed, values = form.text("host", 3_000), form.values
     if "host" in form.errors:
         return ""
@@ -178,7 +178,7 @@ def _read_host(form: Form) -> str:
         moved["ports"] = f"{values.get('ports', '')} {check.port}".strip()
     elif check:
         moved["web"] = check.kind
-        if page or address.path:  # else the path that was typed keeps its message
+        if page or address.path:  # otherwise the invalid path stays, with its error
             moved["page"] = format_page(check)
         else:
             moved["host"] = typed
@@ -224,7 +224,7 @@ def _render_form(
 
 
 def _first_values(target: TargetDetailsResponse | None, groups: list[tuple[str, str]]) -> dict[str, str]:
-    """What stands in the fields at first."""
+    """Returns the initial values of the form's fields."""
     values = first_values(target) | _first_settings(target)
     if target is None:
         return values | {"name": "", "host": "", "interval": str(_INTERVALS[0]), "group": groups[0][0]}

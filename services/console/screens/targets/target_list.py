@@ -25,7 +25,7 @@ _SHOWN_MOST = 50
 
 @SCREEN.get()
 def show(request: StaffRequest, state: str = "", q: str = "", after: int = 0) -> Response:
-    """The targets in one state, or all."""
+    """Lists all targets, or only those in `state`."""
     state, q, after = state if state in STATES else "", q.strip()[:200], max(after, 0)
     listed = request.start(
         lambda: request.status.call(
@@ -62,6 +62,6 @@ def show(request: StaffRequest, state: str = "", q: str = "", after: int = 0) ->
 
 @SCREEN.search
 def find_target(request: RequestContext, text: str) -> Iterator[Match]:
-    """Targets by name, id and host."""
+    """Finds targets by name, id or host."""
     for target in request.status.call(LIST_TARGETS, q=text, limit=8):
         yield Match(target.name, address_of(target.target), target.host or target.target)

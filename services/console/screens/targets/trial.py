@@ -13,31 +13,32 @@ from services.console.screens.targets.screen import SCREEN, Finding, describe_re
 from services.console.staff.request import RequestContext, StaffRequest
 
 _PATIENCE_MS = 30 * SECOND
-"""A location that says nothing for so long has no agent."""
+"""How long to wait for a location's results. A location that stays silent for longer has no agent."""
 
 
 class Trial(Struct, frozen=True):
-    """What was asked of which locations, and when (ms)."""
+    """A test run of a target's checks: which checks were requested from which locations, and when (ms)."""
 
     trial: str
     began_at: int
     checks: tuple[str, ...]
     locations: tuple[str, ...]
     timeout_s: int = 0
-    """The longest that a check was given."""
+    """The longest timeout among the trial's checks, in seconds."""
 
 
 @SCREEN.get("/trials/{trial}")
 def show(
     request: StaffRequest, trial: str, began: int, checks: str, locations: str, timeout: int = 0
 ) -> Response:
-    """The part of the form that shows the results; it asks again until all are there."""
+    """Renders the trial's results so far. The browser polls until all have arrived."""
     asked = Trial(trial, began, tuple(checks.split(" ")), tuple(locations.split(" ")), timeout)
     return request.render("trial.html", **read_trial(request, asked))
 
 
 def read_trial(request: RequestContext, trial: Trial) -> dict[str, Any]:
-    """What the template `trial.html` shows: a row for each check, a column for each location."""
+    """Returns the values for `trial.html`, a table with a row for each check and a column for each
+    location."""
     answer = request.status.call(GET_TRIAL, trial.trial)
     found: dict[tuple[str, str], Finding] = {
         (one.check, one.location): describe_result(request.locale, one) for one in answer.results

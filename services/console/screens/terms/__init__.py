@@ -1,4 +1,4 @@
-"""The terms of service: those in force, coming and past, and a form for the next ones."""
+"""The Terms screen: the current, upcoming and past SLA terms, and the form for the next version."""
 
 from services.console.screens.terms import draft, versions
 from services.console.screens.terms.screen import SCREEN

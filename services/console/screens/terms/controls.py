@@ -35,7 +35,7 @@ _WIDGETS = {
     kinds.WEEK: "week",
     kinds.ALLOWANCE_TABLE: "allowances",
 }
-"""Any other kind is "rows", a "group" of controls, or a number: "decimal" or "numeric"."""
+"""The widget for each kind of field. Other kinds get "rows", "group", "decimal" or "numeric"."""
 _TEXTS = {
     kinds.ZONE: field_values.ZONE,
     kinds.DAY_LENGTH: field_values.DAY_LENGTH,
@@ -49,14 +49,15 @@ _SHARE = ("percent_of_fee", "hours_of_fee")
 
 
 class Control(Struct, frozen=True, eq=False):
-    """A field of the terms under its `name` in the form. `parts` are the fields inside it, by key."""
+    """The form control for a field of the terms. `name` is its input's name, and `parts` its nested
+    controls."""
 
     field: TermsField
     name: str
     widget: str
     parts: dict[str, Control]
     rule: str = ""
-    """The rule for credits that has this field, if the field is one of a rule's."""
+    """The name of the credit rule that this field belongs to, or "" if it belongs to none."""
 
     @property
     def switch(self) -> str:
@@ -76,14 +77,15 @@ class Control(Struct, frozen=True, eq=False):
         return Control(replace(self.field, default=NODEFAULT), f"{self.name}-{number}", "group", parts)
 
     def rows(self, fields: Mapping[str, str]) -> list[Control]:
-        """The rows that the form has for this list, and a new one if its button was pressed."""
+        """The form's current rows of this list, plus a new row if the button that adds one was pressed."""
         first, most = self.ordered_parts[0].name, self.field.max_length
         count = max([self.field.least_rows, *(n for n in range(most + 1) if f"{first}-{n}" in fields)])
         count += fields.get("then") == self.field.item
         return [self.row(number + 1) for number in range(min(count, most))]
 
     def used_rows(self, fields: Mapping[str, str]) -> list[Control]:
-        """The rows that are not blank; if all are, the first, which then has to be filled in."""
+        """The rows that are not blank. If all are blank, returns the first row, which must then be filled
+        in."""
         return [row for row in self.rows(fields) if row.is_used(fields)] or [self.row(1)]
 
     def follows_base(self, fields: Mapping[str, str]) -> bool:
@@ -100,14 +102,14 @@ class Control(Struct, frozen=True, eq=False):
 
     @property
     def shown(self) -> list[Control]:
-        """The controls that are drawn for this one: those in a group, or else itself."""
+        """The controls to render: the members of a plain group, or else this control itself."""
         if self.widget != "group" or self.switch:
             return [self]
         return [one for part in self.ordered_parts for one in part.shown]
 
     @property
     def options(self) -> list[Control]:
-        """The optional fields in this group and in the groups that it requires."""
+        """The optional controls in this group, including those in its required subgroups."""
         parts = self.ordered_parts if self.widget == "group" else []
         return [one for part in parts for one in (part.options if part.field.is_required else [part])]
 
@@ -126,14 +128,15 @@ class Control(Struct, frozen=True, eq=False):
 
     @property
     def rules(self) -> dict[str, list[Control]]:
-        """The controls of each rule for credits, by its name. "none" stands for tiers without any tier."""
+        """The controls of each credit rule, by the rule's name. The rule "none" means an empty list of
+        tiers."""
         names = (str(rule.__struct_config__.tag) for rule in self.field.classes)
         rules = {name: _in_order(one for one in self.parts.values() if one.rule == name) for name in names}
         return rules | {"none": []} if "tiers" in rules else rules
 
     @property
     def choices(self) -> dict[str, str]:
-        """What each option of a select sends, with the key of its text."""
+        """The options of a select: each submitted value, with the translation key of its label."""
         if self.widget == "rule":
             return {name: self.field.words.get(name, f"rule_{name}") for name in self.rules}
         if self.widget == "claim":
@@ -143,7 +146,8 @@ class Control(Struct, frozen=True, eq=False):
 
     @property
     def kind(self) -> Kind:
-        """How a value with a single input is typed. An optional one is blank at its default."""
+        """The parser and formatter for this control's single input. An optional input is blank at its
+        default."""
         if self.field.is_required or self.field.kind in (kinds.CLAIM_DAYS, kinds.MONTHS):
             return self.required_kind
         return field_values.optional(self.required_kind, msgspec.to_builtins(self.field.default))
@@ -165,17 +169,17 @@ class Control(Struct, frozen=True, eq=False):
 
     @property
     def is_preset(self) -> bool:
-        """Whether it is a select without a blank option, which has a value before anybody chooses one."""
+        """Whether this control is a required select, which has a value before anybody chooses one."""
         return self.widget == "select" and self.field.is_required
 
     def has_error(self, errors: Mapping[str, str]) -> bool:
         """Whether this control, or one inside it, has an error."""
-        # An error in a row, or at a switch, has "-2" after the name or "has-" before it.
+        # The field name of a row has a suffix such as "-2", and that of a switch has the prefix "has-".
         is_wrong = any(self.name in (name, *name.split("-")) for name in errors)
         return is_wrong or any(part.has_error(errors) for part in self.parts.values())
 
     def has_advanced_error(self, errors: Mapping[str, str]) -> bool:
-        """Whether an error is in one of the `options` or `advanced` fields, which may be folded away."""
+        """Whether one of the `options` or `advanced` fields, which may be collapsed, has an error."""
         return any(one.has_error(errors) for one in self.options + self.advanced)
 
     def labelled_choices(self, locale: Locale) -> list[tuple[str, str]]:
@@ -226,8 +230,8 @@ def _build_control(field: TermsField, prefix: str = "") -> Control:
 
 
 def _join_share(parts: list[Control]) -> list[Control]:
-    """Makes one control, a number and its unit, of the two fields of a share of the fee. The first of them
-    gives it its name, its label and its default unit."""
+    """Merges `percent_of_fee` and `hours_of_fee` into one control with a number and a unit. The first of the
+    two fields provides its name, label and default unit."""
     if not (units := {one.field.key: one for one in parts if one.field.key in _SHARE}):
         return parts
     first = next(iter(units.values()))
@@ -236,4 +240,4 @@ def _join_share(parts: list[Control]) -> list[Control]:
 
 
 CONTROLS = {name: _build_control(section) for name, section in fields_of(Plan).items()}
-"""The control of each section."""
+"""The top-level control for each section of the terms."""

@@ -1,4 +1,4 @@
-"""A draft as the SLA page that customers will see. The status service makes the page."""
+"""Previews draft terms as the SLA page that customers will see. The status service renders the page."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from shared.terms.drafts.preview import request_body
 
 
 def fetch_customer_page(request: RequestContext, terms: TermsPublished, plan: str = "") -> str:
-    """The HTML for the base terms or a `plan`; "" where the status service is starting, or too old."""
+    """Returns the SLA page's HTML for the base terms or `plan`; "" if the service is starting or too old."""
     query = {"language": request.locale.language, "assets": ASSETS, "plan": plan}
     try:
         return request.status.request("POST", "/previews/terms", request_body(terms), query=query).text

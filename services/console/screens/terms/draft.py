@@ -1,4 +1,5 @@
-"""Write the next terms: see what they would have cost last year, review and publish them."""
+"""The pages that draft new terms, calculate what they would have cost last year, and review and publish
+them."""
 
 from __future__ import annotations
 
@@ -77,8 +78,8 @@ _NOT_TYPED = ("form", "sent", "key", "then", "shown", "page_plan")
 
 
 class Sum(Struct):
-    """What a month or a year cost: credits as they were and as they would have been, in hundredths, and
-    missed deadlines."""
+    """The credits (in hundredths) and missed deadlines of a month or year, both as they were and as they
+    would have been with the draft terms."""
 
     currency: str
     month: date | None = None
@@ -87,13 +88,13 @@ class Sum(Struct):
     missed: int = 0
     missed_with_terms: int = 0
     optional: list[tuple[str, int, int]] = []
-    """Of a year: the figures that only some terms have, before and after."""
+    """In a year's sum, the figures that only some terms have, each as (name, before, after)."""
 
 
 @SCREEN.get("/new")
 def begin(request: StaffRequest, like: str = "", shape: str = "", account: str = "") -> Response:
-    """A form that begins with the terms in force, with the version `like`, or with a usual `shape`. With an
-    `account`, it gives that customer their own terms."""
+    """Shows the form for new terms, starting from the terms in force, the version `like`, or the preset
+    `shape`. With an `account`, the form gives that customer their own terms."""
     if account and (obstacle := begin_own_terms(request, account)):
         return request.redirect("/terms", request.locale.text(obstacle, most=PLANS_MOST))
     return _render(request, like=like, shape=shape)
@@ -101,8 +102,8 @@ def begin(request: StaffRequest, like: str = "", shape: str = "", account: str =
 
 @SCREEN.post("/new", *PUBLISHERS)
 def submit(request: StaffRequest) -> Response:
-    """Adds public holidays or a row to the form, goes to another plan, compares its terms with last year,
-    shows them for review, or publishes what was reviewed."""
+    """Handles each button of the terms form: adds public holidays or a row, switches to another plan,
+    compares the draft with last year, shows it for review, or publishes the reviewed draft."""
     form, then = request.form, request.form.values.get("then", "")
     if then == "edit" or then in _ROW_BUTTONS or then in SHAPES:
         return _render(request, shape=then)
@@ -120,7 +121,7 @@ def submit(request: StaffRequest) -> Response:
 
 
 def _check_draft(request: RequestContext, then: str) -> Response | None:
-    """What becomes of the whole form; None where it has errors."""
+    """Validates the draft, then compares, reviews or publishes it. Returns None if the form has errors."""
     form, every = request.form, request.status.call(LIST_TERMS, rejected=True)
     versions = [one for one in every if one.state != "rejected"]
     zone, first = versions[0].zone, read_first_terms(request, versions)
@@ -173,7 +174,7 @@ def show_customer_page(request: StaffRequest) -> Response:
 
 @SCREEN.post("/comparison", *PUBLISHERS, is_routine=True)
 def show_comparison(request: StaffRequest) -> Response:
-    """How far the comparison of a draft is, or its result."""
+    """Shows the progress or the result of comparing a draft with last year."""
     draft, plan = request.form.values.get("draft", ""), request.form.values.get("plan") or None
     task = _compare(request, draft, plan)
     return request.render("comparison.html", 200, **_comparison_values(draft, task, plan))
@@ -198,7 +199,7 @@ def _render(
     versions = request.status.call(LIST_TERMS)
     in_force = next(one for one in versions if one.state == "in force")
     if in_force.version == no_terms(request.zone).version:
-        in_force = versions[0]  # the first terms are still to come, and are the better start
+        in_force = versions[0]  # the first terms are published but not in force yet
     start = next((one for one in versions if one.version == like), in_force).terms
     first = read_first_terms(request, versions)
     can_choose_zone = bool(first) and ("zone" in request.form.values or not is_zone_fixed(request.status))
@@ -280,13 +281,13 @@ def _render_review(request: RequestContext, draft: str, preview: Preview, *, is_
 
 
 def _next_quarter(today: date) -> date:
-    """The first day of a quarter that leaves customers a month to read."""
+    """The first day of the next quarter that leaves customers at least a month to read the new terms."""
     first = add_months(month_of(today), 2)
     return add_months(first, (1 - first.month) % 3)
 
 
 def _name_version(versions: list[TermsResponse], day: str) -> str:
-    """The date of the terms; with a number where there are terms for that date already."""
+    """Returns a free version name: `day`, with a number appended if that name is taken."""
     names = {BUILT_IN_VERSION, *(one.version for one in versions)}
     candidates = (day if number == 1 else f"{day}-{number}" for number in count(1))
     return next(name for name in candidates if name not in names)
@@ -320,7 +321,8 @@ def _comparison_values(draft: str, task: ComparisonTask | None, plan: str | None
 
 
 def _sum_by_month(comparisons: list[Comparison]) -> list[Sum]:
-    """The last twelve months in which anything was credited or missed, the newest first."""
+    """Sums the last twelve months by month and currency, newest first. Only months with a credit or a missed
+    deadline appear."""
     since = f"{date.today() - timedelta(days=365):%Y-%m}"  # noqa: DTZ011 - a day more or less does not matter
     sums: dict[tuple[str, str], Sum] = {}
     for one in comparisons:
@@ -333,7 +335,7 @@ def _sum_by_month(comparisons: list[Comparison]) -> list[Sum]:
 
 
 def _sum_years(months: list[Sum], comparisons: list[Comparison]) -> list[Sum]:
-    """The sum of each currency."""
+    """Adds up the monthly sums, giving one total for each currency."""
     sums: dict[str, Sum] = {}
     for one in months:
         year = sums.setdefault(one.currency, Sum(one.currency))

@@ -1,4 +1,4 @@
-"""How each kind of value in the terms stands in a field of the form, and is read from it."""
+"""Converts each kind of value in the terms to the text of a form field, and back."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _WARNINGS = field_at("quota.warn_percent")
 
 
 class _Refused(ValueError):
-    """`message` is the key of a translation, and `values` go into it."""
+    """The typed text is invalid. `message` is a translation key, and `values` fill its placeholders."""
 
     def __init__(self, message: str, /, **values: object) -> None:
         super().__init__(message)
@@ -39,15 +39,15 @@ class _Refused(ValueError):
 
 
 class Kind(NamedTuple):
-    """Turns typed text into a value as the API has it, and back."""
+    """A pair of functions that convert typed text to a value for the API, and back."""
 
     read: Callable[[str], Any]
     write: Callable[[Any], str] = str
 
 
 def write_field(name: str, kind: Kind, value: Any) -> dict[str, str]:
-    """The field for `value`. The API takes more than people can type, such as hours that end when they begin:
-    where the text would not be read as the same value, a hidden field `{name}_exact` has both."""
+    """Returns the form fields for `value`. The API accepts values that cannot be typed, such as hours that
+    end when they begin. For those, a hidden field `{name}_exact` keeps both the text and the value."""
     text = kind.write(value)
     with suppress(_Refused, UnreadableValue):
         if msgspec.json.encode(kind.read(text)) == msgspec.json.encode(value):
@@ -56,8 +56,8 @@ def write_field(name: str, kind: Kind, value: Any) -> dict[str, str]:
 
 
 def read_field(form: Form, name: str, kind: Kind, typed: str | None = None) -> Any:
-    """The value of a field; None where it has a mistake. The exact value counts unless the text was changed.
-    `typed` is the text where several boxes make one value."""
+    """Reads a field's value, or adds a form error and returns None. If the text is unchanged, the value in
+    `{name}_exact` is used. Pass the text as `typed` if several checkboxes make up one value."""
     typed = (form.values.get(name, "") if typed is None else typed).strip()
     with suppress(KeyError, msgspec.DecodeError):
         text, value = msgspec.json.decode(form.values[f"{name}_exact"], type=tuple[str, Any])
@@ -74,12 +74,12 @@ def read_field(form: Form, name: str, kind: Kind, typed: str | None = None) -> A
 
 
 def whole(least: int, most: int, reader: Callable[[str], int] = read_whole_number) -> Kind:
-    """A whole number."""
+    """The kind for a whole number from `least` to `most`."""
     return Kind(lambda typed: _read_number(typed, reader, least, most, "form_number"))
 
 
 def decimal(least: int, most: int, reader: Callable[[str], Decimal]) -> Kind:
-    """A number such as 99.5, which the API has as text."""
+    """The kind for a decimal number such as 99.5, which the API represents as a string."""
 
     def read(typed: str) -> str:
         value = _read_number(typed, reader, least, most, "between")
@@ -93,7 +93,7 @@ def decimal(least: int, most: int, reader: Callable[[str], Decimal]) -> Kind:
 
 
 def choice(*choices: str) -> Kind:
-    """One of the options of a list."""
+    """The kind for a value that must be one of `choices`."""
 
     def read(typed: str) -> str:
         if typed not in choices:
@@ -104,7 +104,7 @@ def choice(*choices: str) -> Kind:
 
 
 def optional(kind: Kind, default: Any) -> Kind:
-    """A field that is empty where it has its `default`."""
+    """Wraps `kind` so that an empty field means `default`."""
     return Kind(
         lambda typed: kind.read(typed) if typed else default,
         lambda value: "" if value == default else kind.write(value),
@@ -112,7 +112,8 @@ def optional(kind: Kind, default: Any) -> Kind:
 
 
 def in_order(words: Sequence[str]) -> Kind:
-    """Some of `words`, as boxes to tick have them: in their order, and each once."""
+    """The kind for a subset of `words`, ticked in checkboxes. It writes each word once, in the given
+    order."""
     return Kind(str.split, lambda chosen: " ".join(word for word in words if word in chosen))
 
 
@@ -161,7 +162,7 @@ def _read_percentages(typed: str) -> list[int]:
 
 
 def _read_holidays(typed: str) -> list[Any]:
-    """A holiday on each line."""
+    """Parses a list of holidays, one on each line."""
     lines = [line for line in typed.splitlines() if line.partition("#")[0].strip()]
     if len(lines) > _HOLIDAYS_MOST:
         raise _Refused("too_many_holidays", most=_HOLIDAYS_MOST)

@@ -1,4 +1,4 @@
-"""Contradictions, refusals and traps of a draft in the person's language, each at its field."""
+"""Shows the errors and warnings about draft terms in the person's language, each beside its field."""
 
 from __future__ import annotations
 
@@ -29,8 +29,8 @@ _NO_PROMISES = {"zone": "UTC", "uptime": None, "outage": None, "support": None, 
 
 
 def show_mistakes(form: Form, terms: dict[str, Any], mistakes: Sequence[Mistake], locale: Locale) -> None:
-    """Puts each mistake in `terms` beside its field. Unless the part in the form has one, the form goes to
-    the first part that has."""
+    """Adds a form error for each mistake, beside its field. If the base or plan that the form shows has no
+    mistake, the form switches to the first one that has."""
     shown, places = name_open_plan(form.values, terms), [_split(one.path) for one in mistakes]
     parts = [plan for plan, path in places if plan is not None or path[:1] in [(one,) for one in SECTIONS]]
     if parts and shown not in parts:
@@ -47,8 +47,8 @@ def show_mistakes(form: Form, terms: dict[str, Any], mistakes: Sequence[Mistake]
 
 
 def check_open_part(form: Form, locale: Locale) -> None:
-    """Shows the contradictions that keep the base or plan in the form from being put aside while another is
-    edited. All others wait for the review."""
+    """Adds form errors for the mistakes that must be fixed before the form can switch from the open base or
+    plan to another. All other mistakes wait for the review."""
     terms = read_terms(form, "")
     if form.errors:
         return
@@ -74,7 +74,7 @@ def _find_invalid_fields(section: dict[str, Any]) -> list[Mistake]:
 
 
 def show_refusal(form: Form, terms: dict[str, Any], refusal: RequestRefused) -> bool:
-    """Puts what the status service has against the zone or the plans beside them. False for anything else."""
+    """Adds a form error if the status service refused the zone or the plans. Returns False otherwise."""
     if "zone" in refusal.fields and "zone" in form.values:
         form.refuse("zone", "zone_refused", reason=refusal.fields["zone"])
     elif "plans" in refusal.fields:
@@ -85,7 +85,7 @@ def show_refusal(form: Form, terms: dict[str, Any], refusal: RequestRefused) -> 
 
 
 def describe_warnings(warnings: Sequence[Finding], locale: Locale) -> list[str]:
-    """Each warning after the field that it is about; once, where several plans have the same."""
+    """Returns each warning after its field's label. A warning that several plans share is listed once."""
     plans = defaultdict[str, list[str | None]](list)
     for one in warnings:
         text, (_, path) = describe_finding(one, locale), _split(one.draft_path)
@@ -96,13 +96,13 @@ def describe_warnings(warnings: Sequence[Finding], locale: Locale) -> list[str]:
 
 
 def group_warnings(warnings: Sequence[Finding], locale: Locale) -> list[list[str]]:
-    """The warnings of each kind, such as one for each currency of the subscriptions."""
+    """Describes the warnings, grouped by kind. A kind may have several, such as one for each currency."""
     codes = dict.fromkeys(one.code for one in warnings)
     return [describe_warnings([one for one in warnings if one.code == code], locale) for code in codes]
 
 
 def describe_finding(finding: Finding, locale: Locale) -> str:
-    """What is wrong or surprising, and what to do."""
+    """Returns the translated message of an error or warning, with advice on what to do."""
     if f"finding_{finding.code}" not in locale.translations:
         return finding.message
     values = {name: _describe(name, value, locale) for name, value in finding.values.items()}
@@ -123,7 +123,7 @@ def _describe(name: str, value: Any, locale: Locale) -> object:
 
 
 def _split(path: KeyPath) -> tuple[str | None, KeyPath]:
-    """The plan that a place in a draft is in, and the rest of the way."""
+    """Splits a path in a draft into the plan's name (None outside any plan) and the rest of the path."""
     match path:
         case ("terms", "plans", str(plan), *rest):
             return plan, tuple(rest)

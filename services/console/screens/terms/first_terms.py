@@ -1,4 +1,4 @@
-"""What the form asks, and the review leaves out, while a vendor has not published any terms."""
+"""The special cases of the terms form and its review for a vendor who has not published any terms yet."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ from shared.terms.drafts.preview import list_subscriptions
 
 
 class FirstTerms(Struct, frozen=True):
-    """What first terms have to cover. An installation `is_empty` if billing says that it has no subscription,
-    so that the built-in terms cannot have applied to anybody. `oldest` is the first day of the oldest
-    subscription, where one is known."""
+    """The subscriptions that a vendor's first terms must cover. `is_empty` means that billing reports none,
+    so the built-in terms cannot have applied to anybody. `oldest` is the first day of the oldest
+    subscription, if known."""
 
     is_empty: bool
     oldest: date | None
 
 
 def read_first_terms(request: RequestContext, versions: list[TermsResponse]) -> FirstTerms | None:
-    """None where terms have been published."""
+    """Returns what the vendor's first terms must cover, or None if terms have already been published."""
     if any(one.effective_on for one in versions):
         return None
     subscriptions = list_subscriptions(request.billing)
@@ -33,8 +33,8 @@ def read_first_terms(request: RequestContext, versions: list[TermsResponse]) -> 
 
 
 def drop_upgrade_warning(request: RequestContext, warnings: list[Finding]) -> list[Finding]:
-    """The `warnings`, without the one about an unfinished upgrade if the SLA service has the console's
-    version and does not wait for instances with older rules."""
+    """Removes the warning about an unfinished upgrade if the SLA service runs the console's version and is
+    not waiting for instances with older rules."""
     others = [one for one in warnings if one.code != "needs_upgrade"]
     metrics = read_metrics(request.sla) if others != warnings else []
     builds = [one.labels.get("version") for one in metrics if one.name == "garant_build_info"]

@@ -1,7 +1,8 @@
-"""The fields that a plan with support of its own still takes from the base terms, such as the holidays.
+"""Tracks which support fields, such as the holidays, each plan follows (inherits) from the base terms.
 
 Published terms have only values, so a plan starts out following wherever it equals the base. From then on,
-the form's hidden field `follows` has the keys that each plan follows."""
+the form's hidden field `follows` has the keys that each plan follows.
+"""
 
 from __future__ import annotations
 
@@ -13,11 +14,12 @@ from shared.terms.drafts.shorthand import FOLLOWABLE_KEYS, list_followed
 FOLLOWABLE = {key: CONTROLS["support"].parts[key] for key in FOLLOWABLE_KEYS}
 
 Followed = dict[str, list[str]]
-"""The keys of the followed fields, by plan."""
+"""The keys of the fields that each plan inherits from the base terms, by plan."""
 
 
 def find_followed(terms: dict[str, Any]) -> Followed:
-    """The fields in which each plan equals the base. For a plan without support of its own, that is all."""
+    """Returns the fields in which each plan equals the base. A plan without its own support equals it in
+    all."""
     base = terms.get("support") or {}
     supports = {name: plan.get("support") or base for name, plan in terms.get("plans", {}).items()}
     return {name: list_followed(own, base) if base else [] for name, own in supports.items()}

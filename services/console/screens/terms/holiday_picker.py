@@ -16,8 +16,8 @@ from shared.user_input.terms_values import read_day
 
 
 def add_public_holidays(form: Form, today: date, language: str, home: str = "CH") -> tuple[str, int] | None:
-    """Appends a line for each holiday whose date is not listed; what was typed stays as it is. Returns the
-    region's name and the number of new lines, or None where the form has errors."""
+    """Appends the region's public holidays to the form's list, skipping dates that are already listed.
+    Returns the region's name and the number of new lines, or None if the form has errors."""
     from shared.terms.drafts import public_holidays  # the library takes a while to load
 
     region = form.read("region", lambda typed: public_holidays.read_region(typed, home))

@@ -36,13 +36,13 @@ from shared.terms.plans import OWN_PLAN_PREFIX
 from shared.web.refusals import ignore_refusal
 
 _PAUSES_S = (0.2, 0.5, 1, 3)
-"""Between attempts to assign a plan that billing has not read from Kafka yet."""
+"""The pauses between attempts to assign a plan that billing has not read from Kafka yet."""
 
 
 def begin_own_terms(request: RequestContext, account: str) -> str:
-    """Fills the form with a copy of the customer's terms as a plan, or opens the one that they were given
-    before. Returns the key of a text that says why this is impossible, or ""."""
-    latest = request.status.call(LIST_TERMS)[0]  # starting from an earlier version would undo this one
+    """Fills the form with the customer's own plan: their existing one, or a new copy of their terms. Returns
+    "" on success, or else the translation key of the reason why it is impossible."""
+    latest = request.status.call(LIST_TERMS)[0]  # starting from an earlier version would undo the latest
     if latest.effective_on is None:
         return "own_needs_terms"
     if not request.person.has(Role.BILLING):
@@ -63,7 +63,7 @@ def begin_own_terms(request: RequestContext, account: str) -> str:
 
 
 def read_plan_changes(request: RequestContext, day: date, latest: TermsResponse) -> dict[str, str]:
-    """The plan for each subscription that the form moves on `day`. Refuses a day on which it cannot."""
+    """Returns the new plan by subscription. Adds a form error if the subscriptions cannot move on `day`."""
     form, plan = request.form, request.form.values.get("own_plan", "")
     if day < latest.first_day:
         form.refuse("effective_on", "own_too_early", day=request.locale.day(latest.first_day))
@@ -73,7 +73,7 @@ def read_plan_changes(request: RequestContext, day: date, latest: TermsResponse)
 
 
 def describe_moves(request: RequestContext, terms: TermsPublished) -> Iterator[str]:
-    """What the review says about each subscription that moves, and about what would undo its move."""
+    """Yields the review's notes on each subscription that changes plan, and on what would undo the change."""
     locale, day, old_plans = request.locale, terms.effective_on, set()
     for id, plan in (terms.plan_changes or {}).items():
         one = request.billing.call(GET_SUBSCRIPTION, id)
@@ -104,7 +104,7 @@ def list_unmoved(request: RequestContext, version: TermsResponse) -> Iterator[Su
 
 
 def move_subscriptions(request: RequestContext, version: TermsResponse, notice: str) -> Response:
-    """Makes the `plan_changes` of a version, and shows the Terms screen with `notice` or with the failure."""
+    """Applies a version's `plan_changes`, and redirects to the Terms screen with `notice` or the failure."""
     for pause_s in (0, *_PAUSES_S):
         time.sleep(pause_s)
         try:
@@ -122,7 +122,7 @@ def move_subscriptions(request: RequestContext, version: TermsResponse, notice: 
 
 @SCREEN.post("/assign", Role.BILLING)
 def assign_plans(request: StaffRequest) -> Response:
-    """Repeats the second step after a failure."""
+    """Retries moving a published version's subscriptions to their new plan, after a failure."""
     for version in request.status.call(LIST_TERMS):
         if version.version == request.form.values.get("version"):
             return move_subscriptions(request, version, request.locale.text("own_assigned"))

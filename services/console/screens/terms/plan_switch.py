@@ -1,4 +1,4 @@
-"""Leads the form from the base terms to a plan and back, and adds and removes plans."""
+"""Switches the terms form between the base terms and a plan, and adds and removes plans."""
 
 from __future__ import annotations
 
@@ -23,14 +23,15 @@ _OF_OWN_TERMS = ("own_account", "own_plan")
 
 
 def wants_other_part(form: Form) -> bool:
-    """Whether a button of the plans was pressed, or Enter in the name of a new one."""
+    """Whether the person asked to open the base terms, or to open, add or remove a plan."""
     then = form.values.get("then", "")
     has_name = bool(form.values.get("new_plan", "").strip())
     return has_name or then in ("base", "add_plan", "remove_plan") or then.startswith("open-")
 
 
 def go_to_other_part(form: Form) -> None:
-    """Does what that button asks for, unless the part that is left has errors."""
+    """Opens the base or a plan, or adds or removes a plan. Errors in the open part prevent all but
+    removal."""
     then, plan = form.values.get("then", ""), None
     if then == "remove_plan" and (removed := find_open_plan(form.values)) is not None:
         kept = {name: one for name, one in read_plans(form.values).items() if name != removed}
@@ -50,13 +51,13 @@ def go_to_other_part(form: Form) -> None:
     if not form.errors:
         left = (
             form.values.get("open_plan", "") if plan is None else ""
-        )  # one goes on at its place in the list
+        )  # this plan gets the focus in the list
         show_part(form, terms, plan)
         form.values = {**form.values, "left_plan": left}
 
 
 def show_part(form: Form, terms: dict[str, Any], plan: str | None) -> None:
-    """Fills the form with the base of `terms`, or with one of their plans. The vendor's words stay."""
+    """Fills the form with the base of `terms`, or with `plan`. The typed clauses and other texts are kept."""
     keys = _OF_ALL_PARTS + _OF_OWN_TERMS
     kept = {name: text for name, text in form.values.items() if name.partition(".")[0] in keys}
     terms = {"plans": {}} | terms | dict.fromkeys(WORD_KEYS)

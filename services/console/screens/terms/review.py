@@ -1,4 +1,4 @@
-"""Old beside new terms, in the words of the form, for the last look before they are published."""
+"""The review before publishing: the old and new terms side by side, with the form's labels."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class ReviewRow(Struct, frozen=True):
 
 
 def fingerprint(draft: TermsPublished, preview: Preview) -> str:
-    """Stands for all that the review shows: where it differs at publishing, something else was shown."""
+    """A hash of what the review shows. If it differs at publishing, the person reviewed something else."""
     versions = [one and one.version for one in (preview.old, preview.following)]
     return sha256(
         msgspec.json.encode([draft, versions, preview.is_retroactive, preview.customers])
@@ -51,7 +51,7 @@ def fingerprint(draft: TermsPublished, preview: Preview) -> str:
 
 
 def describe_rows(preview: Preview, locale: Locale) -> dict[str, list[ReviewRow]]:
-    """Every field, and each holiday that differs, under the headings of the form; the base first."""
+    """Returns the review's rows by heading, the base first: every field, and each holiday that differs."""
     return _group_rows((([plan], section, row) for plan, section, row in _list_rows(preview, locale)), locale)
 
 
@@ -77,7 +77,7 @@ def _list_rows(preview: Preview, locale: Locale) -> Iterator[tuple[str | None, s
 
 
 def _split_table(row: Row) -> Iterator[Row]:
-    """A row for each allowance of an optional table; any other row as it is."""
+    """Splits an optional table of deadlines into a row for each allowance. Yields other rows unchanged."""
     if not isinstance(row.old or row.new, FirstResponseTerms | Allowances):
         yield row
         return

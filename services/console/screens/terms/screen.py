@@ -1,4 +1,4 @@
-"""The screen that the modules beside this one add their pages to."""
+"""The Terms screen, to which this package's modules add their pages."""
 
 from services.console.staff.screen import Screen
 

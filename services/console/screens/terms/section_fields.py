@@ -1,4 +1,4 @@
-"""The sections of the base terms, or of a plan, as the fields of a form, and back."""
+"""Converts the sections of the base terms or of a plan to form fields, and back."""
 
 from __future__ import annotations
 
@@ -20,26 +20,26 @@ from services.console.screens.terms.field_values import (
 from shared.terms.fields import kinds
 
 Section = dict[str, Any]
-"""As the API has it."""
+"""One section of the terms, such as uptime, in the API's JSON form."""
 
 SECTIONS = tuple(CONTROLS)
 SEVERITIES = Allowances.__struct_fields__
 _WITHOUT_NUMBER = {NEXT_BUSINESS_DAY: NEXT_BUSINESS_DAY, "none": None}
-"""The allowances that are chosen in place of a unit."""
+"""The options in the unit select that are complete allowances and need no number."""
 
 
 def write_section(name: str, section: Section) -> dict[str, str]:
-    """The fields of a section. An option that it does not use may have none."""
+    """Returns the form fields for a section. An unused option may have no field."""
     return _write(CONTROLS[name], section)
 
 
 def read_section(form: Form, name: str) -> Section:
-    """The section that was typed. Worth nothing where the form has errors."""
+    """Reads a section from the form. The result is meaningless if the form has errors."""
     return _read_parts(form, CONTROLS[name].parts.values())
 
 
 def find_field(form: Form, path: Sequence[str | int]) -> str:
-    """The field nearest to a place in the sections of `form`, such as ("uptime", "credit", "tiers", 0)."""
+    """Returns the name of the form field closest to a path such as ("uptime", "credit", "tiers", 0)."""
     control = section = CONTROLS[str(path[0])]
     for step in path[1:]:
         chosen = (one for one in control.parts.values() if one.rule in ("", form.values.get(control.name)))
@@ -56,7 +56,7 @@ def find_field(form: Form, path: Sequence[str | int]) -> str:
 
 
 def read_week(form: Form) -> dict[str, tuple[Interval, ...]]:
-    """The business hours of each weekday; none for a closed day."""
+    """Reads the business hours of each weekday from the form. A closed day has an empty tuple."""
     return {day: hours or () for day, hours in _read(form, CONTROLS["support"].parts["week"]).items()}
 
 
@@ -79,7 +79,7 @@ def _write(control: Control, value: Any) -> dict[str, str]:
             return write_field(name, _allowance_kind(unit), value.removesuffix(unit)) | {f"{name}-unit": unit}
         case "severities":
             fields = write_field(name, in_order(SEVERITIES), value)
-            del fields[name]  # its boxes stand for it
+            del fields[name]  # the checkboxes replace this field
             return fields | {f"{name}-{severity}": "on" for severity in value}
         case "rule":
             fields[name] = "none" if value["rule"] == "tiers" and not value["tiers"] else value["rule"]

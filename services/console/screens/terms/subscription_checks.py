@@ -1,5 +1,5 @@
-"""What the form cannot offer because of subscriptions. The status service decides it, so it is asked
-whether it would refuse such terms. Where it cannot tell, the form offers it, and the review checks again."""
+"""Finds the changes that existing subscriptions rule out, by asking the status service whether it would
+refuse such terms. If the service cannot tell, the form offers the change, and the review checks again."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ _NO_PROMISES = dict.fromkeys(("uptime", "outage", "support", "quota"))
 
 
 def is_zone_fixed(status: ServiceClient) -> bool:
-    """Whether subscriptions keep the first terms from choosing a time zone."""
+    """Whether existing subscriptions prevent the first terms from choosing a time zone."""
     return _is_refused(status, date.min, {"zone": "UTC"}, "zone")
 
 
 @takes_json
 def is_plan_in_use(status: ServiceClient, versions: list[TermsResponse], plan: str, day: date) -> bool:
-    """Whether terms that begin on `day` must keep `plan`, and its name."""
+    """Whether subscriptions need `plan`, so that terms beginning on `day` cannot remove or rename it."""
     version = find_version_on(versions, day)
     if version is None or plan not in (old := terms_in(version)).plans:
         return False

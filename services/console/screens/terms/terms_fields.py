@@ -1,7 +1,8 @@
-"""The terms as the fields of a form, and back. A value that makes no sense has a message beside its field.
+"""Converts the terms to form fields, and back. An invalid value gets an error beside its field.
 
 The form shows the base or one plan, under the same names. The other parts travel in a hidden field each, so
-that 100 plans stay within the number of fields that a form may have."""
+that 100 plans stay within the number of fields that a form may have.
+"""
 
 from __future__ import annotations
 
@@ -31,8 +32,8 @@ Hours = list[tuple[str, str]]
 def write_fields(
     terms: dict[str, Any], plan: str | None = None, followed: Followed | None = None, spare: Terms = BUILT_IN
 ) -> dict[str, str]:
-    """The values of all fields for terms as the API has them, showing the base or `plan`. The fields of a
-    section that is not used are ready for when it is added: with the base's values, or those of `spare`."""
+    """Converts `terms` in the API's JSON form to form fields that show the base or `plan`. An unused section
+    is prefilled from the base or else from `spare`, in case the person adds it."""
     base = {name: terms.get(name, {}) for name in SECTIONS}
     plans, spare_sections = terms.get("plans", {}), msgspec.to_builtins(spare)
     shown = base if plan is None else plans[plan]
@@ -57,8 +58,8 @@ def write_fields(
 
 
 def read_terms(form: Form, zone: str) -> dict[str, Any]:
-    """The terms that were typed. Worth nothing where the form has errors. Raises RequestRefused where a
-    hidden field is damaged."""
+    """Reads the terms from the form. The result is meaningless if the form has errors. Raises RequestRefused
+    if a hidden field is damaged."""
     plans, open_plan = read_plans(form.values), find_open_plan(form.values)
     typed = _read_sections(form, is_plan=open_plan is not None)
     terms: dict[str, Any] = {"zone": zone, **typed, "plans": plans}
@@ -75,7 +76,7 @@ def read_terms(form: Form, zone: str) -> dict[str, Any]:
 
 
 def read_followed(fields: Mapping[str, str], terms: dict[str, Any]) -> Followed:
-    """What the plans with support of their own follow, in the `terms` that were read from `fields`."""
+    """Returns the keys that each plan with its own support inherits. `terms` must come from `fields`."""
     followed: Followed = _decode(fields.get("follows", "{}"), Followed)
     if (plan := name_open_plan(fields, terms)) is not None:
         followed[plan] = [key for key, one in FOLLOWABLE.items() if one.follows_base(fields)]
@@ -83,33 +84,33 @@ def read_followed(fields: Mapping[str, str], terms: dict[str, Any]) -> Followed:
 
 
 def read_base(fields: Mapping[str, str]) -> dict[str, Any]:
-    """The sections of the base, while the form shows a plan."""
+    """Reads the base terms' sections from their hidden field, which exists while the form shows a plan."""
     return dict(msgspec.to_builtins(_decode(fields.get("base", ""), Plan)))
 
 
 def read_plans(fields: Mapping[str, str]) -> dict[str, dict[str, Any]]:
-    """The sections of each plan, as they were when the form last changed from one part to another."""
+    """Reads each plan's sections from the hidden fields, as of the last switch between base and plans."""
     names = (f"plan-{number}" for number in range(1, PLANS_MOST + 1))
     plans = (_decode(fields[name], tuple[str, Plan]) for name in names if name in fields)
     return {name: msgspec.to_builtins(plan) for name, plan in plans}
 
 
 def find_open_plan(fields: Mapping[str, str]) -> str | None:
-    """The name that the plan in the form had when it was opened; None where the form shows the base."""
+    """Returns the name that the form's plan had when it was opened, or None if the form shows the base."""
     if "open_plan" not in fields:
         return None
     return str(_decode(fields.get(f"plan-{fields['open_plan']}", ""), tuple[str, Plan])[0])
 
 
 def name_open_plan(fields: Mapping[str, str], terms: dict[str, Any]) -> str | None:
-    """Its name in the `terms` that were read from `fields`: it may just have been renamed."""
+    """Returns the open plan's name in `terms`, which may have renamed it, or None if the base is open."""
     if (plan := find_open_plan(fields)) is None:
         return None
     return str(list(terms["plans"])[list(read_plans(fields)).index(plan)])
 
 
 def list_hidden_fields(fields: Mapping[str, str]) -> dict[str, str]:
-    """The fields that nobody types into. The vendor's words are among them while the form shows a plan."""
+    """Returns the hidden fields. While a plan is shown, they include the clauses and other texts."""
     words = WORD_KEYS if "open_plan" in fields else ()
     return {name: text for name, text in fields.items() if _HIDDEN.fullmatch(name) or name.startswith(words)}
 

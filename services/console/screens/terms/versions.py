@@ -1,4 +1,4 @@
-"""Every version of the terms, in words."""
+"""The pages that show each version of the terms in plain words."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from shared.terms.versions import no_terms
 
 
 class OpenDays(Struct, frozen=True):
-    """Weekdays that follow one another and have the same support hours: "Monday to Friday", "08:00–17:00"."""
+    """Consecutive weekdays with the same support hours: "Monday to Friday", "08:00–17:00"."""
 
     days: str
     hours: str
@@ -37,16 +37,16 @@ class OpenDays(Struct, frozen=True):
 
 @SCREEN.get()
 def show_all(request: StaffRequest) -> Response:
-    """The terms in force, and the names of the others."""
+    """Shows the terms in force, and lists the other versions."""
     versions = request.status.call(LIST_TERMS, rejected=True)
     return _render(request, versions, next(one for one in versions if one.state == "in force"))
 
 
 @SCREEN.get("/versions/{version}")
 def show(request: StaffRequest, version: str, rejected: bool = False) -> Response:
-    """One version."""
+    """Shows one version of the terms. `rejected` selects a rejected version if another has the same name."""
     versions = request.status.call(LIST_TERMS, rejected=True)
-    # The name of rejected terms may have been given to others since.
+    # A later version may have reused the name of a rejected one.
     named = [one for one in versions if one.version == version]
     found = next((one for one in named if (one.state == "rejected") == rejected), named[0] if named else None)
     return _render(request, versions, found) if found else request.redirect("/terms")
@@ -85,8 +85,8 @@ def _render(request: RequestContext, versions: list[TermsResponse], shown: Terms
 def _describe_holidays_end(
     request: RequestContext, shown: TermsResponse, coming: list[TermsResponse]
 ) -> dict[str | None, tuple[str, bool]]:
-    """For the base, and each plan that has support of its own: until when holidays are listed, and whether it
-    is time to publish more."""
+    """Returns a text that says when the listed holidays run out, and whether it is time to publish more. The
+    keys are None for the base, and each plan that has its own support terms."""
     terms, next_terms = terms_in(shown), [(one.first_day, terms_in(one)) for one in coming]
 
     def describe(plan: str | None) -> tuple[str, bool]:
@@ -105,7 +105,7 @@ def _group_of(version: TermsResponse) -> str:
 
 
 def _describe_week(request: RequestContext, week: Week) -> list[OpenDays]:
-    """The support hours, with neighbouring days that have the same together."""
+    """Returns the week's support hours, merging consecutive days that have the same hours."""
     return [OpenDays(*one) for one in describe_week(week, request.locale)]
 
 

@@ -1,6 +1,7 @@
-"""The vendor's own words as fields of the form. Each is named by its path, like "clauses.0.title.en".
+"""The form fields for the terms' free texts, such as clauses, each named by its path: "clauses.0.title.en".
 
-They are the same for every plan, so they stay as they were typed while the form shows a plan."""
+The texts are the same for every plan, so they stay as they were typed while the form shows a plan.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +21,8 @@ _CLAUSES = [f"clauses.{number}" for number in range(field_at("clauses").max_leng
 
 
 def write_words(value: Any, path: str) -> dict[str, str]:
-    """The fields for the `value` at a `path` in terms as the API has them."""
+    """Flattens the texts in `value`, which is at `path` in the terms, into form fields named by their
+    paths."""
     if isinstance(value, str):
         return {path: value}
     parts = value.items() if isinstance(value, dict) else enumerate(value or ())
@@ -28,7 +30,7 @@ def write_words(value: Any, path: str) -> dict[str, str]:
 
 
 def read_words(form: Form) -> dict[str, Any]:
-    """The words that were typed. A clause that is blank is removed."""
+    """Reads the clauses, severity texts and binding URL from the form. Blank clauses are dropped."""
 
     def read(path: str, *keys: str) -> dict[str, dict[str, str]]:
         texts: dict[str, dict[str, str]] = {key: {} for key in keys}
@@ -52,8 +54,8 @@ def read_words(form: Form) -> dict[str, Any]:
 
 
 def list_word_inputs(fields: Mapping[str, str], profile: Profile) -> dict[str, Any]:
-    """What the form has inputs for: the clauses, with a new one if its button was pressed, and the vendor's
-    languages, with any other that has a text."""
+    """Returns the clauses and languages that the form needs inputs for. It adds a clause if that button was
+    pressed, and any language beyond the vendor's that has a text."""
     typed = {name.rpartition(".")[2] for name, text in fields.items() if text and name.startswith(WORD_KEYS)}
     offered = Brand(language=profile.language, languages=profile.languages).offered_languages()
     languages = dict.fromkeys(one for one in (profile.language, *_LANGUAGES) if one in {*offered, *typed})

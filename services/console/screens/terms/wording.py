@@ -1,4 +1,4 @@
-"""The fields of the terms and their values in the words of the form."""
+"""Describes the terms' fields and values for people, with the same labels as the form."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _NAMED_MOST = 5
 
 
 def name_plans(plans: Collection[str | None], text: str, locale: Locale) -> str:
-    """`text` after the names of the plans that it is about. None is the base, which alone needs no name."""
+    """Prefixes `text` with the names of `plans`. None means the base, which is named only beside a plan."""
     if not (quoted := [locale.text("quoted", name=one) for one in dict.fromkeys(plans) if one is not None]):
         return text
     named = quoted if len(quoted) <= _NAMED_MOST else [*quoted[:_NAMED_MOST], f"… ({len(quoted)})"]
@@ -29,8 +29,8 @@ def name_plans(plans: Collection[str | None], text: str, locale: Locale) -> str:
 
 
 def find_label(path: str, locale: Locale) -> tuple[str, str]:
-    """The key of the heading and the label of a field such as "uptime.target_percent", or of the field that
-    has `path` in it."""
+    """Returns the heading's translation key and the label for a `path` such as "uptime.target_percent". A
+    path without a label of its own gets that of the enclosing field."""
     if path.startswith(WORD_KEYS):
         return "own_words", _label_words(path, locale)
     if not (fields := list(fields_along(path))):  # the plan, or the effective date
@@ -46,7 +46,7 @@ def find_label(path: str, locale: Locale) -> tuple[str, str]:
 
 
 def describe_value(path: str, value: Any, locale: Locale) -> str:
-    """The value of a field; a dash for UNSET, which stands for a section that is not promised."""
+    """Describes the value of the field at `path`. UNSET, for a section that is not promised, gives a dash."""
     if path.startswith(WORD_KEYS):
         return value or "–"
     if path == "plan":
@@ -68,8 +68,8 @@ def describe_options(
 def describe_differences(
     plan: Plan | Mapping[str, Any], locale: Locale, followed: Collection[str] | None = None
 ) -> str:
-    """The sections that a plan has of its own. Given the keys that it has `followed`, also whether its hours
-    and holidays are those of the base."""
+    """Lists the sections in which a plan overrides the base. If the `followed` (inherited) keys are given,
+    also says whether the plan's hours and holidays are those of the base."""
     sections = structs.asdict(plan) if isinstance(plan, Plan) else plan
     names = [
         locale.text("without", section=locale.text(heading))
@@ -86,7 +86,7 @@ def describe_differences(
 
 
 def describe_followable(support: Mapping[str, Any] | None, locale: Locale) -> dict[str, str]:
-    """The base's value of each field that a plan can follow, by the name of its input."""
+    """Describes the base's value of each support field that a plan can inherit, by input name."""
     if support is None:
         return {}
     base = convert(support, SupportTerms)
@@ -94,7 +94,8 @@ def describe_followable(support: Mapping[str, Any] | None, locale: Locale) -> di
 
 
 def describe_week(week: Week, locale: Locale) -> list[tuple[str, str]]:
-    """Days and their hours, such as "Monday to Friday", "08:00–17:00"."""
+    """Returns a pair for each run of days with the same hours, such as ("Monday to Friday",
+    "08:00–17:00")."""
     hours = {
         name: getattr(week, day) for day, name in zip(WEEKDAYS, locale.translations["weekdays"], strict=True)
     }
@@ -106,7 +107,7 @@ def describe_week(week: Week, locale: Locale) -> list[tuple[str, str]]:
 
 
 def _label_words(path: str, locale: Locale) -> str:
-    """ "Clause 1 · Title (de)" for "clauses.0.title.de". The path of a warning has no language."""
+    """Returns a label such as "Clause 1 · Title (de)" for "clauses.0.title.de". The language is optional."""
     if "." not in path:
         return locale.text(path)
     _, part, key, *language = path.split(".")

@@ -1,6 +1,6 @@
-"""Tickets: their list, each with all that staff do, emails, and reply templates.
+"""The Tickets screen: the list, each ticket's page with its actions, emails, and reply templates.
 
-The modules are imported in the order in which their addresses count: `ticket` has `/tickets/{ticket}`.
+Routes match in import order, which matters because `ticket` has the catch-all `/tickets/{ticket}`.
 """
 
 from services.console.screens.tickets import (

@@ -1,4 +1,4 @@
-"""Files that came or went with an email, or stand beside a note. Nobody has checked them."""
+"""Serves the attachments of emails and notes. They are untrusted, since nobody has checked them."""
 
 from __future__ import annotations
 
@@ -17,17 +17,17 @@ _SIGNATURES = {
     "image/gif": rb"GIF8[79]a",
     "image/webp": rb"(?s)RIFF....WEBP",
 }
-"""How the files of each raster format begin. These formats cannot hold a script."""
+"""The magic bytes of each raster image format. These formats cannot hold a script."""
 PICTURES = (*_SIGNATURES, "image/jpg", "image/pjpeg", "image/x-png")
-"""The media types that mail programs give to these formats."""
+"""The media types with which mail programs declare raster images."""
 
 
 @SCREEN.get("/attachments/{source}/{id:path}/{number}")
 def open_attachment(
     request: StaffRequest, source: Literal["messages", "outbox", "notes"], id: str, number: int
 ) -> Response:
-    """A file of an email in either direction, or of a note. The browser shows pictures and plain text,
-    and stores the rest."""
+    """Serves an attachment of a received or sent email, or of a note. The browser shows pictures and plain
+    text, and downloads other files."""
     file = request.support.request("GET", f"/{source}/{quote_path(id)}/attachments/{number}")
     # The content decides what is a picture, because senders declare wrong types, by mistake or on purpose.
     picture = next((kind for kind, start in _SIGNATURES.items() if re.match(start, file.body)), None)

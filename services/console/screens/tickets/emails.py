@@ -1,4 +1,4 @@
-"""Every email that came in, with what became of it, and each of ours that did not arrive."""
+"""The pages for received emails with their outcomes, and for sent emails that did not arrive."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _STATES = (
 
 @SCREEN.get("/emails")
 def list_received(request: StaffRequest, state: str = "", before: int | None = None) -> Response:
-    """The emails that came in, or those of them with one outcome, the newest first."""
+    """Lists the received emails, newest first. `state` keeps only those with that outcome."""
     state = state if state in _STATES else ""
     emails = request.support.call(LIST_MESSAGES, state=state or None, before=before, limit=_SHOWN_MOST + 1)
     emails, more = cut_page(emails, _SHOWN_MOST, lambda last: {"state": state, "before": last.message})
@@ -43,14 +43,14 @@ def list_received(request: StaffRequest, state: str = "", before: int | None = N
 
 @SCREEN.get("/emails/sent/{email:path}")
 def show_sent(request: StaffRequest, email: str) -> Response:
-    """One of our emails, and why it did not arrive."""
+    """Shows an outgoing email, and the reason if it did not arrive."""
     details = request.support.call(GET_SENT_EMAIL, email)
     return request.render("sent.html", email=details, pictures=PICTURES)
 
 
 @SCREEN.post("/emails/sent/{email:path}/{decision}", Role.SUPPORT, Role.BILLING)
 def decide(request: StaffRequest, email: str, decision: Literal["resend", "give-up"]) -> Response:
-    """Sends the email again, or notes that nobody has to look at it any more."""
+    """Resends an undelivered email, or gives up on it so that it no longer needs attention."""
     if request.is_restricted and not email.startswith("ticket/"):  # such as an invoice
         raise SignInNeeded
     with request.form.sending():

@@ -1,4 +1,4 @@
-"""A new ticket for what did not come by email, such as a phone call."""
+"""The form that opens a ticket for a request that did not come by email, such as a phone call."""
 
 from __future__ import annotations
 
@@ -26,8 +26,8 @@ _OPEN_MOST = 5
 def show(
     request: StaffRequest, account: str = "", q: str = "", account_picked: str | None = None
 ) -> Response:
-    """The form, for the customer `account` or the only one whom `q` finds. The picker asks again with
-    `account_picked`, and `account` is then what was typed into it."""
+    """Shows the form for the customer `account`, or for the only customer who matches `q`. When the picker
+    reloads the form, `account_picked` is the customer and `account` is the typed search text."""
     if account_picked is not None:
         account, q = account_picked, account
     elif q.strip() and not account:
@@ -52,7 +52,7 @@ def show(
 
 @SCREEN.post("/new", Role.SUPPORT)
 def open_ticket(request: StaffRequest) -> Response:
-    """Opens the ticket. After a name that was only typed, the form first comes back to ask who called."""
+    """Opens a ticket. If the customer was typed and not picked, the form first returns to ask who called."""
     form, sent = request.form, request.form.values
     typed = sent.get("account") or sent.get("q", "")  # earlier forms had `q`, and a button `choose`
     # A caller's name is enough here, because the form comes back with the customer that it found.
@@ -90,13 +90,13 @@ def open_ticket(request: StaffRequest) -> Response:
 
 @SCREEN.search
 def find_form(request: RequestContext, text: str) -> Iterator[Match]:
-    """The form itself, by its name."""
+    """Lets the console's search find the form for a new ticket."""
     title, detail = request.locale.text("new_ticket"), request.locale.text("new_ticket_text")
     if request.person.has(Role.SUPPORT) and matches(text, f"{title} {detail}"):
         yield Match(title, _ADDRESS, detail)
 
 
 def _guess_caller(people: list[Contact], typed: str) -> str:
-    """The contact whose name or address was typed to find the customer, else the only one."""
+    """Returns the contact whose name or address matches `typed`, else the only contact, else ""."""
     named = [one.contact for one in people if typed and matches(typed, " ".join((one.name, *one.addresses)))]
     return next(iter(named), people[0].contact if len(people) == 1 else "")

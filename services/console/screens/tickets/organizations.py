@@ -1,4 +1,4 @@
-"""The organizations of the vendor's help desk, and the customer that each is."""
+"""The page that matches the organizations in the vendor's help desk to customers."""
 
 from __future__ import annotations
 
@@ -27,7 +27,8 @@ _SHOWN_MOST = 50
 
 @SCREEN.get("/organizations")
 def list_organizations(request: StaffRequest, q: str = "", start: int = 0) -> Response:
-    """First those whose tickets wait, then those with a suggestion, and the matched ones last."""
+    """Lists the organizations: first those with waiting tickets, then with a suggestion, matched ones
+    last."""
     customers = request.start(lambda: request.billing.call(GET_CUSTOMER_NAMES))
     rows = request.support.read_all(LIST_ORGANIZATIONS, limit=1_000)
     rows = [one for one in rows if fold_text(q) in fold_text(one.name)]
@@ -62,7 +63,7 @@ def list_organizations(request: StaffRequest, q: str = "", start: int = 0) -> Re
 
 @SCREEN.post("/organizations", Role.SUPPORT, is_routine=False)
 def match_organizations(request: StaffRequest, q: str = "", start: int = 0) -> Response:
-    """Saves the fields `account-ORGANIZATION`: that of one row, or all suggestions on a page."""
+    """Saves the customer in each field `account-ORGANIZATION`, for one row or all suggestions on the page."""
     form = request.form
     fields = (one.removesuffix("_picked") for one in form.values if one.startswith("account-"))
     for field in dict.fromkeys(fields):
@@ -80,8 +81,8 @@ def match_organizations(request: StaffRequest, q: str = "", start: int = 0) -> R
 
 
 def suggest_accounts(rows: Sequence[Organization], names: Mapping[str, str]) -> dict[str, tuple[str, str]]:
-    """An account and the reason for it, by unmatched organization. `names` are the customers' by account; a
-    name that several of them have suggests nothing."""
+    """Suggests an (account, reason) for each unmatched organization that has a likely customer. `names` are
+    the customers' names by account. A name that several customers share is not used."""
     by_name = defaultdict(list)
     for account, name in names.items():
         for key in word_keys(name):

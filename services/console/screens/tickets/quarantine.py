@@ -35,19 +35,19 @@ _REASONS = {
     "exactly one From address": "why_no_sender",
     "unreadable": "why_unreadable",
 }
-"""The translation of each reason of support, by words in it."""
+"""Maps a phrase in support's quarantine reason to the translation key of its explanation."""
 
 
 @SCREEN.get("/quarantine")
 def list_quarantine(request: StaffRequest) -> Response:
-    """Every email that waits, what people wrote first."""
+    """Lists the emails in quarantine, with those written by people first."""
     emails = request.support.call(LIST_QUARANTINE)
     return request.render("quarantine.html", emails=emails, explain=partial(_explain, request))
 
 
 @SCREEN.get("/quarantine/{message}")
 def show_email(request: StaffRequest, message: int) -> Response:
-    """One email, with the forms by which it becomes a ticket, joins one, or is discarded."""
+    """Shows a quarantined email, with forms to open a ticket for it, add it to a ticket, or discard it."""
     email = request.support.call(GET_MESSAGE, message)
     sender = email.forwarded_sender or email.sender
     senders = request.support.call(LIST_CONTACTS, address=sender) if sender else []
@@ -64,9 +64,9 @@ def show_email(request: StaffRequest, message: int) -> Response:
 
 @SCREEN.post("/quarantine/{message}/accept", Role.SUPPORT)
 def accept_email(request: StaffRequest, message: int) -> Response:
-    """Opens a ticket for the email, received when the email was: of the customer, or of nobody we know."""
+    """Opens a ticket for the email, dated at its arrival, for the chosen customer or without a customer."""
     account = read_customer(request, required=False)
-    # With neither a customer nor a severity, support could take the email for an answer and pass it on.
+    # Without a customer or a severity, support could treat the email as an answer and forward it.
     severity = request.form.choice("severity", ("", *SEVERITIES)) or (None if account else "moderate")
     if not request.form.errors:
         return _decide(request, message, RELEASE_EMAIL, {"account": account, "severity": severity})
@@ -83,7 +83,7 @@ def join_ticket(request: StaffRequest, message: int) -> Response:
 
 @SCREEN.post("/quarantine/{message}/discard", Role.SUPPORT)
 def discard_email(request: StaffRequest, message: int) -> Response:
-    """Notes why nobody answers the email, or any from its sender that waits. They are kept."""
+    """Discards the email, or all of its sender's quarantined emails, with a reason. They are not deleted."""
     reason = request.form.line("reason")
     if reason and "everything" in request.form.values:
         sender = request.support.call(GET_MESSAGE, message).sender

@@ -13,7 +13,7 @@ _MAX_COPIES = 50
 
 
 def list_replies(details: TicketDetails) -> list[EmailWithText]:
-    """Our replies, without their copies."""
+    """Returns the replies that staff sent on the ticket, without the copies to other recipients."""
     return [email for email in details.emails if email.purpose == "reply"]
 
 
@@ -26,7 +26,7 @@ def list_customer_emails(details: TicketDetails) -> list[MessageWithFiles]:
 
 def has_changed_meanwhile(request: RequestContext, details: TicketDetails) -> bool:
     """Whether the customer or a colleague has written since the person began to type, or the ticket was
-    moved. The form is then refused and keeps its text, to be read again beside what is new."""
+    moved. If so, adds a form error, so that the person can check their text against what is new."""
     replies, received = list_replies(details), list_customer_emails(details)
     if details.moved_to is not None:
         request.form.refuse("text", "merged", ticket=details.ticket)
@@ -60,8 +60,8 @@ def read_copies(request: RequestContext) -> list[str]:
 
 
 def list_ticked_copies(request: RequestContext, details: TicketDetails) -> set[str]:
-    """The addresses whose boxes are ticked. If the form was refused, the person's choices are kept, and
-    people whom a new email has put in copy are ticked too."""
+    """Returns the addresses to tick for a copy. After a form error the person's choices are kept, and anybody
+    whom a new email has added in Cc is ticked too."""
     return (
         set(details.copies_to)
         .difference(_read_boxes(request, "ticked-"))
@@ -70,8 +70,8 @@ def list_ticked_copies(request: RequestContext, details: TicketDetails) -> set[s
 
 
 def remember_copies(request: RequestContext, ticket: str, copies_to: list[str]) -> None:
-    """Keeps for later replies who was added or left out. Those who came in while the page was open had no
-    box."""
+    """Saves who was added to or removed from the copies, for later replies. Participants who joined while the
+    page was open had no checkbox, so they do not count as removed."""
     changed = set(_read_boxes(request, "ticked-")).symmetric_difference(copies_to)
     # An older support service keeps no choices.
     if changed and "copies_to" in dict(details := request.support.call(GET_TICKET, ticket)):
@@ -85,7 +85,7 @@ def _read_boxes(request: RequestContext, prefix: str) -> list[str]:
 
 
 def fill_templates(request: RequestContext, details: TicketDetails) -> list[tuple[str, str, str]]:
-    """Language, title and text of each template in the vendor's languages, the customer's language first."""
+    """Returns each reply template as (language, title, filled-in text), the customer's language first."""
     name = details.recipient.name if details.recipient else ""
     filled = [
         (language, text.title, _fill(text.text, name, details.ticket))
@@ -97,6 +97,6 @@ def fill_templates(request: RequestContext, details: TicketDetails) -> list[tupl
 
 
 def _fill(text: str, name: str, ticket: str) -> str:
-    """The text with the name in it; without one "Hello {name}" becomes "Hello"."""
+    """Fills in {name} and {ticket}. Without a name, "Hello {name}" becomes "Hello"."""
     text = text if name else text.replace(" {name}", "")
     return text.replace("{name}", name).replace("{ticket}", ticket)

@@ -28,7 +28,7 @@ def list_templates(request: StaffRequest) -> Response:
 
 @SCREEN.post("/signature", Role.SUPPORT)
 def save_signature(request: StaffRequest) -> Response:
-    """Saves what stands below the person's replies; an empty field removes it."""
+    """Saves the signature below the person's replies. An empty field removes it."""
     text = request.form.text("signature", 1_000, required=False)
     if not request.form.errors:
         with request.form.sending():
@@ -39,7 +39,7 @@ def save_signature(request: StaffRequest) -> Response:
 
 @SCREEN.get("/templates/{template}")
 def edit_template(request: StaffRequest, template: str) -> Response:
-    """One template in each language; `new` is one that does not exist yet."""
+    """Shows the form for a template in each language. The id "new" gives an empty form."""
     known = request.support.call(LIST_REPLY_TEMPLATES)
     texts = next((one.texts for one in known if one.template == template), {})
     return request.render("template.html", id=template, texts=texts)
@@ -47,7 +47,7 @@ def edit_template(request: StaffRequest, template: str) -> Response:
 
 @SCREEN.post("/templates/{template}", Role.SUPPORT)
 def save_template(request: StaffRequest, template: str) -> Response:
-    """Saves the languages that have a text; the others are left out."""
+    """Saves the template in each language that has a text."""
     form = request.form
     texts = {}
     for language in LANGUAGES:
@@ -61,7 +61,7 @@ def save_template(request: StaffRequest, template: str) -> Response:
         form.refuse(f"text-{request.locale.language}", "form_required")
     if not form.errors:
         id = template
-        if id == "new":  # drafts in two windows have the same key, and each becomes a template
+        if id == "new":  # two windows share a form key, so the id also hashes the texts
             id = f"t-{form.key}-{sha256(repr(texts).encode()).hexdigest()[:16]}"
         with form.sending():
             request.support.call(PUT_REPLY_TEMPLATE, id, body={"texts": texts})

@@ -1,4 +1,4 @@
-"""The screen that the modules beside this one add their pages to."""
+"""The Tickets screen, to which this package's modules add their pages."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ SCREEN = Screen("tickets", position=2, shortcut="t", needs="tickets", is_routine
 SEVERITIES = ("down", "serious", "moderate", "limited")
 KINDS = ("account", "bug", "global", "unclassified")
 _CLOCK_SKEW_MS = 5 * MINUTE
-"""How far somebody's watch may be ahead; within that, support decides."""
+"""How far in the future a typed time may be, since a watch can be fast. Support then checks it again."""
 
 
 def read_customer(request: RequestContext, *, required: bool = True) -> str | None:
@@ -20,7 +20,7 @@ def read_customer(request: RequestContext, *, required: bool = True) -> str | No
 
 
 def read_past_moment(request: RequestContext, name: str) -> int | None:
-    """When something happened (ms); None where the field is empty."""
+    """Reads a time (ms) from the field `name`, and refuses a future time. Returns None if it is empty."""
     at = request.form.moment(name, request.zone, required=False)
     if at is not None and at > request.now + _CLOCK_SKEW_MS:
         request.form.refuse(name, "in_the_future")

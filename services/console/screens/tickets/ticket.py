@@ -65,12 +65,12 @@ _EVENTS = {
 
 @SCREEN.get("/{ticket}")
 def show(request: StaffRequest, ticket: str, answered: str = "") -> Response:
-    """The ticket with its emails, and all that staff can do. `answered` is the ticket that the person has
-    just replied to, if this one was opened as the next."""
+    """Shows a ticket with its emails and actions. If the page opens automatically after a reply, `answered`
+    is the ticket that the person has just replied to."""
     details = request.support.call(GET_TICKET, ticket)
     if (moved_to := details.moved_to) is not None:
         if request.form.errors:
-            return show(request, moved_to)  # with what was typed
+            return show(request, moved_to)  # keeps the typed text
         return request.redirect(_address(moved_to), request.locale.text("merged", ticket=ticket))
     changes = request.start(
         lambda: call_if_offered(request.status, GET_TICKET_CHANGES, details.account, ticket=ticket)
@@ -105,13 +105,14 @@ def show(request: StaffRequest, ticket: str, answered: str = "") -> Response:
         **_link_back(request, answered),
     )
     if answered:
-        # No text or file of the answered ticket may stay in a form, and drafts are kept by the plain address.
+        # Replace the whole page, so that no form keeps the answered ticket's text or files. Drop the query
+        # from the URL, since drafts are stored by URL.
         response.headers.update({"HX-Reswap": "outerHTML show:window:top", "HX-Push-Url": _address(ticket)})
     return response
 
 
 def _link_back(request: RequestContext, answered: str) -> dict[str, Any]:
-    """The notice on the ticket that opens after a reply. It links to the ticket that was `answered`."""
+    """Returns the notice for the ticket that opens after a reply, with a link to the `answered` ticket."""
     if not is_id(answered):
         return {}
     link = Markup('<a href="{}">{}</a>').format(_address(answered), answered)
@@ -121,7 +122,8 @@ def _link_back(request: RequestContext, answered: str) -> dict[str, Any]:
 
 
 def _find_subscription(request: RequestContext, ticket: Ticket) -> SubscriptionResponse | None:
-    """The ticket's subscription, with its plan and deployment. Staff can answer without billing, too."""
+    """Returns the ticket's subscription, or None if billing is unavailable: staff must still be able to
+    answer."""
     if ticket.subscription is not None:
         with suppress(RequestRefused, TokenMissing):
             return request.billing.call(GET_SUBSCRIPTION, ticket.subscription)
@@ -129,7 +131,7 @@ def _find_subscription(request: RequestContext, ticket: Ticket) -> SubscriptionR
 
 
 def _list_other_tickets(request: RequestContext, ticket: Ticket) -> list[Ticket]:
-    """The customer's newest other tickets; none where the customer is not known."""
+    """The customer's newest other tickets, or an empty list if the ticket has no customer."""
     if ticket.account == NO_CUSTOMER:
         return []
     newest = request.support.call(LIST_TICKETS, account=ticket.account, limit=_MAX_OTHER_TICKETS + 1)
@@ -138,7 +140,8 @@ def _list_other_tickets(request: RequestContext, ticket: Ticket) -> list[Ticket]
 
 
 def _read_sender(request: RequestContext, ticket: Ticket) -> TicketSender | None:
-    """Returns the sender who is not a contact, if the signed-in person can assign the ticket."""
+    """Returns the ticket's sender if they are not a contact and the person may assign the ticket, else
+    None."""
     if ticket.contact is not None or ticket.status == "withdrawn" or not request.person.has(Role.SUPPORT):
         return None
     if sender := call_if_offered(request.support, GET_TICKET_SENDER, ticket.ticket):
@@ -147,7 +150,7 @@ def _read_sender(request: RequestContext, ticket: Ticket) -> TicketSender | None
 
 
 def _find_late_credit(request: StaffRequest, ticket: Ticket) -> CreditRecordResponse | None:
-    """The credit that a late first response has earned. Staff can answer while billing is away, too."""
+    """Returns the credit for a late first response, or None if there is none or billing is unavailable."""
     if ticket.response in ("missed", "late"):
         with suppress(RequestRefused):
             return request.billing.call(GET_CREDIT, f"{ticket.subscription}/response/{ticket.ticket}")
@@ -156,20 +159,20 @@ def _find_late_credit(request: StaffRequest, ticket: Ticket) -> CreditRecordResp
 
 @SCREEN.post("/{ticket}/presence", *Role)
 def report_presence(request: StaffRequest, ticket: str) -> Response:
-    """An open page says that somebody is still there, and gets who else is."""
+    """Records that the person still has the ticket open, and renders who else is viewing it."""
     body = {"is_typing": "typing" in request.form.values}
     response = request.support.request("POST", REPORT_VIEWER.path_to(ticket), body)
-    if response.status == 201:  # news to colleagues
+    if response.status == 201:  # the list of viewers has changed
         request.announce("presence", ticket)
     return request.render("presence.html", viewers=REPORT_VIEWER.read(response.json()))
 
 
 @SCREEN.post("/{ticket}/reply", Role.SUPPORT)
 def reply(request: StaffRequest, ticket: str) -> Response:
-    """Emails an answer to the person who asked, with files; `then` may say to close it or keep it open. A new
-    severity is recorded after the response, which is thus judged by the deadline that the customer had.
-    Then the next ticket that needs a reply opens, unless this one is kept open, or a time entry or a note
-    was typed and not saved."""
+    """Emails a reply with attachments. The field `then` can close the ticket or keep it open. A new severity
+    is recorded after the reply, so that the reply is judged by the deadline that the customer had. The next
+    ticket that needs a reply then opens, unless this one is kept open, or a time entry or a note was typed
+    and not saved."""
     text, copies_to = request.form.text("text", 100_000), reply_form.read_copies(request)
     severity = request.form.values.get("next_severity") and request.form.choice("next_severity", SEVERITIES)
     details = request.support.call(GET_TICKET, ticket)
@@ -202,7 +205,7 @@ def reply(request: StaffRequest, ticket: str) -> Response:
 
 @SCREEN.post("/{ticket}/reminder", Role.SUPPORT)
 def set_reminder(request: StaffRequest, ticket: str) -> Response:
-    """Hides the ticket until the start of a day, or brings it back now."""
+    """Snoozes the ticket until the start of the chosen day, or cancels the snooze."""
     day = None if "cancel" in request.form.values else request.form.day("remind_on")
     if day is not None and day <= request.today:
         request.form.refuse("remind_on", "remind_in_the_past")
@@ -246,7 +249,7 @@ def record_response(request: StaffRequest, ticket: str) -> Response:
 
 @SCREEN.post("/{ticket}/assignee", Role.SUPPORT)
 def assign(request: StaffRequest, ticket: str) -> Response:
-    """Says who takes care of the ticket; nobody where the field is empty."""
+    """Assigns the ticket to a colleague, or to nobody if the field is empty."""
     return _act(
         request,
         ticket,
@@ -257,10 +260,10 @@ def assign(request: StaffRequest, ticket: str) -> Response:
 
 @SCREEN.post("/{ticket}/account", Role.SUPPORT)
 def move_to_account(request: StaffRequest, ticket: str) -> Response:
-    """Gives the ticket to the customer that it belongs to; there it has another number. The customer was
-    typed or suggested, and can get the sender as a contact, or the sender's domain."""
+    """Moves the ticket to the typed or suggested customer, where it gets a new number. Can also add the
+    sender as a contact of that customer, or add the sender's domain."""
     if request.is_restricted and request.form.values.keys() & {"add_contact", "add_domain"}:
-        raise SignInNeeded  # a contact can read invoices, long after the session has ended
+        raise SignInNeeded  # a new contact could read invoices long after this session has ended
     if account := request.form.values.get("suggested") or read_customer(request):
         with request.form.sending():
             moved = request.support.call(REASSIGN_TICKET, ticket, body={"account": account})
@@ -293,7 +296,7 @@ def _add_ticked(request: RequestContext, ticket: Ticket) -> bool:
 
 @SCREEN.post("/{ticket}/merge", Role.SUPPORT)
 def merge(request: StaffRequest, ticket: str) -> Response:
-    """Makes one ticket of this one and another of the same customer."""
+    """Merges this ticket with another ticket of the same customer."""
     if other := request.form.text("ticket", 200):
         with request.form.sending():
             stays = request.support.call(MERGE_TICKETS, ticket, body={"ticket": other}).ticket
@@ -305,7 +308,7 @@ def merge(request: StaffRequest, ticket: str) -> Response:
 
 @SCREEN.post("/{ticket}/notes", Role.SUPPORT)
 def add_note(request: StaffRequest, ticket: str) -> Response:
-    """Writes something down that the customer does not see, with files."""
+    """Adds an internal note, which can have attachments and which the customer does not see."""
     files = request.read_files("files")
     text = request.form.text("note", 100_000, required=not files)
     return _act(request, ticket, ADD_NOTE.path_to(ticket), {"text": text or None, "attachments": files})
@@ -319,7 +322,7 @@ def log_work(request: StaffRequest, ticket: str) -> Response:
 
 @SCREEN.get("/{ticket}/work/{entry}")
 def show_work(request: StaffRequest, ticket: str, entry: str) -> Response:
-    """One entry of work, to correct it."""
+    """Shows the form that corrects a time entry."""
     details = request.support.call(GET_TICKET, ticket)
     work = next((one for one in details.work if one.entry == entry), None)
     if work is None:
@@ -330,7 +333,7 @@ def show_work(request: StaffRequest, ticket: str, entry: str) -> Response:
 
 @SCREEN.post("/{ticket}/work/{entry}", Role.SUPPORT)
 def correct_work(request: StaffRequest, ticket: str, entry: str) -> Response:
-    """Replaces minutes, day and description of an entry; 0 minutes take it back."""
+    """Replaces a time entry's minutes, day and description. Zero minutes cancel the entry."""
     work = {"entry": entry, **_read_work(request, least=0)}
     response = _act(request, ticket, CORRECT_WORK.path_to(ticket), work, "work_corrected")
     return show_work(request, ticket, entry) if request.form.errors else response
@@ -340,7 +343,7 @@ def correct_work(request: StaffRequest, ticket: str, entry: str) -> Response:
 def change_status(
     request: StaffRequest, ticket: str, change: Literal["close", "reopen", "withdraw"]
 ) -> Response:
-    """Closes the ticket, opens it again, or withdraws it, which ends the wait for a response for good."""
+    """Closes, reopens or withdraws the ticket. A withdrawal permanently ends the wait for a response."""
     return _act(request, ticket, CHANGE_STATUS.path_to(ticket, change), {})
 
 
@@ -363,7 +366,7 @@ def _act(request: RequestContext, ticket: str, path: str, body: dict[str, Any], 
 
 
 def _explain_no_change(request: RequestContext, ticket: str, action: str) -> str:
-    """Who has done it before, and when; empty for what leaves no event."""
+    """Returns a notice of who already did `action` and when, or "" if the action records no event."""
     recorded = request.support.call(GET_TICKET, ticket).events
     done = [one for one in recorded if one.event["type"] == _EVENTS.get(action)]
     if not done:
@@ -373,7 +376,7 @@ def _explain_no_change(request: RequestContext, ticket: str, action: str) -> str
 
 
 def _list_people(request: RequestContext) -> list[tuple[str, str]]:
-    """Who may take care of a ticket: oneself first, then nobody, then colleagues who can answer."""
+    """Returns the assignee options: the signed-in person, then nobody, then colleagues who can answer."""
     me = request.person.id
     roles = {one.id: list[str](one.roles) for one in LOCAL_PEOPLE if request.person in LOCAL_PEOPLE}
     roles |= {one.person: one.roles for one in request.staff if one.roles is not None}
@@ -387,8 +390,8 @@ def _list_people(request: RequestContext) -> list[tuple[str, str]]:
 
 
 def _read_work(request: RequestContext, least: int) -> dict[str, Any]:
-    """The minutes that were typed, at least `least`, their description, and when they were worked: now, or at
-    noon of an earlier day."""
+    """Reads a time entry of at least `least` minutes from the form. Its time is now if the day is today, and
+    otherwise noon of that day."""
     minutes, day = _read_minutes(request, least), request.form.day("day")
     if day is not None and day > request.today:
         request.form.refuse("day", "in_the_future")
@@ -401,7 +404,7 @@ def _read_work(request: RequestContext, least: int) -> dict[str, Any]:
 
 
 def _read_minutes(request: RequestContext, least: int) -> int | None:
-    """From "90", "1,5 h" or "1:30". A bare "1.5" is refused: it was hardly meant as 90 seconds."""
+    """Reads minutes typed as "90", "1,5 h" or "1:30". Refuses a bare "1.5", which hardly means 90 seconds."""
     worked_ms = request.form.duration("minutes", MINUTE)
     if worked_ms is None:
         return None
