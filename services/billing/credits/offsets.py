@@ -54,13 +54,13 @@ def book_offsets(
     subscription's last ledger entry, whose number makes the keys unique."""
     for balance, amount in parts:
         key = f"offset/{balance.credit}/{last.sequence}"
-        entry = {"settlement_key": key, "note": OFFSET_NOTE, "author": None}  # not whoever has caused it
+        entry = {"settlement_key": key, "note": OFFSET_NOTE, "author": None}  # automatic, so no author
         record_use(connection, now, key, balance, -amount, kind="settlement", purpose="offset", **entry)
 
 
 def sum_offsets(entries: Iterable[LedgerEntry]) -> Counter[str]:
-    """Returns how much of each credit offsets have used. The amount is negative for a credit whose excess
-    they have covered."""
+    """Returns the amount that offsets have taken from each credit. It is negative for an overpaid credit that
+    offsets have covered."""
     used = Counter[str]()
     for entry in entries:
         if entry.is_offset:

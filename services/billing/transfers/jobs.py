@@ -1,8 +1,8 @@
-"""Transfers credits to another billing system, and books what it deducted.
+"""Transfers credits to an external billing system, and books what that system has deducted.
 
-First `plan_transfers` decides from the ledger how much of each credit the other system should deduct. Then
-`transfer_credits` asks it what it has, and changes only what differs. So whatever crashes between the two,
-the other system has each credit once.
+First `plan_transfers` decides from the ledger how much of each credit the external system should deduct. Then
+`transfer_credits` reads what that system has, and changes only what differs. So even after a crash at any
+point, the external system gets each credit exactly once.
 """
 
 from __future__ import annotations
@@ -80,12 +80,12 @@ def plan_transfers(
     beat: Callable[[], None] = lambda: None,
     upserts: bool = False,
 ) -> None:
-    """Decides how much of each credit the other system should deduct.
+    """Decides how much of each credit the external billing system should deduct.
 
-    Where a credit was lowered after it had been deducted, the difference is taken back from other open
-    credits of the subscription, so no customer ever pays more than without credits. `cache` is that of
-    earlier rounds. Calls `beat` before each subscription, for the liveness check. With `upserts`, references
-    are those of `open_line`.
+    If a credit was lowered after it had been deducted, the difference is taken from the subscription's other
+    open credits, so no customer ever pays more than without credits. Pass the same `cache` in every round.
+    Calls `beat` before each subscription, for the liveness check. With `upserts`, `open_line` chooses each
+    transfer's reference.
     """
     with read_transaction(engine) as connection:
         reading = partial(_find_unplanned, connection)
@@ -99,7 +99,7 @@ def plan_transfers(
 
 
 def _find_unplanned(connection: Connection, among: Among) -> dict[str, bool]:
-    """The subscriptions that have something to plan or to offset."""
+    """Returns, as keys, the subscriptions whose transfers are out of date or that have an offset due."""
     c, transfer = ledger_entries.c, credit_transfers.c
     amounts = union_all(
         select(c.subscription, c.credit, func.sum(c.amount).label("amount"))
@@ -115,7 +115,7 @@ def _find_unplanned(connection: Connection, among: Among) -> dict[str, bool]:
         select(each.subscription).group_by(each.subscription, each.credit).having(func.sum(each.amount) != 0)
     )
     ids = connection.scalars(differing.distinct().order_by(each.subscription)).all()
-    # Credits that are unclaimed, held, incomplete or below zero may differ for good, with nothing to do.
+    # Unclaimed, held, incomplete or negative credits can differ from the plan forever and need no work.
     unplanned = {}
     for start in range(0, len(ids), MAX_IN_QUERY):
         some = ids[start : start + MAX_IN_QUERY]
@@ -140,7 +140,7 @@ def _read_planned(connection: Connection, subscriptions: Sequence[str]) -> dict[
 def _list_differences(
     balances: Iterable[CreditBalance], planned: Mapping[str, int]
 ) -> list[tuple[CreditBalance, int]]:
-    """The credits of which the other system should deduct another amount than is `planned`, with that."""
+    """Returns each credit whose amount to deduct differs from the `planned` one, with the new amount."""
     amounts = ((one, 0 if one.held else max(one.open, 0)) for one in balances if not one.incomplete)
     return [(one, amount) for one, amount in amounts if amount != planned.get(one.credit, 0)]
 
@@ -183,7 +183,8 @@ def _new_reference(connection: Connection, balance: CreditBalance) -> str:
 
 
 def next_reference(credit: str, revision: int, used: Iterable[str]) -> str:
-    """The credit's id and revision. What an invoice had no room for gets a number of its own."""
+    """Returns an unused reference: "CREDIT#1" for revision 1, then "CREDIT#1.2" and so on. A suffix is needed
+    for the remainder of a credit that did not fit on an invoice."""
     reference = f"{credit}#{revision}"
     earlier = sum(one == reference or one.startswith(f"{reference}.") for one in used)
     return f"{reference}.{earlier + 1}" if earlier else reference
@@ -197,8 +198,8 @@ def transfer_credits(
     beat: Callable[[], None] = lambda: None,
     quiet_minutes: int = 0,
 ) -> None:
-    """Makes the other system agree with the plan, as far as it answers, and books what it has deducted. Calls
-    `beat` before each credit, for the liveness check."""
+    """Sends the due transfers to the external billing system, and books what it has deducted. Stops early if
+    the system is unreachable. Calls `beat` before each credit, for the liveness check."""
     c = credit_transfers.c
     wake_transfers(engine, connector, clock())
     if isinstance(connector, Upserting):
@@ -212,7 +213,7 @@ def transfer_credits(
         now = clock()
         line, ends_at = credit_line(engine, transfer, zone, now)
         is_ended, wait_ms = ends_at is not None and ends_at <= now, None
-        # A transfer that was planned anew meanwhile stays due.
+        # The updates below skip a transfer whose amount has changed meanwhile, so that it stays due.
         is_unchanged = c.number == transfer.number, c.amount == transfer.amount
         if transfer.next_attempt_at != ASKED_FOR and not _lowers_line(transfer, is_ended):
             with read_transaction(engine) as connection:
@@ -233,7 +234,7 @@ def transfer_credits(
                 told = {"written": transfer.amount, "unanswered": None}
         except SystemUnreachable as error:
             update_transfers(engine, c.number.in_([one.number for one in transfers]), problem=str(error))
-            # It may fail at this credit only, so the next round begins with another.
+            # The system may fail only for this credit, so the next round begins with another.
             update_transfers(engine, *is_unchanged, next_attempt_at=clock() + CHECK_EVERY_MS)
             log.warning("billing.transfers.waiting", reason=str(error))
             return
@@ -242,7 +243,7 @@ def transfer_credits(
         except (CreditWaits, InvalidRequest) as error:
             problem, told = str(error), {"unanswered": transfer.unanswered}
         except (AttributeError, LookupError, TypeError, ValueError) as error:
-            # Whatever another system answers must not keep credits from being booked.
+            # An unexpected answer from the external system must not keep other credits from being booked.
             log.exception("billing.transfer.failed", reference=transfer.reference)
             problem = f"there was an answer that nobody expected ({type(error).__name__}); see the log"
         if problem is not None and isinstance(connector, RationsReads):
@@ -258,8 +259,8 @@ def transfer_credits(
 def _remove_settled(
     engine: Engine, connector: Upserting, zone: str, clock: Clock, beat: Callable[[], None]
 ) -> None:
-    """Sends 0 for each settled reference. A frozen line ignores that, but a line that staff have settled must
-    go, and a new reader of the topic must not deduct it again."""
+    """Sends the amount 0 for each settled transfer. A line that is already invoiced ignores this, but a line
+    that staff have settled must be removed, and a new consumer of the topic must not deduct it again."""
     for transfer in list_to_remove(engine, connector.name, clock()):
         beat()
         line, told = credit_line(engine, transfer, zone, clock())[0], {}
@@ -277,8 +278,9 @@ def _remove_settled(
 
 
 def _lowers_line(transfer: Row[Any], is_ended: bool) -> bool:
-    """Whether the other system has more than it should. That cannot wait for a quiet period, in which it may
-    issue its invoice. After the subscription's end, though, what is left would become a credit note."""
+    """Whether the external system may have a higher amount than planned, which must be corrected even in a
+    quiet period, since an invoice could be issued meanwhile. False if the subscription has ended and an
+    amount is left, because that amount would become a credit note."""
     may_have_more = transfer.amount < (transfer.written or 0) or (transfer.unanswered and not transfer.amount)
     return bool(may_have_more) and not (is_ended and transfer.amount)
 
@@ -286,8 +288,9 @@ def _lowers_line(transfer: Row[Any], is_ended: bool) -> bool:
 def ask_before_payout(
     engine: Engine, connector: Connector, credit: str, key: str, zone: str, clock: Clock
 ) -> None:
-    """Asks a system that is asked seldom whether a credit is still open, before a person's payout is recorded
-    under `key`: the ledger may be days behind. Raises what `check_payout` raises."""
+    """Checks with the external system that a credit is still open, before a manual payout is recorded under
+    `key`. Only a system with rationed reads is asked, because the ledger may be days behind it. Raises
+    InvalidRequest if the system already gives the customer the money, or cannot be asked."""
     if not isinstance(connector, RationsReads):
         return
     c, entry = credit_transfers.c, ledger_entries.c
@@ -307,8 +310,8 @@ def ask_before_payout(
 
 
 def _each_locked(engine: Engine, transfers: Iterable[Row[Any]], clock: Clock) -> Iterator[Row[Any]]:
-    """Each transfer that is still due, as it is now, and locked until the next one is asked for. A leader
-    that lost its lock in the middle of a round must not look for a credit while the next one writes it."""
+    """Yields each transfer that is still due, read again and locked until the next iteration. The lock keeps
+    a leader that was replaced during a round from looking up a credit while the new leader writes it."""
     for listed in transfers:
         with engine.connect() as lock:
             allow_long_transaction(lock)
@@ -323,9 +326,11 @@ def _each_locked(engine: Engine, transfers: Iterable[Row[Any]], clock: Clock) ->
 def _transfer_credit(
     engine: Engine, connector: Connector, line: CreditLine, system: str | None, is_ended: bool, clock: Clock
 ) -> tuple[str | None, Literal["invoice", "payout", "write-off"] | None]:
-    """Takes the next step. Returns what a person must do, and what the credit waits for where the other
-    system had it as it should already. `system` is the one that is noted as having it."""
-    # No invoice follows, and a credit note would pay it out. A line that is there may still be deducted.
+    """Takes the next step of a credit's transfer, and returns (problem, awaited). `problem` says what a
+    person must do. `awaited` is what the credit waits for if the external system needed no change. `system`
+    is the system that is recorded as having the credit."""
+    # No invoice follows, and a credit note would pay the forfeited credit out. An existing line may still be
+    # deducted.
     is_forfeited = is_ended and _forfeits(engine, line)
     line = replace(line, needs_credit_note=is_ended and not is_forfeited and line.amount > 0)
     placed = _find_one(connector, line)
@@ -347,7 +352,7 @@ def _transfer_credit(
         _close(engine, line.reference, clock())
     elif line.needs_credit_note and (placed is None or not placed.has_invoice):
         _note_call(engine, line, "credit-note")
-        if placed is not None:  # it waits for an invoice that will not come
+        if placed is not None:  # the line waits for an invoice that will not come
             connector.put_on_next_invoice(replace(line, amount=Amount(0)), placed)
         connector.issue_credit_note(line)
     elif placed is None or placed.amount != line.amount or not placed.is_certain:
@@ -359,20 +364,20 @@ def _transfer_credit(
 
 
 def _forfeits(engine: Engine, line: CreditLine) -> bool:
-    """Whether a part of the line lapses. What is owed gets its credit note once that part is written off."""
+    """Whether a part of the line's amount lapses. The rest gets a credit note after that part's write-off."""
     with read_transaction(engine) as connection:
         balance, _ = read_credit(connection, line.credit)
         return balance.forfeits and line.amount > read_owed(connection, balance)
 
 
 def _note_system(engine: Engine, connector: Connector, line: CreditLine) -> None:
-    """Notes which system has the credit, or is about to: after a switch, that is the one to compare with."""
+    """Records which system has or is about to get the credit, to compare with after a switch of systems."""
     c, name = credit_transfers.c, getattr(connector, "name", None)
     update_transfers(engine, c.reference == line.reference, c.system.is_distinct_from(name), system=name)
 
 
 def _note_call(engine: Engine, line: CreditLine, call: Call) -> None:
-    """Notes what the other system is about to be asked for: it may do it even if no answer comes."""
+    """Records a call before it is made, since the external system may act on it without answering."""
     update_transfers(engine, credit_transfers.c.reference == line.reference, unanswered=call)
 
 
@@ -385,7 +390,7 @@ def _find_one(connector: Connector, line: CreditLine) -> PlacedCredit | None:
 
 
 def credit_line(engine: Engine, transfer: Row[Any], zone: str, now: Instant) -> tuple[CreditLine, int | None]:
-    """The credit as the other system should have it, and when its subscription ends (ms)."""
+    """Returns the credit's line for the external system, and when its subscription ends (ms, or None)."""
     with read_transaction(engine) as connection:
         subscription = find_subscription(connection, transfer.subscription)
         credit = read_last_revisions(connection, [transfer.credit])[transfer.credit]
@@ -404,7 +409,7 @@ def credit_line(engine: Engine, transfer: Row[Any], zone: str, now: Instant) -> 
     text, granted_text = (f"{name} ({detail})" if detail else name for name, detail in described)
     service_date = credit_day(period, zone) or local_date(now, zone)
     if subscription is not None and (found := read_period(period)) and found.length == "year":
-        # Rates of VAT change within a year. Its middle day in service has the rate of most of those days.
+        # VAT rates can change within a year. The middle day of service has the rate of most of its days.
         first, end = (
             max(found.first, subscription.started.starts_on),
             min(found.end, subscription.ends_on or found.end),
@@ -436,8 +441,9 @@ def credit_line(engine: Engine, transfer: Row[Any], zone: str, now: Instant) -> 
 def _book_document(
     engine: Engine, line: CreditLine, document: str, day: date | None, amount: Amount, clock: Clock
 ) -> None:
-    """Books what an issued invoice or credit note deducted, whatever was planned meanwhile."""
-    if amount < 0:  # to close the transfer would hand the credit over a second time
+    """Books the `amount` that an issued invoice or credit note deducted, even if the plan has changed since,
+    and closes the transfer. Raises CreditWaits if the document charged the credit instead."""
+    if amount < 0:  # closing the transfer would send the credit a second time
         raise CreditWaits(
             f"{document} charges {format_amount(-amount)} for {line.reference} instead of deducting it; "
             "correct or void that document"
@@ -446,7 +452,7 @@ def _book_document(
         settlement = line.subscription, line.credit, amount, line.reference, f"deducted by {document}"
         try:
             settle_credit(engine, *settlement, clock, document=document, document_date=day)
-        except Conflict:  # If staff have booked the document with another date, their date stands.
+        except Conflict:  # If staff have booked the document with another date, keep their date.
             settle_credit(engine, *settlement, clock, document=document)
         log.info(
             "billing.credit.deducted", credit=line.credit, amount=format_amount(amount), document=document

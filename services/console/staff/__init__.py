@@ -1,1 +1,1 @@
-"""The frame around the screens for staff: their requests, the menu and the command palette."""
+"""The framework of the staff screens: the request context, the menu and the command palette."""

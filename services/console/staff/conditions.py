@@ -1,4 +1,4 @@
-"""The conditions that need a person, as lines for Today, System and the pages that they link to."""
+"""Turns conditions (problems that need a person) into tasks for Today, System and the linked pages."""
 
 from __future__ import annotations
 
@@ -34,8 +34,8 @@ def read_conditions(now: int) -> list[ActiveCondition]:
 
 
 def condition_tasks(request: PageContext, conditions: Iterable[ActiveCondition], most: int) -> Iterator[Task]:
-    """A line for each of the first `most` cases of a condition. The last line has the advice. Conditions
-    whose tickets, credits or targets Today lists one by one are left out."""
+    """Yields a task for the first `most` cases of each condition, with the advice on the last. Skips
+    conditions whose tickets, credits or targets Today lists one by one."""
     locale = request.locale
     for one in conditions:
         shown = [] if one.is_listed else one.cases[:most]
@@ -55,8 +55,8 @@ def condition_tasks(request: PageContext, conditions: Iterable[ActiveCondition],
 
 
 class PageConditions:
-    """The cases that link to a page, which the layout shows above it. All pages share one recent answer of
-    the services, and only the page that renews it waits, for a moment at most."""
+    """Provides the warnings that the layout shows above a page: the conditions' cases that link to that page.
+    All pages share one cached answer of the services. Only the page that refreshes it waits, and briefly."""
 
     def __init__(self, calls: ThreadPoolExecutor) -> None:
         self._calls, self._asked_at = calls, 0
@@ -68,7 +68,8 @@ class PageConditions:
         self._asked_at = 0
 
     def read(self, request: PageContext, skipped: Collection[str]) -> tuple[list[Task], bool]:
-        """The page's lines, without the `skipped` conditions, and whether a newer answer is on its way."""
+        """Returns the page's tasks except for `skipped` conditions, and whether a refresh is still
+        running."""
         path = request.request.scope["path"]
         is_linked = any(re.fullmatch(page.format(subject=".+"), path) for page in _LINKED_PAGES)
         if request.request.method != "GET" or not is_linked:

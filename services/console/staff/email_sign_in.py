@@ -1,5 +1,5 @@
-"""Staff sign in by a link, as customers do in the portal. The id of such a session is its secret at support,
-which says at each request whether the person still has access, and with which roles."""
+"""Staff sign-in by an emailed link, as in the portal. The session's id is a secret that support checks on
+every request, to learn whether the person still has access and with which roles."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ async def _refresh(session: Session) -> Session | None:
 
 
 async def check_at_support(request: Request) -> None:
-    """Runs before every route. While support is away, people can only sign out."""
+    """Revalidates the session at support before every route. If support is down, people can only sign out."""
     if (session := getattr(request.state, "session", None)) and request.scope["path"] != "/sign-out":
         request.state.session = await _refresh(session)
 
@@ -74,7 +74,7 @@ _Visitor = Annotated[RequestContext, Depends(_read_visitor)]
 
 
 def _read_pending(request: RequestContext) -> dict[str, Any]:
-    """What this browser last asked for, and the page that it wanted."""
+    """Returns this browser's last request for a sign-in link, and the page to open afterwards, or {}."""
     sessions = request.console.sessions
     return sessions.unseal(request.request.cookies.get(f"{sessions.cookie_name}-link", ""), "link") or {}
 
@@ -87,7 +87,7 @@ def _are_links_paused() -> bool:
 
 @ROUTES.get("/sign-in")
 def show(request: _Visitor, after: str = "/") -> Response:
-    """The form that asks for a link. It tells somebody whose session is restricted why they are here."""
+    """Shows the form that requests a sign-in link, and explains why if an old session must sign in again."""
     session = request.request.state.session
     step = "sign_in_old" if session and session.is_restricted(request.now) else "ask"
     step = "paused" if _are_links_paused() else step
@@ -96,11 +96,11 @@ def show(request: _Visitor, after: str = "/") -> Response:
 
 @ROUTES.post("/sign-in")
 def request_link(request: _Visitor) -> Response:
-    """Answers the same for every address."""
+    """Asks support to email a sign-in link. The response is the same for known and unknown addresses."""
     sessions, after = request.console.sessions, request.form.values.get("after", "/")[:1_000]
     if (found := request.form.address("address")) is None or _are_links_paused():
         return show(request, after)
-    # A browser keeps its secret, so that asking again does not spoil the link that is on its way.
+    # Reuse the browser's secret, so that asking again does not invalidate a link that is on its way.
     browser = _read_pending(request).get("asked", {}).get("browser") or secrets.token_urlsafe(32)
     asked = {"address": found.address, "browser": browser, "language": request.locale.language}
     _SUPPORT.call(staff.REQUEST_STAFF_LINK, body=asked)
@@ -112,7 +112,7 @@ def request_link(request: _Visitor) -> Response:
 
 @ROUTES.api_route("/sign-in/link", methods=["GET", "HEAD"])
 def show_link(request: _Visitor) -> Response:
-    """Where a link leads. Only the click on this page uses it up."""
+    """The page that the emailed link opens. Only a click on this page uses the link up."""
     return request.render("people/sign_in.html", step="use")
 
 

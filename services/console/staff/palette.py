@@ -1,4 +1,4 @@
-"""What the command palette finds: the screens by name, and what their searches find."""
+"""The command palette's search. It finds screens by name, and runs each screen's own searches."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ _FOUND_MOST = 8
 
 
 class SearchResults(Struct, frozen=True):
-    """`groups` has the matches by the name of their screen, and the screens themselves under "". `missing`
-    names the screens that could not be searched."""
+    """The command palette's results. `groups` has the matches by screen name, with the matching screens
+    themselves under "". `missing` names the screens that could not be searched."""
 
     groups: dict[str, list[Match]]
     missing: list[str]
@@ -49,7 +49,7 @@ def search_screens(request: RequestContext, text: str) -> SearchResults:
 
 
 def _run(search: Search, request: RequestContext, text: str) -> tuple[list[Match], bool]:
-    """What one search finds, and whether it could look everywhere."""
+    """Runs one search. Returns its matches, and whether it ran without an error or an unreachable service."""
     try:
         return list(islice(search(request, text), _FOUND_MOST)), not request.away
     except ServiceAway as problem:

@@ -23,11 +23,11 @@ from shared.user_input.words import fold_text, spellings
 from shared.web.refusals import ignore_refusal
 
 Unknown = Literal["refuse", "ask", "accept"]
-"""What becomes of a typed id that names nothing. "accept" still asks where something resembles it."""
+"""How to treat a typed id that matches nothing. Even "accept" asks if there is a similar entry."""
 
 
 class Option(Struct, frozen=True):
-    """Something to choose, or that was chosen. It `shows_id` where another in its list has the same name."""
+    """An entry in a picker. `shows_id` is true if another entry in its list has the same name."""
 
     id: str
     name: str
@@ -40,7 +40,8 @@ class Picker(ABC):
 
     unknown_text = "pick_unknown"
     has_people = False
-    """Whether the search also looks at people. Only an email address names their customer for certain."""
+    """Whether the search also matches contacts. Only an email address identifies their customer for
+    certain."""
 
     def __init__(self, request: PageContext) -> None:
         self._request, self.is_away = request, False
@@ -48,11 +49,11 @@ class Picker(ABC):
         self._asked: set[str] = set()
         self._found: dict[str, dict[str, str] | None] = {}
         self.candidates: dict[str, list[Option]] = {}
-        """For each field that `read` has refused, what may have been meant."""
+        """The suggested options for each field whose text `read` has refused."""
 
     @abstractmethod
     def _search(self, text: str) -> dict[str, str] | None:
-        """The names, by id, of the best matches; None where the service is away."""
+        """Returns the names of the best matches by id, or None if the service is unreachable."""
 
     @abstractmethod
     def _fetch(self, ids: list[str]) -> None:
@@ -64,17 +65,17 @@ class Picker(ABC):
         new = (id for id in wanted if id not in self._names and id not in self._asked)
         unread = [id for id in new if is_id(id) and not self.is_away]
         self._asked.update(unread)
-        for start in range(0, len(unread), 100):  # they are in the address, whose length is limited
+        for start in range(0, len(unread), 100):  # the ids go into the URL, whose length is limited
             self._fetch(unread[start : start + 100])
         return {id: self._names.get(id, id) for id in wanted}
 
     def describe(self, ids: Iterable[str]) -> dict[str, Option]:
-        """What a page shows of each id, with `ui.option_name`."""
+        """Returns an option for each id, which templates display with `ui.option_name`."""
         return {one.id: one for one in self.list_options(self.read_names(ids))}
 
     def search(self, text: str) -> dict[str, str]:
-        """The names, by id, of what `text` finds. Short names come first, since no more typing finds them."""
-        if text not in self._found:  # reading a typed name asks for it several times
+        """Returns the matching names by id. Short names come first, as typing more cannot single them out."""
+        if text not in self._found:  # reading one typed name searches several times
             self._found[text] = self._search("".join(filter(str.isprintable, " ".join(text.split())))[:100])
         found = self._found[text]
         self.is_away |= found is None
@@ -96,15 +97,16 @@ class Picker(ABC):
         return "picked" if name == "targets" else f"{name}_picked"
 
     def read_one(self, name: str, *, required: bool = True, unknown: Unknown = "refuse") -> str | None:
-        """The id that was picked in the field `name`, unless something else was typed there."""
+        """Returns the one id that was typed or else picked in the field `name`, or None if empty or
+        invalid."""
         ids = self.read(name, required=required, unknown=unknown, several=False)
         return ids[0] if ids and name not in self._request.form.errors else None
 
     def read(
         self, name: str, *, required: bool = False, unknown: Unknown = "refuse", several: bool = True
     ) -> list[str]:
-        """The ids that were picked or typed in the field `name`. When the form is shown again, what was
-        understood is picked, and only the rest is still text."""
+        """Returns the ids that were picked or typed in the field `name`. If the form is shown again,
+        recognised names appear as picked, and only the rest remains as text."""
         form, hidden = self._request.form, self.hidden_field(name)
         text = form.text(name, 100_000, required=False)
         picked, left = form.values.get(hidden, "").split() if several or not text else [], list[str]()
@@ -123,14 +125,15 @@ class Picker(ABC):
         return list(dict.fromkeys(picked + left))
 
     def split(self, text: str) -> list[str]:
-        """The names or ids in a text that lists several."""
+        """Splits a typed list into its names or ids."""
         if self._find(text):  # a name may have a comma
             return [text]
         return [part.strip() for part in re.split("[,;\n]", text) if part.strip()]
 
     def _find(self, typed: str) -> list[str]:
-        """The ids of all that `typed` names. It may leave out words of the only match, but may not cut one:
-        "Client 1" is not "Client 10". An id that reads like its name may mean a namesake, too."""
+        """Returns the ids that `typed` may mean. If there is only one match, whole words may be left out, but
+        not cut: "Client 1" is not "Client 10". An id that equals its name also matches others of that
+        name."""
         keys = spellings(typed)
 
         def is_name(name: str) -> bool:
@@ -169,7 +172,7 @@ class Picker(ABC):
 
 
 class CustomerNames(Picker):
-    """Customers, found by company, account, subscription or person."""
+    """The picker for customers, which searches by company, account, subscription or contact."""
 
     has_people = True
 
@@ -186,7 +189,7 @@ class CustomerNames(Picker):
 
 
 class SubscriptionNames(Picker):
-    """Subscriptions, named by their customer, and by product or plan where the customer has several."""
+    """The picker for subscriptions, named by customer and, if a customer has several, by product or plan."""
 
     def __init__(self, request: PageContext, billing: ServiceClient) -> None:
         super().__init__(request)
@@ -218,8 +221,8 @@ class SubscriptionNames(Picker):
 
 
 class TargetOptions(Picker):
-    """Targets that are configured in one of the `sources`. Only a whole name or id names one, because a part
-    may be the id of a target that does not exist yet."""
+    """The picker for the targets that are configured in one of the `sources`. Only a whole name or id
+    matches, because a part may be the id of a target that does not exist yet."""
 
     def __init__(self, request: PageContext, status: ServiceClient, sources: Iterable[str]) -> None:
         super().__init__(request)
@@ -228,7 +231,7 @@ class TargetOptions(Picker):
 
     @cached_property
     def offered(self) -> list[TargetResponse]:
-        """All targets of the `sources`; none where the status service is away."""
+        """All targets of the `sources`, or an empty list if the status service is unreachable."""
         return self._call()
 
     @cached_property
@@ -236,12 +239,12 @@ class TargetOptions(Picker):
         return TargetNames(self._allowed | {one.target: one.name for one in self.offered})
 
     def allow(self, ids: Iterable[str]) -> None:
-        """Lets these ids be typed without a question, whether they are configured or not."""
+        """Accepts these ids without asking for confirmation, even if they are not configured."""
         self._allowed |= {id: id for id in ids}
         vars(self).pop("_known", None)
 
     def check_service(self) -> None:
-        """Sets `is_away` with a call that is quick however many targets there are."""
+        """Sets `is_away` if the status service is unreachable. The call is fast even with many targets."""
         self._call(state="down", limit=1)
 
     def _search(self, text: str) -> dict[str, str] | None:

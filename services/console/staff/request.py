@@ -1,5 +1,5 @@
-"""What the handlers of screens work with: who asks, what was typed, the services, and the pages to answer
-with."""
+"""The request context of the screens' handlers: the signed-in person, the form, service clients and page
+rendering."""
 
 from __future__ import annotations
 
@@ -44,12 +44,12 @@ from shared.profile.reader import KnownProfile
 log = structlog.get_logger()
 
 _TIMEOUT_S = 10.0
-"""How long a page waits for a service: after that people would rather know that it does not answer."""
+"""How long a page waits for a service. After that, an error is more useful than a longer wait."""
 NOTICE_COOKIE, LANGUAGE_COOKIE = "garant-notice", "garant-language"
 
 
 class Console:
-    """What all requests share."""
+    """The state that all requests to the console share."""
 
     def __init__(self, settings: ConsoleSettings, sessions: Sessions, clock: Clock) -> None:
         self.settings, self.sessions, self.clock = settings, sessions, clock
@@ -58,15 +58,15 @@ class Console:
         self.features = KnownFeatures(BILLING), KnownFeatures(SUPPORT)
         self.target_lists = TargetLists()
         self.calls = ThreadPoolExecutor(32, "call")
-        """For services that are asked at the same time."""
+        """The thread pool for calling several services at the same time."""
         self.conditions = PageConditions(self.calls)
         self.imports = ThreadPoolExecutor(2, "import")
-        """For imports and their previews, each of which holds a whole file in memory."""
+        """The thread pool for imports and previews. It is small, as each holds a whole file in memory."""
 
 
 class RequestContext(PageContext):
-    """A request of `person`. `billing`, `support`, `status` and `sla` call the services in that person's
-    name; a service that does not answer raises ServiceAway, which becomes a page that says so."""
+    """A request to the console. `billing`, `support`, `status` and `sla` call the services on behalf of the
+    signed-in `person`. A service that does not answer raises ServiceAway, which becomes an error page."""
 
     notice_cookie = NOTICE_COOKIE
 
@@ -108,7 +108,7 @@ class RequestContext(PageContext):
 
     @property
     def warns_programmers(self) -> bool:
-        """Whether pages say what the vendor's own programs must know before a feature is first used."""
+        """Whether pages warn that the vendor's own programs must be ready before a feature is first used."""
         return self.console.settings.other_programs
 
     @cached_property
@@ -118,7 +118,7 @@ class RequestContext(PageContext):
 
     @cached_property
     def region(self) -> RegionResponse:
-        """The defaults of new customers; none while billing is away, which then takes no customer either."""
+        """The defaults for new customers. Empty if billing is down, when no customer can be added anyway."""
         return self.start(lambda: call_if_offered(self.billing, GET_REGION))() or GET_REGION.read({})
 
     @cached_property
@@ -143,7 +143,7 @@ class RequestContext(PageContext):
 
     @cached_property
     def pickers(self) -> dict[str, Picker]:
-        """What reads, finds and names each kind of thing that `ui.picker` offers."""
+        """The picker for each kind of thing that `ui.picker` offers, by kind."""
         return {
             "customers": CustomerNames(self, self.customers),
             "subscriptions": SubscriptionNames(self, self.billing),
@@ -168,7 +168,7 @@ class RequestContext(PageContext):
 
     @property
     def form_token(self) -> str:
-        """What each form sends along, as proof that it is ours."""
+        """The CSRF token that each form must send."""
         return "" if self.session is None else self.console.sessions.form_token(self.session)
 
     @property
@@ -191,7 +191,7 @@ class RequestContext(PageContext):
         client = service._replace(author=self.person.id)
         if self.request.method == "GET":
             return client._replace(timeout_s=_TIMEOUT_S)
-        return client  # a form waits as long as any program: it has its effect also where nobody waits
+        return client  # a form gets the full timeout: its change takes effect even if we stop waiting
 
     def template_values(self) -> dict[str, Any]:
         return {
@@ -202,14 +202,14 @@ class RequestContext(PageContext):
         }
 
     def on_screen(self, screen: MenuEntry) -> RequestContext:
-        """This request with the texts of another screen, and an `away` of its own."""
+        """Returns a copy of this context with another screen's texts, and its own list of `away` services."""
         other = copy.copy(self)
         other.screen, other.locale = screen.name, read_locale(self.locale.language, screen.name)
         other.customers, other.away = self.customers, []
         return other
 
     def name_colleague(self, author: str | None) -> str:
-        """What people call the author of something; "API client" for a program."""
+        """Returns the display name of an author, or "API client" for a program."""
         if author and author.startswith(CONTACT_PREFIX):
             name = read_contact_name(self.support, author.removeprefix(CONTACT_PREFIX))
             return self.locale.text("contact_in_portal", name=name)
@@ -221,7 +221,7 @@ class RequestContext(PageContext):
         return {"name": self.name_colleague(author), "time": time}
 
     def read_files(self, name: str) -> list[dict[str, str]]:
-        """The files that were chosen in the field `name`, as support's API takes them."""
+        """Returns the files uploaded in the field `name`, each as a name and base64 content for support."""
         chosen = [one for one in self._sent.getlist(name) if isinstance(one, UploadFile) and one.filename]
         return [
             {"name": one.filename or "", "content": base64.b64encode(one.file.read()).decode()}
@@ -234,18 +234,20 @@ class RequestContext(PageContext):
         return chosen.file.read() if isinstance(chosen, UploadFile) and chosen.filename else None
 
     def announce(self, subject: str, *ids: str) -> None:
-        """Lets open pages reload what they show of `subject`, where no event tells them."""
+        """Tells open pages to reload what they show of `subject`. Use it for changes that publish no
+        event."""
         self.request.app.state.live.announce_from_thread(subject, *ids)
 
     def links(self) -> Iterator[dict[str, str]]:
-        """The screens and their further tabs, in this person's language. `entry` is the entry of the menu
-        that a link belongs to, and is empty for an unused screen, unless the person is on it."""
+        """Yields a link for each screen and each of its tabs, in this person's language. `entry` is the
+        link's menu entry. It is empty for a screen whose feature is unused, unless the person is on that
+        screen."""
         for screen in read_menu():
             text, entry = read_locale(self.locale.language, screen.name).text, screen.parent or screen.name
             link = {"id": screen.name, "url": f"/{screen.name}", "name": text("screen"), "entry": entry}
             if screen.needs and not self.uses(screen.needs):
                 if screen.name == "invoices" and not self.uses("invoicing"):
-                    link["name"] = text("menu_to_deduct")  # it lists the credits for the system that invoices
+                    link["name"] = text("menu_to_deduct")  # the page lists credits for the external system
                 elif screen.name != self.screen:
                     link["entry"] = ""
             yield link | {"shortcut": screen.shortcut}
@@ -258,7 +260,7 @@ class RequestContext(PageContext):
 
 
 async def read_context(request: Request) -> RequestContext:
-    """The context of a request of somebody who is signed in. Raises SignInNeeded and ForeignForm."""
+    """Builds the request context for a signed-in person. Raises SignInNeeded and ForeignForm."""
     console: Console = request.app.state.console
     session: Session | None = request.state.session
     if session is None:

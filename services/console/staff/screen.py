@@ -1,7 +1,7 @@
-"""A screen of the console: its name, place and shortcut, and its routes.
+"""A screen of the console: its name, menu position, shortcut and routes.
 
-A screen is a module in `screens/` with a `SCREEN`, and the folder `templates/NAME/` with its templates and
-its texts, a file for each language. It is found there; nothing else has to know of it.
+A screen is a module in `screens/` with a `SCREEN`. The folder `templates/NAME/` has its templates, and a file
+of texts for each language. The console discovers screens, so they need no registration.
 """
 
 from __future__ import annotations
@@ -32,16 +32,19 @@ class Match(Struct, frozen=True):
 
 
 Search = Callable[[RequestContext, str], Iterable[Match]]
-"""Finds what belongs to a screen by a part of its id or name."""
+"""A screen's search for the command palette, which finds things by a part of their id or name."""
 
 
 @dataclass(eq=False)
 class Screen:
-    """`name` begins a screen's addresses and names its template folder. `position` orders the menu and the
-    tabs, and `shortcut` is the letter that follows g on the keyboard. A screen with a `parent` is a tab of
-    that entry of the menu, and has its texts too. It is listed only where the feature that it `needs` is in
-    use. Each of its further `tabs` is both the second part of a page's address and the key of its title.
-    `is_routine` is the default for all its forms: see `post`."""
+    """A section of the console, with its routes and its place in the menu.
+
+    `name` is the first part of its URLs, and the name of its template folder. `position` orders the menu and
+    the tabs. `shortcut` is the key to press after "g". A screen with a `parent` is a tab of that menu entry,
+    and can use the parent's texts. The screen is listed only if the feature that it `needs` is in use. Each
+    of its `tabs` is both the second part of a page's URL and the translation key of its title. `is_routine`
+    is the default for all its forms: see `post`.
+    """
 
     name: str
     _: KW_ONLY
@@ -57,14 +60,15 @@ class Screen:
         self.searches: list[Search] = []
 
     def get(self, path: str = "") -> Callable[[Handler], Handler]:
-        """A page, for everybody who is signed in."""
+        """Registers a handler for a page, which everybody who is signed in may open."""
         return self.routes.get(path, response_model=None)
 
     def post(self, path: str, *roles: Role, is_routine: bool | None = None) -> Callable[[Handler], Handler]:
-        """What a form does, for people with one of the `roles`.
+        """Registers a handler for a form, which only people with one of the `roles` may send.
 
         Somebody who stays signed in must sign in again after 12 hours, unless the form `is_routine`. That is
-        meant for work on tickets and incidents, and for forms that change nothing."""
+        meant for work on tickets and incidents, and for forms that change nothing.
+        """
         needs_recent_sign_in = not (self.is_routine if is_routine is None else is_routine)
 
         def check_access(request: Request) -> None:
@@ -78,7 +82,7 @@ class Screen:
         return self.routes.post(path, response_model=None, dependencies=[Depends(check_access)])
 
     def search(self, search: Search) -> Search:
-        """Lets the command palette find what this screen shows."""
+        """Registers a search function, so that the command palette finds what this screen shows."""
         self.searches.append(search)
         return search
 

@@ -27,12 +27,12 @@ if TYPE_CHECKING:
 log = structlog.get_logger()
 
 _PENDING_COOKIE, _PENDING_MS = "garant-sign-in", 10 * MINUTE
-"""What we remember while somebody types a password at the identity provider."""
+"""The name and lifetime of the cookie that holds a sign-in's state during the visit to the provider."""
 _LANGUAGE_MS = 365 * DAY
 
 
 def sign_in_routes(console: Console) -> APIRouter:
-    """The routes for people who are not signed in yet, or no longer want to be."""
+    """Builds the routes for signing in, signing out and choosing a language."""
     routes, settings, sessions = APIRouter(include_in_schema=False), console.settings, console.sessions
 
     @cache
@@ -42,7 +42,7 @@ def sign_in_routes(console: Console) -> APIRouter:
         return IdentityProvider(settings, settings.callback_url)
 
     def answer(request: Request, problem: str = "", status: int = 200, after: str = "/") -> Response:
-        """The page on which people sign in, with what went wrong."""
+        """Renders the sign-in page, with the error message `problem` if there is one."""
         context = RequestContext(request, console, None)
         values = {"problem": problem, "after": after, "issuer": settings.oidc_issuer}
         people = () if settings.oidc_issuer else settings.local_people
@@ -124,7 +124,7 @@ def sign_in_routes(console: Console) -> APIRouter:
                     body = {"secret": context.session.id}
                     await asyncio.to_thread(lambda: SUPPORT.call(END_STAFF_SESSION, body=body))
         response = RedirectResponse("/sign-in", 303)
-        # Browsers ignore what changes a cookie named __Host- without saying that it is secure.
+        # Browsers ignore a change to a __Host- cookie unless it has the Secure attribute.
         response.delete_cookie(sessions.cookie_name, secure=settings.secure, httponly=True)
         return response
 

@@ -1,4 +1,4 @@
-"""A line on Today."""
+"""The tasks that the Today page lists, and a helper for calling endpoints that older services lack."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ _T = TypeVar("_T")
 
 
 class Task(Struct, frozen=True):
-    """Something that somebody should do. `icon` says what it is about, `at` (ms) is when it is or was due, or
-    began. `id` tells lines apart that lead to the same page. A ticket can have a second deadline,
-    `resolve_by` (ms). A condition has `advice`, with commands between backticks, and may have a `runbook`."""
+    """A task on the Today page. `at` (ms) is its due time, or when the problem began. `id` distinguishes
+    tasks that link to the same page. A ticket can have a second deadline, `resolve_by` (ms). A condition has
+    `advice`, with commands between backticks, and may have a `runbook`."""
 
     icon: str
     title: str
@@ -33,7 +33,7 @@ class Task(Struct, frozen=True):
 
 
 def call_if_offered(service: ServiceClient, endpoint: Endpoint[_T], *ids: str, **query: Any) -> _T | None:
-    """The service's answer; None from an older release that does not know the request."""
+    """Calls `endpoint`, but returns None if the service is of an older release that does not have it."""
     with ignore_refusal(*IF_OFFERED):
         return service.call(endpoint, *ids, **query)
     return None

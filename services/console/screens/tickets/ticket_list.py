@@ -31,7 +31,7 @@ VIEWS: dict[str, dict[str, Any]] = {
     "closed": {"status": "closed"},
     "all": {"moved": False},
 }
-"""What each view asks of support's API."""
+"""The query for support's ticket list that belongs to each view."""
 
 
 @SCREEN.get()
@@ -96,7 +96,7 @@ def _count_tickets(request: RequestContext) -> dict[str, int]:
 
 
 def _find_customers(request: RequestContext, typed: dict[str, str]) -> list[str]:
-    """The accounts that may be meant by what was typed: tickets do not hold the names of companies."""
+    """Returns the accounts that match the search text, since tickets do not contain company names."""
     if not typed["q"] or typed["account"]:
         return []
     return [one.account for one in request.customers.search(typed["q"], limit=_CUSTOMERS_MOST)]
@@ -104,7 +104,7 @@ def _find_customers(request: RequestContext, typed: dict[str, str]) -> list[str]
 
 @SCREEN.search
 def find_ticket(request: RequestContext, text: str) -> Iterator[Match]:
-    """Tickets by number, and by the words of their emails and notes and of those who wrote them."""
+    """Finds tickets by number, by words in their emails and notes, or by who wrote them."""
     for ticket in request.support.call(LIST_TICKETS, q=text, limit=8):
         title = ticket.subject or ticket.ticket
         status = request.locale.text(f"ticket_{ticket.status}")

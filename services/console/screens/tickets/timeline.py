@@ -13,7 +13,7 @@ from garant.client.support.tickets import TicketDetails
 from shared.user_input.quoted_history import Passage, QuotedHistory, join_passages
 
 _FOOTER = "\n\n--\n"
-"""What support writes below every answer."""
+"""The start of the footer that support adds below every reply."""
 _CHANGES = {
     "SeverityChanged": "severity",
     "TicketClassified": "kind",
@@ -29,19 +29,17 @@ _HIDDEN = ("repeat", "quarantined", "discarded")
 
 EntryKind = Literal["received", "sent", "automatic", "staff", "note", "change"]
 _KINDS: dict[str, EntryKind] = {"staff": "staff", "automatic": "automatic", "bounce": "automatic"}
-"""The kind of an email that came in, by its state; others are the customer's."""
+"""The entry kind of an incoming email, by its state. Any other state means that the customer wrote it."""
 
 
 class Entry(Struct, frozen=True):
-    """Something that happened at `at` (ms).
+    """An email, note or change in a ticket's timeline, at the time `at` (ms).
 
-    `received`, `sent`, `automatic` (written by a program) and `staff` (by staff, in their mail program) are
-    emails. A received email is split into `passages`, each with whether it is folded. `text` joins the shown
-    passages, and `quoted` joins the folded ones, which repeat earlier emails.
-
-    `note` is for staff only. Support's API
-    has each under `source` and `id`. `change` is what staff did: `name` is that of the event, and `value`
-    what it changed to. `is_note`: an email that is internal.
+    Emails have the kinds "received", "sent", "automatic" (written by a program) and "staff" (written in
+    staff's own mail program). `is_note` marks an internal email. A received email is split into `passages`,
+    each with whether it is collapsed because it quotes an earlier email. `text` joins the visible passages,
+    and `quoted` the collapsed ones. A "note" is for staff only. `source` and `id` locate an email or note in
+    support's API. A "change" is an action by staff: `name` is its event, and `value` the new value.
     """
 
     kind: EntryKind
@@ -62,10 +60,10 @@ class Entry(Struct, frozen=True):
 
 @takes_json
 def read_timeline(ticket: TicketDetails, letterhead: str = "") -> list[Entry]:
-    """The entries of a ticket as support's API gives it, the oldest first. `letterhead` is the vendor's name,
-    which customers quote from the top of our emails."""
+    """Returns a ticket's timeline, oldest first. `letterhead` is the vendor's name, which customers quote
+    from the top of our emails."""
     entries = [*_received(ticket, letterhead), *_sent(ticket), *_notes(ticket), *_changes(ticket)]
-    return sorted(entries, key=lambda entry: (entry.at, entry.name == "copy"))  # copies below their reply
+    return sorted(entries, key=lambda entry: (entry.at, entry.name == "copy"))  # a reply, then its copies
 
 
 def _received(ticket: TicketDetails, letterhead: str) -> Iterator[Entry]:
@@ -143,6 +141,6 @@ def _changes(ticket: TicketDetails) -> Iterator[Entry]:
 
 
 def split_quote(text: str) -> tuple[str, str]:
-    """What somebody wrote, and the quotes in it, whether or not a ticket contains what they quote."""
+    """Splits an email's text into (own words, quotes), without comparing it to a ticket's earlier emails."""
     passages = QuotedHistory([text]).fold(text)
     return join_passages(passages, is_folded=False), join_passages(passages, is_folded=True)

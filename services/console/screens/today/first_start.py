@@ -1,4 +1,4 @@
-"""The first question on a new installation: who and where the vendor is."""
+"""The form that asks a new installation for the vendor's name, country, currency, time zone and language."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from shared.user_input.countries import country_names
 
 
 def prepare_form(request: RequestContext, known: dict[str, str]) -> tuple[dict[str, str], ...]:
-    """The fields' values, and the countries, zones and languages. Unless they are `known`, the country
-    suggests currency and zone, and the language is the reader's."""
+    """Returns (field values, countries, zones, languages) for the form. Unless they are `known`, the currency
+    and zone are suggested by the country, and the language is the person's."""
     country = (request.form.values or request.request.query_params).get("country", known["country"])
     values = suggest_settings(country) | {"language": request.locale.language}
     values |= {name: value for name, value in known.items() if value}
@@ -27,14 +27,15 @@ def prepare_form(request: RequestContext, known: dict[str, str]) -> tuple[dict[s
 
 
 def _read_issuer(request: RequestContext) -> str:
-    """Who invoices, or "" if this form cannot change it. Once there are customers, billing staff decide."""
+    """Returns who invoices ("garant" or "other"), or "" if this form cannot change that. Once there are
+    customers, billing staff decide."""
     seller = request.billing.call(GET_SELLER)
     is_open = seller.can_switch and not request.billing.call(GET_OVERVIEW).subscriptions
     return ("garant" if seller.invoiced_here else "other") if is_open else ""
 
 
 def save_answers(request: RequestContext) -> Response | None:
-    """None where the form has errors."""
+    """Saves the vendor's details and redirects to Today. Returns None if the form has errors."""
     form = request.form
     body = {
         "company": form.line("company", 100),
@@ -50,7 +51,7 @@ def save_answers(request: RequestContext) -> Response | None:
                 request.billing.call(PUT_ISSUER, body={"invoiced_here": issuer == "garant"})
             body["languages"] = request.support.call(GET_PROFILE).languages or body["language"]
             request.support.call(UPDATE_PROFILE, body=body)
-            request.start(lambda: request.region)()  # billing copies the answers now
+            request.start(lambda: request.region)()  # makes billing copy the new settings now
             request.announce("system")
             return request.redirect("/today", request.locale.text("region_saved"))
     return None

@@ -1,4 +1,4 @@
-"""Events that had no effect, for Today: who can put each right, and where."""
+"""The rejected events that Today lists, with who can correct each and on which screen."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ ROLES = (Role.OPERATIONS, Role.BILLING, Role.SUPPORT)
 
 
 class Remedy(Struct, frozen=True):
-    """The `screen` on which an event is entered again, and the field of the event to search for there. People
-    of operations see every rejection, and those with the `role` the ones of this topic."""
+    """Where to correct a topic's rejected event: the `screen`, and the event's field to `search` for there.
+    Staff with the `role` see this topic's rejections. Operations staff see those of every topic."""
 
     screen: str
     search: str | None
@@ -29,7 +29,7 @@ class Remedy(Struct, frozen=True):
 
 
 class RejectionWithRemedy(Rejection):
-    """A rejection, with the screen on which to put it right and the link that leads there."""
+    """A rejected event, with the screen on which to correct it and a link to that screen."""
 
     screen: str
     url: str
@@ -57,7 +57,8 @@ def read_rejections(request: RequestContext, limit: int) -> list[RejectionWithRe
 def ask_for_rejections(
     request: RequestContext, support: Batch, limit: int
 ) -> Callable[[], list[RejectionWithRemedy]]:
-    """`read_rejections` as part of a batch. An older support service keeps none."""
+    """Queues the calls of `read_rejections` in a batch, and returns a function that waits for the result. An
+    older support service has no rejections."""
     topics: list[str | None] = [topic for topic, one in _REMEDIES.items() if request.person.has(one.role)]
     if request.person.has(Role.OPERATIONS):
         topics = [None]
@@ -72,7 +73,7 @@ def ask_for_rejections(
 
 def _add_remedy(row: Rejection) -> RejectionWithRemedy:
     remedy = _REMEDIES.get(row.topic or "", _OTHERWISE)
-    query = {"view": "all"} if remedy.screen == "tickets" else {}  # it may be closed
+    query = {"view": "all"} if remedy.screen == "tickets" else {}  # the ticket may be closed
     ids = {"account": row.account, "ticket": row.ticket, "target": row.target}
     if remedy.search and (id := ids[remedy.search]):
         query["q"] = id

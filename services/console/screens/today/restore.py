@@ -1,4 +1,4 @@
-"""Today's pages for what waits after a restore."""
+"""The pages on which staff review a restore from a backup, and resume invoicing afterwards."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def confirm_review(request: StaffRequest) -> Response:
 
 
 def show_hold(request: StaffRequest) -> Response:
-    """The documents that billing would issue now, which customers may have already."""
+    """Lists the invoices and credit notes on hold after a restore, which customers may already have."""
     hold, drafts = request.billing.call(invoices.GET_HOLD), request.billing.read_all(invoices.LIST_DRAFTS)
     unsettled = request.billing.read_pages(invoices.LIST_UNSETTLED)
     credits = [one for page in unsettled for one in page.credits if one.reason == "subscription-ended"]
@@ -61,7 +61,7 @@ def resume_invoicing(request: StaffRequest) -> Response:
 
 
 def enter_sent_invoice(request: StaffRequest) -> Response:
-    """Records that a draft went out after the dump, so that it is not issued again."""
+    """Records that an invoice was sent after the restored backup was made, so that it is not issued again."""
     form = request.form
     start, _, subscription = form.line("draft").partition("/")
     body: dict[str, object] = {

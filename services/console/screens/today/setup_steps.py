@@ -1,4 +1,4 @@
-"""The steps that are left before an installation can serve customers, by what the services have."""
+"""Works out which setup steps remain before an installation can serve customers."""
 
 from __future__ import annotations
 
@@ -20,11 +20,12 @@ from shared.runtime.demonstration import DEMO_VERSIONS
 
 SKIPPING_ROLES = (Role.SUPPORT, Role.BILLING, Role.OPERATIONS)
 _MOVING_IN_MS = 31 * DAY
-"""An installation that has monitored for longer is not reminded of past outages."""
+"""For how long after monitoring began Today suggests importing past outages."""
 
 
 class Step(Struct, frozen=True):
-    """A step is done at `url`, or skipped if it `is_optional`. `wording` or else `name` chooses its texts."""
+    """A setup step, done at `url`. It can be skipped if `is_optional`. `wording` or `name` selects its
+    texts."""
 
     name: str
     icon: str
@@ -40,7 +41,7 @@ def has_demo_terms(terms: Sequence[TermsResponse] | None) -> bool:
 
 
 def lacks_history(overview: Overview | None, monitored_since: str | None, now: int, zone: str) -> bool:
-    """Whether monitoring began lately, and on a later day than the oldest subscription."""
+    """Whether past outages are missing: monitoring began recently, after the oldest subscription started."""
     if overview is None or overview.first_starts_on is None or monitored_since is None:
         return False
     since = parse_instant(monitored_since)
@@ -60,9 +61,8 @@ def list_steps(
     has_tickets: bool = True,
     console: ConsoleSettings | None = None,
 ) -> list[Step]:
-    """The steps in the order in which to take them, from the services' answers. An answer that is None
-    (the service is away) leaves its step out. Nobody is invited to move into the demonstration. A vendor
-    `abroad` cannot keep the built-in terms."""
+    """Returns the remaining setup steps in order. An argument that is None (its service is unreachable)
+    leaves its step out. The demonstration has no steps. A vendor `abroad` cannot keep the built-in terms."""
     if setup is None or has_demo_terms(terms):
         return []
 

@@ -1,4 +1,4 @@
-"""What Today says of subscriptions: those that are not measured, and invoices that wait."""
+"""Today's tasks about subscriptions that are not measured, and about invoices that are waiting."""
 
 from __future__ import annotations
 
@@ -31,7 +31,8 @@ def find_unmeasured(dependents: Sequence[Dependents], measuring: Mapping[str, st
 
 @takes_json
 def unmeasured_tasks(request: RequestContext, unmeasured: Sequence[Unmeasured]) -> Iterator[Task]:
-    """A line for each target. It leads to the target if that is silent, else to the first customer."""
+    """Yields a task for each unmeasured target. It links to a silent target, or else to the first
+    customer."""
     locale = request.locale
     silent = [one.target for one in unmeasured if one.target and one.reason == "silent"]
     names = request.pickers["targets"].read_names(silent)  # the other targets do not exist, and have no name
@@ -51,7 +52,7 @@ def unmeasured_tasks(request: RequestContext, unmeasured: Sequence[Unmeasured]) 
 
 @takes_json
 def blocked_tasks(request: RequestContext, blocked: Sequence[BlockedInvoices]) -> Iterator[Task]:
-    """A line for each entry of billing's, with a link to where it is mended."""
+    """Yields a task for each group of invoices that billing cannot issue, with a link to fix the cause."""
     locale = request.locale
     for one in blocked:
         reason, account = one.reason, one.account
@@ -72,7 +73,7 @@ def blocked_tasks(request: RequestContext, blocked: Sequence[BlockedInvoices]) -
 
 @takes_json
 def imported_tasks(request: RequestContext, imported: ImportedInvoices | None) -> Iterator[Task]:
-    """One line for all invoices that wait for a person after an import."""
+    """Yields one task for all invoices that wait for a decision after an import, if there are any."""
     if imported and imported.invoices:
         locale = request.locale
         sums = " + ".join(locale.money(total, currency) for currency, total in imported.totals.items())

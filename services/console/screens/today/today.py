@@ -1,4 +1,4 @@
-"""Today: what needs somebody now, the most urgent first."""
+"""The Today page: the tasks that need attention now, the most urgent first."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ _STUCK_MOST = 10
 
 @SCREEN.get()
 def show(request: StaffRequest) -> Response:
-    """What is late or broken, what is due next, and what waits for a decision."""
+    """Shows the Today page: what is late or broken, what is due next, and what waits for a decision."""
     kept, conditions = request.console.target_lists, request.start(partial(read_conditions, request.now))
     with Batch(request, request.support) as support:
         ticket_groups = support.call(GET_TICKET_GROUPS, unless=IF_OFFERED, limit=_SHOWN_MOST)
@@ -212,7 +212,7 @@ def show(request: StaffRequest) -> Response:
 
 @SCREEN.post("/rejections/{rejection}/resolve", *ROLES)
 def resolve_rejection(request: StaffRequest, rejection: int) -> Response:
-    """Takes a rejection off everybody's Today."""
+    """Marks a rejected event as resolved, which removes it from everybody's Today page."""
     request.support.call(RESOLVE_REJECTIONS, body={"rejections": [rejection]})
     request.announce("rejections")
     return request.redirect("/today", request.locale.text("resolved"))
@@ -225,7 +225,7 @@ def save_region(request: StaffRequest) -> Response:
 
 @SCREEN.post("/steps/{step}/skip", *SKIPPING_ROLES)
 def skip_step(request: StaffRequest, step: str) -> Response:
-    """Takes a step of the setup off everybody's Today."""
+    """Skips a setup step, which removes it from everybody's Today page."""
     request.support.call(SKIP_SETUP_STEP, step)
     request.announce("system")
     return request.redirect("/today", request.locale.text("step_skipped"))
@@ -234,7 +234,8 @@ def skip_step(request: StaffRequest, step: str) -> Response:
 def _read_tickets(
     request: StaffRequest, groups: Mapping[str, TicketGroup] | None
 ) -> tuple[dict[str, list[Ticket]], dict[str, int]]:
-    """By group the first tickets, and how many there are. An older support service only lists them."""
+    """Returns each group's first tickets, and each group's size. If `groups` is None, as from an older
+    support service, the tickets are fetched and grouped here."""
     if groups is not None:
         return {name: one.first for name, one in groups.items()}, {
             name: one.count for name, one in groups.items()
@@ -279,8 +280,8 @@ def _read_with_total(endpoint: Endpoint[list[T]], response: BatchedResponse | No
 def _read_measuring(
     request: StaffRequest, kept: TargetLists, overview: Overview | None, answer: MeasuringProblems | None
 ) -> tuple[Mapping[str, str] | None, list[Unmeasured]]:
-    """How targets are measured, and the subscriptions of those that are not. The services' answers are to
-    requests with the versions of `kept`."""
+    """Returns the measuring status by target (None if unknown), and the subscriptions of unmeasured targets.
+    `overview` and `answer` must have been requested with the versions of the cached lists `kept`."""
     lists = request.console.target_lists = kept.renew(overview, answer)
     if answer is not None:
         unmeasured = find_unmeasured(lists.list_unmeasured(answer.problems), answer.problems)
@@ -321,7 +322,7 @@ def _targets_down(
 
 
 def _budget(cause: BudgetCause, wording: BudgetWording) -> Task:
-    """Nobody can save a budget that is gone, so it does not call for attention."""
+    """Returns the task for a budget's cause. A budget that is already used up is not highlighted."""
     tone = "" if cause.left_ms is None and cause.down_since is None else wording.tone(cause)
     title, detail = wording.cause_title(cause), wording.cause_detail(cause)
     return Task("budgets", title, f"{address_of_cause(cause)}&tight=true", detail, tone=tone)
