@@ -36,8 +36,7 @@ def show_explanation(request: Request, link: Link, after: int = 0) -> Response:
 
 
 def _ask_console(request: Request, path: str) -> Response:
-    """Fetches a credit link's page from the console. Forwards only the language: no cookie or other
-    header."""
+    """Fetches a credit link's page from the console. Forwards only the language, and no cookies."""
     port = os.environ.get("GARANT_CONSOLE_PORT") or ConsoleSettings.model_fields["port"].default
     console = request.app.state.portal.settings.console_url or f"http://127.0.0.1:{port}"
     headers = {"Accept-Language": preferred_language(request.headers.get("accept-language", "")) or "en"}

@@ -115,8 +115,7 @@ class CustomerContext(PageContext):
 
     @cached_property
     def plans(self) -> dict[str, str | None]:
-        """Each subscription's plan, for naming subscriptions. Defaults to today's plans; a page may set
-        others."""
+        """Each subscription's plan, used to name it. Defaults to today's; a page may set others."""
         return (
             {one.subscription: one.plan for one in self.own_account.subscriptions} if self.own_account else {}
         )

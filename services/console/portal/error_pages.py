@@ -21,8 +21,7 @@ log = structlog.get_logger()
 
 
 def add_error_pages(app: FastAPI) -> None:
-    """Registers an error page for each exception. The handlers are not async, as rendering may call
-    support."""
+    """Registers an error page for each exception. The handlers are not async: they may call support."""
     for kind, handler in (
         (SignInNeeded, _sign_in),
         (ForeignForm, lambda request, _error: _page(request, "expired", 403)),
@@ -55,7 +54,7 @@ def _sign_in(request: Request, _error: Exception) -> Response:
 
 
 def _refused(request: Request, error: Exception) -> Response:
-    # the id is unknown or malformed
+    # The id is unknown or malformed.
     if isinstance(error, RequestRefused) and error.status in (404, 405, 422):
         return _page(request, "missing", 404)
     log.warning("portal.request.refused", reason=str(error))

@@ -68,8 +68,7 @@ class PageConditions:
         self._asked_at = 0
 
     def read(self, request: PageContext, skipped: Collection[str]) -> tuple[list[Task], bool]:
-        """Returns the page's tasks except for `skipped` conditions, and whether a refresh is still
-        running."""
+        """Returns the page's tasks without `skipped` conditions, and whether a refresh is running."""
         path = request.request.scope["path"]
         is_linked = any(re.fullmatch(page.format(subject=".+"), path) for page in _LINKED_PAGES)
         if request.request.method != "GET" or not is_linked:

@@ -40,8 +40,7 @@ class Picker(ABC):
 
     unknown_text = "pick_unknown"
     has_people = False
-    """Whether the search also matches contacts. Only an email address identifies their customer for
-    certain."""
+    """Whether the search also matches contacts. Only an email address is a certain match."""
 
     def __init__(self, request: PageContext) -> None:
         self._request, self.is_away = request, False
@@ -97,8 +96,7 @@ class Picker(ABC):
         return "picked" if name == "targets" else f"{name}_picked"
 
     def read_one(self, name: str, *, required: bool = True, unknown: Unknown = "refuse") -> str | None:
-        """Returns the one id that was typed or else picked in the field `name`, or None if empty or
-        invalid."""
+        """Returns the id typed or else picked in the field `name`, or None if it is empty or invalid."""
         ids = self.read(name, required=required, unknown=unknown, several=False)
         return ids[0] if ids and name not in self._request.form.errors else None
 

@@ -1,5 +1,4 @@
-"""The request context of the screens' handlers: the signed-in person, the form, service clients and page
-rendering."""
+"""The request context of the screens' handlers: the signed-in person, the form and the service clients."""
 
 from __future__ import annotations
 
@@ -234,8 +233,7 @@ class RequestContext(PageContext):
         return chosen.file.read() if isinstance(chosen, UploadFile) and chosen.filename else None
 
     def announce(self, subject: str, *ids: str) -> None:
-        """Tells open pages to reload what they show of `subject`. Use it for changes that publish no
-        event."""
+        """Tells open pages to reload what they show of `subject`, for changes that publish no event."""
         self.request.app.state.live.announce_from_thread(subject, *ids)
 
     def links(self) -> Iterator[dict[str, str]]:

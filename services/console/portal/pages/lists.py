@@ -42,8 +42,7 @@ def read_list(request: CustomerContext, endpoint: Endpoint[list[_Row]], after: i
 
 
 def read_settlements(request: CustomerContext, credits: list[OwnCredit]) -> dict[str, str]:
-    """Returns a text for each settled credit that names the settling documents, which billing's list
-    lacks."""
+    """Names the documents that settled each credit, by credit. Billing's list lacks them."""
     found = {}
     with suppress(RequestRefused, HTTPException):
         for credit in (one.credit for one in credits if one.status == "deducted" and one.granted != "0.00"):

@@ -72,8 +72,7 @@ def show(request: CustomerRequest, ticket: str) -> Response:
 
 
 def word_postponements(request: CustomerContext, changes: TicketChanges | None) -> list[str]:
-    """Describes the changes to a ticket that gave the vendor more time. Customers see them without a
-    click."""
+    """Describes the ticket changes that gave the vendor more time. Customers see them without a click."""
     if changes is None:
         return []
     rank, name, shared = get_args(Severity).index, request.name_severity, late_locale(request.locale.language)
@@ -96,8 +95,7 @@ def _read_changes(request: CustomerContext, ids: list[str]) -> dict[str, TicketC
 
 @ROUTES.get("/{ticket}/files/{email}/{number}")
 def download(request: CustomerRequest, ticket: str, email: str, number: int) -> Response:
-    """Serves an email's attachment. Nobody has checked the file, so browsers may only save it, not show
-    it."""
+    """Serves an email's attachment. Nobody has checked the file, so browsers may only save it."""
     address = request.own("tickets", ticket, "emails", email, "attachments", number)
     file = request.support.request("GET", address)
     headers = {"Content-Disposition": file.headers["Content-Disposition"]}

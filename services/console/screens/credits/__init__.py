@@ -1,5 +1,4 @@
-"""The Credits screen: the list of credits, and the pages that explain a credit to staff and to its
-customer."""
+"""The Credits screen: the list, and the pages that explain a credit to staff and to its customer."""
 
 from services.console.screens.credits import goodwill, paid_before  # first, or a credit's page would match
 

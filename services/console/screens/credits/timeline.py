@@ -24,8 +24,7 @@ _STEPS = (*(hours * HOUR for hours in (1, 2, 3, 6, 12)), *(days * DAY for days i
 
 
 class Bar(Struct, frozen=True):
-    """A segment of a row. `state` is up, down, unmeasured, unknown, corrected, imported, excluded or
-    credited."""
+    """Part of a row. `state` is up, down, unmeasured, unknown, corrected, imported, excluded or credited."""
 
     x: float
     width: float

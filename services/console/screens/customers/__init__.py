@@ -1,5 +1,4 @@
-"""The Customers screen: the list, and each customer's subscriptions, contacts, credits, invoices and
-tickets."""
+"""The Customers screen: the list of customers, and each customer's page and forms."""
 
 from services.console.screens.customers import (
     address,

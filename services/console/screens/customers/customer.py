@@ -212,8 +212,7 @@ def show(request: StaffRequest, account: str) -> Response:
 def _read_deciding_targets(
     request: RequestContext, account: str, present: AccountMonth | None, months: list[MonthResponse]
 ) -> dict[str, list[tuple[str, str]]]:
-    """Returns each missed period and its deciding target, by subscription, if targets are judged
-    separately."""
+    """Lists each subscription's missed periods and their deciding targets, if targets are judged apart."""
     deciding = dict[str, list[tuple[str, str]]]()
     apart = {one.subscription for one in present.subscriptions if one.by_target} if present else set()
     missed = [

@@ -73,7 +73,6 @@ def _find_taken(
 
 
 def _find_in_support(request: RequestContext, account: str) -> str:
-    """Returns the account that support knows by this id, or "". It knows customers with only contacts,
-    too."""
+    """Returns support's account with this id, or "". Support also knows customers with only contacts."""
     found = (one.account for one in request.support.read_all(LIST_ACCOUNTS, search=account))
     return next((one for one in found if one.lower() == account.lower()), "")

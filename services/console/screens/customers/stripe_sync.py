@@ -118,8 +118,7 @@ def show_preview(request: StaffRequest) -> Response:
 
 @SCREEN.post(f"{_PATH}/preview", Role.BILLING)
 def follow(request: StaffRequest) -> Response:
-    """Starts syncing from Stripe. If the result would differ from the preview, shows a new preview
-    instead."""
+    """Starts syncing from Stripe, or shows a new preview if the confirmed one is out of date."""
     report, names = _preview(request)
     if request.form.values.get("seen") != report.digest:
         return _render_preview(request, report, names, is_outdated=True)

@@ -1,5 +1,4 @@
-"""The form field that picks a subscription's or location's targets, and the search behind every
-`ui.picker`."""
+"""The form field for a subscription's or location's targets, and the search behind every `ui.picker`."""
 
 from __future__ import annotations
 

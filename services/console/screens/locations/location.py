@@ -58,8 +58,7 @@ def change(request: StaffRequest, location: str) -> Response:
 
 @SCREEN.post("/{location}/names", Role.ADMIN)
 def assign_name(request: StaffRequest, location: str) -> Response:
-    """Maps a name in a monitor's reports to an existing target, to a new target without checks, or to
-    none."""
+    """Maps a name in a monitor's reports to an existing target, a new one without checks, or none."""
     form, known = request.form, TargetNames(TargetPicker(request, sources=("console",)).probed)
     name, then, target = form.values.get("name", ""), form.values.get("then"), None
     if then == "add":
@@ -74,8 +73,7 @@ def assign_name(request: StaffRequest, location: str) -> Response:
 
 @SCREEN.post("/{location}/settle", Role.OPERATIONS, Role.ADMIN)
 def settle(request: StaffRequest, location: str) -> Response:
-    """Ends the monitor's outage named in `clear`, or all expired outages, or dismisses the ids in
-    `dismiss`."""
+    """Ends the outage named in `clear` or all expired outages, or dismisses the ids in `dismiss`."""
     body = {"dismiss": request.form.values.get("dismiss", "").split()}
     if name := request.form.values.get("clear"):
         body["clear"] = [name]

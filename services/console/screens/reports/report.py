@@ -34,8 +34,7 @@ def _read_scope(
     last: Annotated[str, Query(alias="to")] = "",
     account: str = "",
 ) -> dict[str, str]:
-    """Returns the report's months and account as a query for the status service, which validates the
-    months."""
+    """Returns the report's months and account as a query. The status service validates the months."""
     months = [_read_month(first), _read_month(last)]
     if all(months):
         months.sort()

@@ -69,8 +69,7 @@ def _incident(request: RequestContext) -> dict[str, Any]:
 
 
 def _texts(request: RequestContext, name: str) -> dict[str, str]:
-    """Returns the texts typed so far into the field `name`, by language, or a placeholder if there are
-    none."""
+    """Returns the texts in the field `name` by language, or a placeholder if none is typed yet."""
     typed = {one: request.form.values.get(f"{name}-{one}", "").strip() for one in LANGUAGES}
     return {language: text for language, text in typed.items() if text} or {"en": _UNWRITTEN}
 

@@ -1,5 +1,4 @@
-"""Lists the missing settings of outgoing mail, incoming mail, staff sign-in and the portal, and tests
-each."""
+"""Lists the missing settings for mail, staff sign-in and the portal, and tests each connection."""
 
 from __future__ import annotations
 

@@ -43,8 +43,7 @@ class Fold(Struct, frozen=True):
 
 
 def parse_page(scheme: str, typed: str) -> ParsedCheck | None:
-    """Parses a typed page such as "/health" or ":8080/my page" into a check. Returns None if it is
-    invalid."""
+    """Parses a page such as "/health" or ":8080/my page" into a check. Returns None if it is invalid."""
     page = typed.strip() or "/"
     if not page.startswith(("/", ":")):
         return None

@@ -70,8 +70,7 @@ def exclude(request: StaffRequest, target: str) -> Response:
 
 @SCREEN.post("/{target}/withdraw-exclusion", Role.OPERATIONS)
 def withdraw(request: StaffRequest, target: str) -> Response:
-    """Previews the credits that withdrawing an exclusion restores, and withdraws it once they are
-    confirmed."""
+    """Previews the credits that an exclusion's withdrawal restores, and withdraws it once confirmed."""
     form, id = request.form, request.form.values.get("exclusion")
     stated = (one for one in request.status.call(GET_TARGET, target).exclusions if not one.withdrawn_at)
     if (one := next((one for one in stated if one.exclusion == id), None)) is None:

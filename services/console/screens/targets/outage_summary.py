@@ -1,5 +1,4 @@
-"""The outage summary to which alerts link: what is down, since when, for how many customers, and
-incidents."""
+"""The summary that an alert links to: what is down, since when, for how many customers, and incidents."""
 
 from __future__ import annotations
 

@@ -71,7 +71,7 @@ def explain_reason(locale: Locale, reason: str) -> tuple[str, str]:
     if name == "status":
         name = "status_redirected" if reason.endswith("redirect") else name
         status = reason.split(" ")[1]
-        # a 5xx is never "normal"
+        # The advice for a 5xx status must not suggest that it may be normal.
         advice = "server_error" if name == "status" and status.startswith("5") else name
         return locale.text(f"reason_{name}", status=status), locale.text(f"advice_{advice}")
     return locale.text(f"reason_{name}"), locale.text(f"advice_{name}")

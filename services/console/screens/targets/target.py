@@ -41,8 +41,7 @@ _CORRECT_TO: tuple[State, ...] = ("up", "down", "unmeasured")
 
 
 class _Review(Struct, frozen=True):
-    """The preview of a change: the `credits` that follow, or the `problem` that kept them from being
-    known."""
+    """The preview of a change: the `credits` that follow, or a `problem` if they are unknown."""
 
     digest: str
     credits: CreditPreview | None

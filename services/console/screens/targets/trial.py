@@ -37,8 +37,7 @@ def show(
 
 
 def read_trial(request: RequestContext, trial: Trial) -> dict[str, Any]:
-    """Returns the values for `trial.html`, a table with a row for each check and a column for each
-    location."""
+    """Returns the values for `trial.html`, with a row for each check and a column for each location."""
     answer = request.status.call(GET_TRIAL, trial.trial)
     found: dict[tuple[str, str], Finding] = {
         (one.check, one.location): describe_result(request.locale, one) for one in answer.results

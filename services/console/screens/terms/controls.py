@@ -84,8 +84,7 @@ class Control(Struct, frozen=True, eq=False):
         return [self.row(number + 1) for number in range(min(count, most))]
 
     def used_rows(self, fields: Mapping[str, str]) -> list[Control]:
-        """The rows that are not blank. If all are blank, returns the first row, which must then be filled
-        in."""
+        """The rows that are not blank. If all are blank, returns the first, which must be filled in."""
         return [row for row in self.rows(fields) if row.is_used(fields)] or [self.row(1)]
 
     def follows_base(self, fields: Mapping[str, str]) -> bool:
@@ -128,8 +127,7 @@ class Control(Struct, frozen=True, eq=False):
 
     @property
     def rules(self) -> dict[str, list[Control]]:
-        """The controls of each credit rule, by the rule's name. The rule "none" means an empty list of
-        tiers."""
+        """The controls of each credit rule, by name. The rule "none" means an empty list of tiers."""
         names = (str(rule.__struct_config__.tag) for rule in self.field.classes)
         rules = {name: _in_order(one for one in self.parts.values() if one.rule == name) for name in names}
         return rules | {"none": []} if "tiers" in rules else rules
@@ -146,8 +144,7 @@ class Control(Struct, frozen=True, eq=False):
 
     @property
     def kind(self) -> Kind:
-        """The parser and formatter for this control's single input. An optional input is blank at its
-        default."""
+        """The parser and formatter for a single input. An optional input is blank at its default."""
         if self.field.is_required or self.field.kind in (kinds.CLAIM_DAYS, kinds.MONTHS):
             return self.required_kind
         return field_values.optional(self.required_kind, msgspec.to_builtins(self.field.default))

@@ -1,5 +1,4 @@
-"""The pages that draft new terms, calculate what they would have cost last year, and review and publish
-them."""
+"""The pages that draft new terms, show what they would have cost last year, and publish them."""
 
 from __future__ import annotations
 

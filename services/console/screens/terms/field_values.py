@@ -112,8 +112,7 @@ def optional(kind: Kind, default: Any) -> Kind:
 
 
 def in_order(words: Sequence[str]) -> Kind:
-    """The kind for a subset of `words`, ticked in checkboxes. It writes each word once, in the given
-    order."""
+    """The kind for a subset of `words`, as checkboxes. It writes each word once, in the given order."""
     return Kind(str.split, lambda chosen: " ".join(word for word in words if word in chosen))
 
 

@@ -1,4 +1,4 @@
-"""The form fields for the terms' free texts, such as clauses, each named by its path: "clauses.0.title.en".
+"""The form fields for the terms' free texts, each named by its path, like "clauses.0.title.en".
 
 The texts are the same for every plan, so they stay as they were typed while the form shows a plan.
 """
@@ -21,8 +21,7 @@ _CLAUSES = [f"clauses.{number}" for number in range(field_at("clauses").max_leng
 
 
 def write_words(value: Any, path: str) -> dict[str, str]:
-    """Flattens the texts in `value`, which is at `path` in the terms, into form fields named by their
-    paths."""
+    """Flattens the texts in `value`, found at `path` in the terms, into form fields named by path."""
     if isinstance(value, str):
         return {path: value}
     parts = value.items() if isinstance(value, dict) else enumerate(value or ())

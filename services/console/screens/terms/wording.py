@@ -94,8 +94,7 @@ def describe_followable(support: Mapping[str, Any] | None, locale: Locale) -> di
 
 
 def describe_week(week: Week, locale: Locale) -> list[tuple[str, str]]:
-    """Returns a pair for each run of days with the same hours, such as ("Monday to Friday",
-    "08:00–17:00")."""
+    """Groups days with the same hours into pairs such as ("Monday to Friday", "08:00–17:00")."""
     hours = {
         name: getattr(week, day) for day, name in zip(WEEKDAYS, locale.translations["weekdays"], strict=True)
     }

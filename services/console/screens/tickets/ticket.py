@@ -122,8 +122,7 @@ def _link_back(request: RequestContext, answered: str) -> dict[str, Any]:
 
 
 def _find_subscription(request: RequestContext, ticket: Ticket) -> SubscriptionResponse | None:
-    """Returns the ticket's subscription, or None if billing is unavailable: staff must still be able to
-    answer."""
+    """Returns the ticket's subscription, or None if billing is down: staff must be able to answer anyway."""
     if ticket.subscription is not None:
         with suppress(RequestRefused, TokenMissing):
             return request.billing.call(GET_SUBSCRIPTION, ticket.subscription)

@@ -31,8 +31,7 @@ def find_unmeasured(dependents: Sequence[Dependents], measuring: Mapping[str, st
 
 @takes_json
 def unmeasured_tasks(request: RequestContext, unmeasured: Sequence[Unmeasured]) -> Iterator[Task]:
-    """Yields a task for each unmeasured target. It links to a silent target, or else to the first
-    customer."""
+    """Yields a task for each unmeasured target, linking to it if silent, else to its first customer."""
     locale = request.locale
     silent = [one.target for one in unmeasured if one.target and one.reason == "silent"]
     names = request.pickers["targets"].read_names(silent)  # the other targets do not exist, and have no name
