@@ -15,4 +15,6 @@ class ErasedAddresses(Answer):
 
 class ErasedBillingAddresses(ErasedAddresses):
     accounts: list[str] = Field(description="The customers whose invoices went to one of the addresses")
-    is_in_stripe: bool = Field(description="Whether Stripe had an address, and would bring it back")
+    is_in_stripe: bool = Field(
+        description="Whether an address came from Stripe, so that synchronising would restore it"
+    )

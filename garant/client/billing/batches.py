@@ -23,9 +23,11 @@ class ImportOptions(Answer):
 
     format: Literal["xero", "quickbooks", "csv"] = "csv"
     notation: Literal["", "dmy", "mdy", "dmy-comma"] = Field(
-        default="", description="31/12/2026 and 1200.50; 12/31/2026 and 1200.50; or 31/12/2026 and 1200,50"
+        default="",
+        description="How the file writes dates and amounts. dmy: 31/12/2026 and 1200.50. mdy: 12/31/2026 and "
+        "1200.50. dmy-comma: 31/12/2026 and 1200,50",
     )
-    account_code: _Name = Field(default="", description="The account in Xero")
+    account_code: _Name = Field(default="", description="The code of the ledger account in Xero")
     tax: _Name = Field(default="", description="The name of the tax rate or code")
     item: _Name = Field(default="", description="The product or service in QuickBooks")
 
@@ -58,7 +60,7 @@ class CreditToBatch(_Amount):
     )
     # This is not a value of `caution`, because the console of release 0.5.0 fails on an unknown value.
     awaits_usage: bool = Field(
-        default=False, description="The credit should also wait, because a usage fee may still raise it"
+        default=False, description="Whether the credit should wait, because a usage fee may still raise it"
     )
 
     @property
@@ -68,24 +70,28 @@ class CreditToBatch(_Amount):
 
 
 class CreditsToBatch(Answer):
-    is_available: bool = Field(description="False if Garant issues the invoices, or a connector is set")
+    is_available: bool = Field(
+        description="Whether batches can be made. False if Garant issues the invoices, or a connector is set"
+    )
     waits_for: str | None = Field(
         description="Why the list is not up to date. start: billing has yet to compare its database with "
         "Kafka, and lists nothing. clock: the clock has jumped"
     )
     credits: list[CreditToBatch]
     count: int
-    totals: dict[str, MoneyText] = Field(description="By currency")
-    currencies: list[str] = Field(description="Of all credits to deduct, whatever the filter")
-    countries: list[str] = Field(description="Of all credits to deduct, whatever the filter")
-    more_after: int | None = Field(description="The `after` of the next page")
+    totals: dict[str, MoneyText] = Field(description="The sum of all matching credits in each currency")
+    currencies: list[str] = Field(description="The currencies of all credits to deduct, ignoring the filter")
+    countries: list[str] = Field(description="The countries of all credits to deduct, ignoring the filter")
+    more_after: int | None = Field(description="Pass this as `after` for the next page; null on the last")
     restored_at: TimeText | None = Field(description=_RESTORED)
 
 
 class BatchLine(_Amount):
     number: str = Field(description="The number of the credit note")
     state: str
-    due: MoneyText | None = Field(description="What is due now, if the line is open and that is less")
+    due: MoneyText | None = Field(
+        description="The amount due now, if the line is open and less than its `amount` is due"
+    )
 
 
 class BatchResponse(Answer):
@@ -94,17 +100,21 @@ class BatchResponse(Answer):
     author: str | None
     made_at: TimeText
     count: int
-    totals: dict[str, MoneyText] = Field(description="By currency, without the lines that were left out")
+    totals: dict[str, MoneyText] = Field(
+        description="The sum in each currency. Cancelled lines count only if all lines are cancelled"
+    )
 
 
 class BatchDetails(BatchResponse):
     lines: list[BatchLine]
     warnings: dict[str, list[str]] = Field(
-        description="What to check before the import. fallen: the credit notes for more than is due now. "
-        "countries: those of the customers, if there are several, so that one tax rate may not fit all. "
-        "apostrophe: the customers' names that get one in the file"
+        description="What to check before the import. fallen: the credit notes that exceed what is due now. "
+        "countries: the customers' countries if there are several, as one tax rate may not fit all. "
+        "apostrophe: the customer names that look like formulas, and so get a leading apostrophe in the file"
     )
-    options: ImportOptions = Field(description="Those last used; the tax only of a batch in this currency")
+    options: ImportOptions = Field(
+        description="The download options last used. `tax` comes only from a batch in the same currency"
+    )
     taxes: dict[str, str] | None = Field(
         default=None, description="The tax rates that staff have named, by country; null in release 0.5.0"
     )

@@ -25,7 +25,7 @@ _REVIEW = (
 
 
 class CreditResponse(Answer):
-    number: int = Field(description="Later credits have higher numbers")
+    number: int = Field(description="The credit's number; later credits have higher numbers")
     booked_at: TimeText
     status: CreditStatus = Field(
         description="held: staff must release the credit. open: the next invoice deducts it. deducted: no "
@@ -65,7 +65,7 @@ class CreditResponse(Answer):
     )
     written_off: MoneyText = "0.00"
     declined: MoneyText = Field(default="0.00", description="The part of `written_off` that staff declined")
-    decline_reason: str | None = Field(default=None, description="Set while a decline stands")
+    decline_reason: str | None = Field(default=None, description="Why the credit is declined, if it is")
     awaits_approval: bool = Field(default=False, description="Whether staff have yet to approve the claim")
 
 
@@ -90,10 +90,13 @@ class LedgerEntryResponse(Answer):
     held: bool = Field(
         description="Whether the entry is on hold until staff release it, such as for exceeding a daily limit"
     )
-    undo_reason: str | None = Field(default=None, description="Set if the entry undoes a settlement by hand")
-    is_offset: bool = Field(default=False, description="Whether it offsets one credit against another")
+    undo_reason: str | None = Field(default=None, description="Why a manual settlement was undone, or null")
+    is_offset: bool = Field(default=False, description="Whether the entry offsets another credit")
     credit_note: str | None = Field(default=None, description="The number of Garant's own credit note")
-    decline_reason: str | None = Field(default=None, description="Empty if a decline is taken back")
+    decline_reason: str | None = Field(
+        default=None,
+        description="The reason, if the entry is a decline. Empty if the entry takes a decline back",
+    )
     document_date: date | None = Field(default=None, description="The date on `document`, if it is known")
 
 
@@ -120,8 +123,12 @@ class CreditReviews(Answer):
     """The ids of an account's credits whose evidence was doubted. The status service takes both lists as
     query parameters, to decide which of the account's figures are under review."""
 
-    held: list[str] = Field(default=[], description="Waiting for a review of gaps or unconfirmed outages")
-    released: list[str] = Field(default=[], description="Released although their outages were unconfirmed")
+    held: list[str] = Field(
+        default=[], description="The credits held because of unmeasured time or unconfirmed outages"
+    )
+    released: list[str] = Field(
+        default=[], description="The credits that staff released despite unconfirmed outages"
+    )
 
 
 class QuarantinedCreditResponse(Answer):
@@ -195,8 +202,8 @@ class LinkResponse(Answer):
 class CreditRecordResponse(BookedCreditResponse):
     owed: MoneyText = Field(
         default="0.00",
-        description="The unpaid part of a credit that `forfeits` which does not lapse, because an invoice "
-        "had room for it. It is 0 while the subscription has no end",
+        description="If the credit `forfeits`, the unpaid part that is still owed because an invoice could "
+        "have deducted it. It is 0 while the subscription has no end",
     )
     entries: list[LedgerEntryResponse]
     undoable: list[LedgerEntryResponse] = Field(default=[], description="The settlements that can be undone")
@@ -207,7 +214,7 @@ class CreditRecordResponse(BookedCreditResponse):
         description="The reason why the credit is on hold, or null if it is not on hold"
     )
     link: LinkResponse | None
-    batch: str | None = Field(default=None, description="The open batch that has the credit")
+    batch: str | None = Field(default=None, description="The id of the open batch that contains the credit")
     transfer_problem: str | None = Field(
         default=None,
         description="What went wrong in transferring the credit to another billing system, if anything",
@@ -232,16 +239,18 @@ class GoodwillCredit(Answer):
     credit: str
     amount: MoneyText
     currency: str
-    held: bool = Field(default=False, description="Whether a daily limit holds the new credit")
+    held: bool = Field(default=False, description="Whether a daily limit puts the credit on hold")
     earlier: MoneyText = Field(default="0.00", description="The subscription's other recent goodwill")
-    received: MoneyText = Field(default="0.00", description="What was deducted or paid before a withdrawal")
+    received: MoneyText = Field(
+        default="0.00", description="In a withdrawal, the amount that was already deducted or paid"
+    )
 
 
 class GoodwillResponse(Answer):
     credits: list[GoodwillCredit]
-    totals: dict[str, MoneyText] = Field(description="By currency")
-    is_first: bool = Field(default=False, description="Whether no credit had the cause `goodwill` before")
-    is_repeat: bool = Field(description="Whether an earlier request has done this already")
+    totals: dict[str, MoneyText] = Field(description="The sum of the credits in each currency")
+    is_first: bool = Field(default=False, description="Whether this is the first goodwill ever given")
+    is_repeat: bool = Field(description="Whether an earlier request already had the same effect")
 
 
 class GoodwillSums(Answer):

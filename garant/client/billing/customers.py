@@ -161,9 +161,11 @@ class CustomerNameResponse(Answer):
 
 class CustomerPage(Answer):
     names: dict[str, str] = Field(
-        description="By account, in order. The account stands in for a missing name"
+        description="The customers' names by account, in page order. A missing name is replaced by the id"
     )
-    namesakes: list[str] = Field(description="The accounts whose name is found twice, on whichever page")
+    namesakes: list[str] = Field(
+        description="The accounts on this page that share their name with a match on any page"
+    )
     is_first: bool
     has_more: bool
 

@@ -108,14 +108,16 @@ class ColumnMapping(Answer):
     )
     date_order: Literal["day-first", "month-first"] | None = None
     separator: Literal["thousands", "decimal"] | None = Field(
-        default=None, description="What the comma of 8,000 or the point of 8.000 is, where that is unclear"
+        default=None,
+        description="Whether the separator in an ambiguous amount like 8,000 or 8.000 marks thousands or "
+        "decimals",
     )
 
 
 class ImportSettingsResponse(Answer):
     zone: str = Field(description="The time zone in which timestamps become dates")
     mappings: list[ColumnMapping]
-    country: str = Field(default="", description="The vendor's country, which tells what 8,000 means")
+    country: str = Field(default="", description="The vendor's country, used to interpret amounts like 8,000")
     currency: str = Field(default="", description="The vendor's currency")
 
 

@@ -114,7 +114,7 @@ class PendingInvoiceResponse(DraftResponse):
         description="What staff must complete before the invoice can be issued, such as the customer's "
         "address"
     )
-    blocked_code: str | None = Field(default=None, description="`blocked_by` as a code, from an open list")
+    blocked_code: str | None = Field(default=None, description="A code for `blocked_by`; new ones may appear")
     needs_void: bool = Field(
         default=False,
         description="Whether this is a final invoice that cannot be issued until staff void another invoice",

@@ -30,7 +30,7 @@ class BlockedInvoices(Answer):
         "no-iban: the seller has no IBAN for `currency`"
     )
     message: str = Field(description="A description of what is missing for the first blocked invoice")
-    code: str | None = Field(default=None, description="`message` as a code, from an open list")
+    code: str | None = Field(default=None, description="A code for `message`. New codes may be added")
     invoices: int = Field(
         description="The number of subscriptions whose next invoice is blocked for this reason"
     )

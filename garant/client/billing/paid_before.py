@@ -14,12 +14,12 @@ class UnpaidCredit(CreditResponse):
 
 class UnpaidCredits(Answer):
     credits: list[UnpaidCredit]
-    totals: dict[str, MoneyText] = Field(description="By currency")
+    totals: dict[str, MoneyText] = Field(description="The sum of the unpaid amounts in each currency")
 
 
 class MarkedAsPaid(Answer):
-    credits: list[str] = Field(description="The ids of the credits that are marked")
-    skipped: dict[str, str] = Field(description="Why each other credit is not marked, by its id")
+    credits: list[str] = Field(description="The ids of the credits that were marked as paid")
+    skipped: dict[str, str] = Field(description="For each skipped credit's id, why it was not marked")
 
 
 LIST_UNPAID_BEFORE = Endpoint("GET", "/paid-before", UnpaidCredits)

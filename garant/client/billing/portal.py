@@ -25,7 +25,7 @@ class OwnSubscription(Answer):
     ends_on: date | None = Field(
         description="The first date after the subscription, or null if it has no end date"
     )
-    product: str = Field(default="", description="Empty unless the subscription has a product name")
+    product: str = Field(default="", description="The product name, or empty if there is none")
 
 
 class EarlyClaim(Answer):
@@ -46,7 +46,9 @@ class OwnAccount(Answer):
         description="Whether Garant issues the invoices. If false, the customer gets them from another system"
     )
     subscriptions: list[OwnSubscription]
-    features: list[str] | None = Field(default=None, description="`GET /features`, by this account's data")
+    features: list[str] | None = Field(
+        default=None, description="The features in use, as in `GET /features` but for this account only"
+    )
     early_claims: list[EarlyClaim] = Field(default=[])
 
 
@@ -85,7 +87,7 @@ class OwnCredit(Answer):
     awaits_approval: bool = Field(default=False, description="Whether staff have yet to approve the claim")
     declined: MoneyText = "0.00"
     payable: MoneyText | None = Field(default=None, description="`granted` minus `declined`")
-    decline_reason: str | None = Field(default=None, description="Set while a decline stands")
+    decline_reason: str | None = Field(default=None, description="Why the credit is declined, if it is")
 
 
 class OwnEntry(Answer):
@@ -103,17 +105,20 @@ class OwnEntry(Answer):
     document: str | None = Field(
         description="The number of the invoice on which another billing system deducted the amount"
     )
-    undo_reason: str | None = Field(default=None, description="Set if the entry undoes a settlement by hand")
-    is_offset: bool = Field(default=False, description="Whether it offsets one credit against another")
+    undo_reason: str | None = Field(default=None, description="Why a manual settlement was undone, or null")
+    is_offset: bool = Field(default=False, description="Whether the entry offsets another credit")
     credit_note: str | None = Field(default=None, description="The number of Garant's own credit note")
-    decline_reason: str | None = Field(default=None, description="Empty if a decline is taken back")
+    decline_reason: str | None = Field(
+        default=None,
+        description="The reason, if the entry is a decline. Empty if the entry takes a decline back",
+    )
 
 
 class OwnCreditRecord(OwnCredit):
     owed: MoneyText = Field(
         default="0.00",
-        description="The unpaid part of a credit that `forfeits` which does not lapse, because an invoice "
-        "had room for it. It is 0 while the subscription has no end",
+        description="If the credit `forfeits`, the unpaid part that is still owed because an invoice could "
+        "have deducted it. It is 0 while the subscription has no end",
     )
     entries: list[OwnEntry]
     claimed_on: date | None

@@ -43,8 +43,8 @@ RollForwardKind = Literal["paid_before", "offset"]
 class RollForwardRowResponse(Answer):
     figure: AnyFigure
     day: date | None = Field(
-        description="When it was booked or expired; of a balance, the credit's first day. Null for what is "
-        "not booked yet"
+        description="The date of the booking or expiry. For a balance, the date of the credit's first "
+        "booking. Null for an amount that is not booked yet"
     )
     account: str
     name: str | None
@@ -52,7 +52,7 @@ class RollForwardRowResponse(Answer):
     credit: str
     currency: str
     amount: MoneyText
-    document: str | None = Field(description="The number of the invoice or credit note that deducted it")
+    document: str | None = Field(description="The number of the invoice or credit note with the deduction")
     kind: RollForwardKind | None = Field(description="Why a settlement has no document, if Garant knows")
     document_date: date | None = Field(default=None, description="The date on `document`, if it is known")
 
@@ -66,7 +66,7 @@ class RollForward(Answer):
     first_day: date
     last_day: date
     zone: str
-    is_provisional: bool = Field(description="Whether the range is not over, so that its figures can change")
+    is_provisional: bool = Field(description="Whether the range has not ended, so the figures can change")
     restores: list[RestoreResponse] = Field(description="The restores that may have changed the figures")
     currencies: dict[str, dict[str, MoneyText | None]] = Field(
         description="The figures by currency and name. A positive amount raises what you owe, so `opening` "
@@ -77,13 +77,15 @@ class RollForward(Answer):
         "its document's date. The accrual and this reconciliation can change later"
     )
     expected_problem: str | None = Field(description="Why the figure `expected` is unknown, and so null")
-    row_count: int = Field(description="The number of rows that the request chose, on all pages together")
+    row_count: int = Field(description="The number of rows that match the request, on all pages together")
     rows: list[RollForwardRowResponse]
-    missing_usage: int = Field(default=0, description="How many usage fees credits lack, up to `last_day`")
+    missing_usage: int = Field(
+        default=0, description="The number of usage fees up to `last_day` that credits still need"
+    )
     undated: int = Field(
         default=0,
-        description="How many deductions have no document's date, of those that were booked in the range or "
-        "in the 31 days after it",
+        description="The number of deductions whose document has no known date, among those booked in the "
+        "range or in the 31 days after it",
     )
 
 

@@ -209,7 +209,11 @@ class SellerPreviewResponse(Answer):
         exclude_if=lambda text: not text,
         description="Why invoices to customers in the seller's own country could not be issued",
     )
-    problem_code: str = Field(default="", exclude_if=lambda code: not code, description="`problem` as a code")
+    problem_code: str = Field(
+        default="",
+        exclude_if=lambda code: not code,
+        description="The error code that corresponds to `problem`",
+    )
     invoices_at_old_rate: int = Field(
         default=0,
         exclude_if=lambda count: not count,

@@ -32,7 +32,7 @@ class CreditPart(Answer):
         description="The last day on which the customer can claim this amount, or null if there is no such "
         "deadline",
     )
-    decline_reason: str | None = Field(default=None, description="Set if a written-off part was declined")
+    decline_reason: str | None = Field(default=None, description="Why staff declined this part, if they did")
     settled_as: str | None = Field(
         default=None,
         description="How a `settled` part was settled: payout, waiver, offset (against another credit), or "
@@ -96,9 +96,15 @@ class Statement(Answer):
         description="Whether a credit for this month is quarantined, and is therefore not booked in the "
         "ledger"
     )
-    early_claims: list[EarlyClaim] = Field(default=[], description="For the month, its quarter or its year")
-    target_names: dict[str, str] = Field(default={}, description="As the customer knows them, by id")
-    subscription_names: dict[str, str] = Field(default={}, description="As the customer knows them, by id")
+    early_claims: list[EarlyClaim] = Field(
+        default=[], description="The early claims for the month, its quarter or its year"
+    )
+    target_names: dict[str, str] = Field(
+        default={}, description="The names of targets as the customer sees them, by id"
+    )
+    subscription_names: dict[str, str] = Field(
+        default={}, description="The names of subscriptions as the customer sees them, by id"
+    )
 
 
 class ListedStatement(Answer):
@@ -118,24 +124,34 @@ class StatementChange(Answer):
         "resolution, or a credit's cause followed by `-credit`"
     )
     subscription: str
-    name: str = Field(description="The period, the ticket or the start of the outage. Empty for a right")
-    currency: str = Field(description="Empty unless the change is that of a credit")
-    before: str | None = Field(description="met, missed, granted, a duration or an amount; null if none")
+    name: str = Field(
+        description="The period, the ticket id or the start of the outage. Empty if `kind` is termination"
+    )
+    currency: str = Field(description="The currency, or empty unless a credit has changed")
+    before: str | None = Field(
+        description="The emailed result, if any: met, missed, granted, a duration or an amount"
+    )
     under_review_before: bool
-    after: str | None = Field(description="Like `before`, or `waiting` if a deadline is running again")
+    after: str | None = Field(
+        description="The current result, like `before`; or `waiting` if a deadline is running again"
+    )
     under_review_after: bool
 
 
 class OutdatedStatement(Answer):
     """A statement that has changed since it was last emailed."""
 
-    statement: str = Field(description="ACCOUNT/MONTH")
+    statement: str = Field(description="The statement's id, in the form ACCOUNT/MONTH")
     account: str
     month: str
     sent_at: Time
     changes: list[StatementChange]
-    requested_at: Time | None = Field(description="When staff asked to send the correction, while it waits")
-    problem: str | None = Field(description="Why it was not sent: no-recipient, no-statement or refused")
+    requested_at: Time | None = Field(
+        description="When staff asked to send the correction; null unless it is waiting to be sent"
+    )
+    problem: str | None = Field(
+        description="Why the correction was not sent: no-recipient, no-statement or refused"
+    )
 
 
 class DecidedStatements(Answer):

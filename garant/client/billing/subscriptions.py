@@ -98,8 +98,10 @@ class SubscriptionName(Answer):
     subscription: str
     customer: str = Field(description="The customer's name, or its account if it has none")
     has_siblings: bool = Field(description="Whether the customer has other subscriptions")
-    has_twin: bool = Field(description="Whether one of those has the same product, or none like this one")
-    town: str | None = Field(description="The customer's town; null unless another customer has its name")
+    has_twin: bool = Field(
+        description="Whether the customer has another subscription with the same `product`, even if empty"
+    )
+    town: str | None = Field(description="The customer's town, only if another customer has the same name")
     product: str
     plan: str | None
     ends_on: date | None
@@ -117,7 +119,7 @@ class CancellationPreview(Answer):
     It assumes that held credits are released today, and that claimable credits are claimed today."""
 
     forfeits: bool = Field(
-        description="Whether the terms of the last day forfeit credit, so that later credits can lapse too"
+        description="Whether the terms on the last day forfeit credit, so that later credits can lapse too"
     )
     successor: str | None = Field(
         description="The subscription that takes over on that date, so that nothing lapses; null if none does"

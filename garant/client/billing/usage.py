@@ -44,7 +44,7 @@ class EnteredFee(UsageFee):
 
 
 class EnteredUsage(Answer):
-    rows: list[EnteredFee] = Field(description="In the order of the request")
+    rows: list[EnteredFee] = Field(description="The result for each row, in the order of the request")
 
 
 ENTER_USAGE = Endpoint("POST", "/usage", EnteredUsage)

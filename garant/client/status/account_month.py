@@ -71,7 +71,7 @@ class Outage(Figures):
         description="Whether a correction covers part of the outage, or has moved its start or end"
     )
     is_under_review: bool = Field(default=False, description="Whether any of the outage is unconfirmed")
-    is_imported: bool = Field(default=False, description="Whether `is_corrected` is due to imports alone")
+    is_imported: bool = Field(default=False, description="Whether all corrections of the outage are imported")
     excluded_ms: int = Field(default=0, description="The part of `down_ms` that exclusions cover")
 
 
@@ -220,8 +220,8 @@ class SubscriptionMonth(Figures):
     zero_credits: list[ZeroCredit] = Field(default=[])
     notable_corrections: list[CorrectedTime] | None = Field(
         default=None,
-        description="The `corrections` worth showing beside `outages`, which omits those that merely repeat "
-        "an outage. Null if the response comes from an earlier release",
+        description="The `corrections` that are worth showing beside `outages`, without those that merely "
+        "repeat an outage. Null if the response comes from an earlier release",
     )
     is_imported: bool = Field(
         default=False, description="Whether any of the month's history was imported from a former monitor"
@@ -229,7 +229,9 @@ class SubscriptionMonth(Figures):
     promises_support: bool = Field(
         default=True, description="Whether the subscription's terms promise response times for tickets"
     )
-    exclusions: list[ExcludedTime] = Field(default=[], description="From the start of the uptime period on")
+    exclusions: list[ExcludedTime] = Field(
+        default=[], description="The excluded downtime since the uptime period began"
+    )
     exclusion_cost: ExclusionCost | None = None
     by_target: dict[str, Uptime] = Field(
         default={},
@@ -238,8 +240,8 @@ class SubscriptionMonth(Figures):
     )
     deciding_target: str | None = Field(
         default=None,
-        description="The target in `by_target` whose figures the period takes. Until the period closes, it "
-        "is the target with the lowest uptime",
+        description="The target in `by_target` whose figures count for the period. Until the period closes, "
+        "it is the target with the lowest uptime",
     )
     awaits_usage: bool = Field(
         default=False,
@@ -247,8 +249,8 @@ class SubscriptionMonth(Figures):
     )
     claim: ClaimDeadline | None = Field(
         default=None,
-        description="Null unless credits must be claimed, and the period has earned one or is still open "
-        "and has downtime",
+        description="The deadline for claiming the period's credit. Null unless credits must be claimed, and "
+        "the period has earned one or is still open and has downtime",
     )
 
     @property
@@ -334,7 +336,7 @@ class AccountMonth(Figures):
         description="The names of the account's current and former targets, by target id. Some targets may "
         "have no name",
     )
-    empty_months: list[str] = Field(default=[], description="Those of `months` that have nothing to report")
+    empty_months: list[str] = Field(default=[], description="The entries of `months` with nothing to report")
 
 
 GET_ACCOUNT_MONTH = Endpoint("GET", "/accounts/{account}/months/{month}", AccountMonth)

@@ -16,18 +16,18 @@ class UnreachableCustomer(Answer):
 class Audience(Answer):
     """The recipients that an announcement would reach if it notified both subscribers and customers."""
 
-    customers: int | None = Field(description="The affected accounts; null while they are not known")
+    customers: int | None = Field(description="The number of affected customers; null while it is unknown")
     contacts: int | None = Field(
-        description="Their contacts who would be emailed; null if the accounts are not known, or support "
-        "does not answer"
+        description="The number of contacts who would be emailed. Null if `customers` is null, or if the "
+        "support service does not answer"
     )
     unreachable: list[UnreachableCustomer]
     subscribers: int
-    both: int = Field(description="The contacts who are among the subscribers, too. They get one email")
+    both: int = Field(description="The number of contacts who are also subscribers. Each gets one email")
     webhooks: int
     problems: list[str] = Field(
-        description="no_mail_server: no email leaves the installation. no_page_url: subscribers get "
-        "nothing. Later releases may add others"
+        description="Why emails would not arrive. no_mail_server: no email leaves the installation. "
+        "no_page_url: subscribers get nothing. Later releases may add others"
     )
 
 

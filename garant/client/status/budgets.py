@@ -118,8 +118,8 @@ class Budget(Figures):
     )
     may_lapse: bool = Field(
         default=False,
-        description="Whether the subscription is cancelled, under terms that forfeit credit which no invoice "
-        "can deduct",
+        description="Whether the subscription is cancelled and its terms forfeit credit that no invoice can "
+        "deduct",
     )
     is_excluded: bool = Field(default=False, description="Whether an exclusion covers the current downtime")
     awaits_usage: bool = Field(
@@ -128,9 +128,10 @@ class Budget(Figures):
     )
     target: str | None = Field(
         default=None,
-        description="If each target has its own budget (`uptime.targets: worst`), the target whose allowed, "
-        "used and remaining time is given: one that has missed the promise, or else one that is down, or "
-        "else the one with the lowest uptime. Credits and the time until a breach consider all targets",
+        description="The target that the allowed, used and remaining times refer to, if each target has its "
+        "own budget (`uptime.targets: worst`). It is a target that has missed the promise, or else one that "
+        "is down, or else the one with the lowest uptime. Credits and the time until a breach consider all "
+        "targets",
     )
 
     @property
@@ -151,8 +152,9 @@ class Stake(Figures):
         "missed its uptime target"
     )
     first_credit: Money = Field(
-        description="The amount at stake: the first further credit of each budget. That is its "
-        "`breach_credit`, or its `next_credit` if it is missed already or a breach alone earns nothing"
+        description="The amount at stake: the sum of each budget's first further credit. That is the "
+        "budget's `breach_credit`, or its `next_credit` if it is already missed or a breach alone earns "
+        "nothing"
     )
 
 

@@ -28,7 +28,7 @@ class UpdateResponse(Answer):
 
 
 class PostMortemResponse(Answer):
-    text: dict[Language, str] = Field(description="Markdown")
+    text: dict[Language, str] = Field(description="The post-mortem in each language, as Markdown")
     at: TimeText
     edited_at: TimeText | None
 
@@ -45,11 +45,12 @@ class IncidentResponse(Answer):
     )
     updates: list[UpdateResponse] = Field(description="The incident's updates, the newest first")
     url: str = Field(description="The URL of the incident on the status page; empty if it is private")
-    targets: list[str] = Field(default=[], description="The targets that staff named beside the components")
+    targets: list[str] = Field(default=[], description="The targets that staff named besides the components")
     former_components: list[str] = Field(
-        default=[], description="Taken off; their customers and subscribers are still told"
+        default=[],
+        description="The components that staff removed. Their customers and subscribers are still notified",
     )
-    is_private: bool = Field(default=False, description="Whether only its targets' customers can see it")
+    is_private: bool = Field(default=False, description="Whether only affected customers see the incident")
     edited_at: TimeText | None = Field(default=None, description="When the title was last edited")
     withdrawn_at: TimeText | None = None
     post_mortem: PostMortemResponse | None = None
@@ -61,21 +62,23 @@ class IncidentOutage(Answer):
     starts_at: TimeText
     ends_at: TimeText | None
     down_ms: int
-    is_included: bool = Field(description="False for an outage around that time that staff could add")
+    is_included: bool = Field(
+        description="Whether the outage belongs to the incident. If not, staff could add it"
+    )
     has_exclusion: bool
 
 
 class AffectedCustomer(Answer):
     account: str
     subscriptions: list[str]
-    targets: list[str] = Field(description="The customer's own among the affected targets")
+    targets: list[str] = Field(description="The affected targets that this customer uses")
 
 
 class IncidentImpact(Answer):
-    outages: list[IncidentOutage] = Field(description="The oldest first")
-    customers: list[AffectedCustomer] | None = Field(description="Null while they are not known")
+    outages: list[IncidentOutage] = Field(description="The included and nearby outages, the oldest first")
+    customers: list[AffectedCustomer] | None = Field(description="The affected customers; null while unknown")
     tickets_since: Time | None = Field(
-        default=None, description="From when the customers' tickets may be about the incident"
+        default=None, description="The time from which a customer's ticket may be about the incident"
     )
 
 

@@ -48,7 +48,8 @@ class RemoteLocation(Answer):
     )
     untested_targets: list[str] = Field(
         default=[],
-        description="The targets for which this monitor has never sent an alert, unless staff dismissed that",
+        description="The targets for which this monitor has never sent an alert, unless staff dismissed the "
+        "warning",
     )
     author: str = Field(description="The staff id of the person who last changed the location")
     added_at: TimeText
@@ -68,7 +69,7 @@ class ReportedName(Answer):
     has_expired: bool = Field(
         default=False, description="Whether the monitor has stopped repeating `down` without reporting `up`"
     )
-    is_passed_test: bool = Field(default=False, description="Whether it is a test alert that names a target")
+    is_passed_test: bool = Field(default=False, description="Whether this is a test alert for a known target")
 
 
 class SuggestedCorrection(Answer):

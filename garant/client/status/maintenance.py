@@ -48,9 +48,9 @@ class MaintenanceResponse(Answer):
         "change first"
     )
     notify_subscribers: bool = Field(
-        default=True, description="Whether subscribers hear of its start and end"
+        default=True, description="Whether subscribers are notified of the start and end"
     )
-    notify_customers: bool = Field(default=False, description="Whether the affected customers do")
+    notify_customers: bool = Field(default=False, description="Whether the affected customers are notified")
 
 
 LIST_MAINTENANCE = Endpoint("GET", "/maintenance", list[MaintenanceResponse])

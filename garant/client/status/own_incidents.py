@@ -28,16 +28,18 @@ class OwnIncident(Figures):
     resolved_at: Time | None
     edited_at: Time | None = Field(description="When the title was last edited")
     targets: dict[str, str] = Field(description="The names of the customer's affected targets, by id")
-    outages: list[IncidentOutage] = Field(description="Those of the customer's targets, the oldest first")
-    updates: list[OwnUpdate] = Field(description="The newest first. A list of incidents has only the newest")
-    post_mortem: OwnPost | None = Field(description="Its text is Markdown. Null in a list of incidents")
+    outages: list[IncidentOutage] = Field(description="The outages of the customer's targets, oldest first")
+    updates: list[OwnUpdate] = Field(
+        description="The updates, the newest first. A list of incidents has only the newest"
+    )
+    post_mortem: OwnPost | None = Field(description="The post-mortem in Markdown; null in an incident list")
     recovered: dict[str, str] = Field(
-        default={}, description="Those of `targets` that have recovered while the incident is still open"
+        default={}, description="The entries of `targets` that have recovered while the incident is open"
     )
 
 
 class OwnMaintenance(Figures):
-    title: str = Field(description="Empty if only the time was announced")
+    title: str = Field(description="The title, or empty if only the time was announced")
     text: str
     starts_at: Time
     ends_at: Time
@@ -45,8 +47,8 @@ class OwnMaintenance(Figures):
 
 
 class OwnIncidents(Figures):
-    incidents: list[OwnIncident] = Field(description="The newest first")
-    maintenance: list[OwnMaintenance] = Field(description="What is running or coming, the earliest first")
+    incidents: list[OwnIncident] = Field(description="The customer's incidents, the newest first")
+    maintenance: list[OwnMaintenance] = Field(description="Ongoing and upcoming maintenance, earliest first")
 
 
 LIST_OWN_INCIDENTS = Endpoint("GET", "/portal/accounts/{account}/incidents", OwnIncidents)

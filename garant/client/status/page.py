@@ -10,7 +10,7 @@ from garant.client.endpoint import Endpoint
 class ComponentResponse(Answer):
     component: str
     name: dict[Language, str]
-    targets: list[str] = Field(default=[], description="The targets that the component stands for")
+    targets: list[str] = Field(default=[], description="The ids of the targets that make up the component")
 
 
 class PageResponse(Answer):

@@ -32,27 +32,30 @@ class SkippedSubscriber(Answer):
     line: int
     address: str
     reason: SkipReason = Field(
-        description="channel: SMS, a chat or a webhook. inactive: any other state than active, or subscribed "
-        "to one incident only. components: one of them is not on the page. left: the person unsubscribed "
-        "here, was removed or erased, or emails bounced. repeated: an earlier row has the address"
+        description="Why the row was skipped. channel: it is for SMS, a chat or a webhook. inactive: its "
+        "state is not active, or it follows only one incident. components: a chosen component is not on the "
+        "page. left: the person unsubscribed here, was removed or erased, or emails bounced. repeated: an "
+        "earlier row has the address"
     )
-    detail: str = Field(description="The value or the problem that caused this, or empty")
+    detail: str = Field(description="The value or problem that caused the row to be skipped, or empty")
 
 
 class ImportedSubscribers(Answer):
     """The result of importing subscribers. For a dry run, it is the result that the import would have."""
 
     added: int
-    known: int = Field(description="The rows of people who subscribe already, and whose choices stay")
+    known: int = Field(description="The number of rows of existing subscribers, whose choices are kept")
     skipped: list[SkippedSubscriber]
-    language: Language = Field(description="The language of the rows that name none of ours")
+    language: Language = Field(description="The language given to rows that name no supported language")
     unknown_components: list[str] = Field(description="The file's components that the page does not have")
     ignored_columns: list[str]
     still_subscribed: list[str] = Field(
-        default=[], description="The subscribers whom the file marks as gone. An import removes nobody"
+        default=[], description="The subscribers whom the file marks as inactive. An import removes nobody"
     )
     undecided_columns: dict[str, list[str]] = Field(
-        default={}, description="Some values by header. No row is read until `columns` says what these mean"
+        default={},
+        description="Sample values of each unclear column, by header. No row is read until `columns` maps "
+        "them",
     )
 
 

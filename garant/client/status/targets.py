@@ -109,7 +109,7 @@ class PreviewedCredit(Answer):
     currency: str
     before: MoneyText
     after: MoneyText
-    kind: str = Field(description="An open list: new, changed, withdrawn, or expected of an open period")
+    kind: str = Field(description="new, changed, withdrawn or expected (in an open period). More may appear")
 
 
 class ExclusionResponse(Answer):
@@ -117,13 +117,19 @@ class ExclusionResponse(Answer):
     starts_at: TimeText
     ends_at: TimeText
     cause: str
-    subscriptions: list[str] | None = Field(description="Null if the downtime is excluded for all")
+    subscriptions: list[str] | None = Field(description="The affected subscriptions, or null for all")
     author: str
     at: TimeText
     withdrawn_at: TimeText | None
     withdrawn_by: str | None
-    warnings: list[str] = Field(description="An open list: no_downtime, no_clauses, first, exists")
-    credits: list[PreviewedCredit] | None = Field(default=None, description="What a dry run would change")
+    warnings: list[str] = Field(
+        description="Warning codes: no_downtime (nothing to exclude), no_clauses (the terms have no clause "
+        "to allow it), first (the first exclusion, which releases up to 0.4.0 reject) or exists. More may be "
+        "added"
+    )
+    credits: list[PreviewedCredit] | None = Field(
+        default=None, description="In a dry run, the credits that would change"
+    )
 
 
 class ImportedHistoryResponse(Answer):
@@ -166,7 +172,9 @@ class TargetDetailsResponse(TargetResponse):
         description="Whether any plan in the current or future terms measures uptime by requests (`measure: "
         "requests`)",
     )
-    exclusions: list[ExclusionResponse] = Field(default=[], description="The newest first, withdrawn or not")
+    exclusions: list[ExclusionResponse] = Field(
+        default=[], description="All exclusions, even withdrawn ones, the newest first"
+    )
 
 
 class TrialResponse(Answer):

@@ -53,10 +53,11 @@ class TermsResponse(Answer):
         "the first version's answer has an effect. Null for the time before the first terms",
     )
     only_affected: bool = Field(
-        default=False, description="Whether `major` was limited to the customers for whom something changes"
+        default=False,
+        description="Whether the emails for `major` went only to the customers for whom something changes",
     )
     plan_changes: dict[str, str] = Field(
-        default={}, description="The plans, by subscription, that were to be assigned with this version"
+        default={}, description="The plan that each subscription was to get with this version, by its id"
     )
 
     @property

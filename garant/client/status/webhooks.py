@@ -33,7 +33,7 @@ def hide_signature(url: str) -> str:
 
 class WebhookResponse(Answer):
     hook: str
-    url: str = Field(description="With the format teams, the secret query of a workflow's URL is left out")
+    url: str = Field(description="The webhook's URL, without its secret query string if the format is teams")
     components: list[str] | None = Field(
         description="The status page components whose announcements the webhook receives, or null for all "
         "components"

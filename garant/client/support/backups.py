@@ -24,7 +24,8 @@ class RestoreReview(Answer):
     signed_in: list[str] = Field(description="Contacts who have signed in since the restore")
     databases: list[str] = Field(
         default=["billing", "status", "support"],
-        description="The services whose databases were restored. Staff's sign-in links wait if support's was",
+        description="The services whose databases were restored. Staff's sign-in links are paused if the "
+        "support service is among them",
     )
     is_kafka_intact: bool = Field(
         default=False,
@@ -32,15 +33,15 @@ class RestoreReview(Answer):
         "opt-outs were repeated automatically",
     )
     waiting_emails: int = Field(
-        default=0, description="How many bulk emails from before the restore wait for the confirmation"
+        default=0, description="The number of bulk emails from before the restore that await the review"
     )
 
 
 class BackupState(Answer):
-    backed_up_at: Time | None = Field(description="When `garant backup` last succeeded; null: never")
+    backed_up_at: Time | None = Field(description="When `garant backup` last succeeded, or null if never")
     every_hours: int | None = Field(
         default=None,
-        description="The hours between scheduled backups: more than 1 if they are slow, and null if unknown",
+        description="The hours between scheduled backups, or null if unknown. Above 1 if backups are slow",
     )
     review: RestoreReview | None = Field(
         description="The items that staff must review after a restore. Null unless a restore awaits "

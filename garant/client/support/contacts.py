@@ -68,7 +68,7 @@ class CustomerDomains(Answer):
     """The email domains of a customer."""
 
     added: list[str] = Field(
-        description="An authenticated email from one of these domains opens a ticket of the customer"
+        description="The domains from which an authenticated email opens a ticket for this customer"
     )
     shared: list[str] = Field(
         description="The domains in `added` that another customer has, too. Emails from them open tickets "
@@ -121,10 +121,14 @@ class KnownPerson(Answer):
     """A person whose data is to be erased, with the email addresses that support knows for that person."""
 
     contact: str | None = Field(description="The person's id, or null if the person is not a contact")
-    addresses: list[str] = Field(description="In lower case. A contact who was erased has none")
-    former_addresses: list[str] = Field(description="These may have been shared, so they are not erased")
+    addresses: list[str] = Field(description="The person's addresses in lower case; none if already erased")
+    former_addresses: list[str] = Field(
+        description="The contact's earlier addresses. They may have been shared, so they are not erased"
+    )
     spared_addresses: list[str] = Field(
-        default=[], description="Other contacts' addresses that differ from the person's only by a tag"
+        default=[],
+        description="Other contacts' addresses that differ from the person's only by a +tag. They are not "
+        "erased",
     )
 
 

@@ -31,7 +31,7 @@ class Attachment(Answer):
     number: int
     name: str = Field(description="The file name that the sender gave, which may be empty")
     kind: str = Field(description="The media type that the sender claims, such as image/png")
-    size: int = Field(description="In bytes, approximately")
+    size: int = Field(description="The approximate size in bytes")
 
 
 class Message(Answer):
@@ -47,8 +47,8 @@ class Message(Answer):
     )
     reason: str
     automatic: str | None = Field(
-        description="What kind of automatic email it is: auto-reply, auto-generated, bounce, report, list or "
-        "bulk; null: probably written by a person"
+        description="The kind of automatic email: auto-reply, auto-generated, bounce, report, list or bulk. "
+        "Null if a person probably wrote the email"
     )
     ticket: str | None
     contact: str | None
@@ -90,8 +90,8 @@ class MessageWithFiles(MessageWithText):
 class QuarantinedAccount(Answer):
     account: str
     at: Time = Field(
-        description="When the latest quarantined email arrived that has the sender address of one of the "
-        "account's contacts"
+        description="When the latest quarantined email from the address of one of the account's contacts "
+        "arrived"
     )
 
 

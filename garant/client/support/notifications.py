@@ -94,7 +94,7 @@ class ToldContact(Answer):
 class IncidentEmails(Answer):
     """The contacts who were emailed about an incident, and the number of emails for each of its updates."""
 
-    contacts: list[ToldContact] = Field(description="Also those who got the email as subscribers")
+    contacts: list[ToldContact] = Field(description="The emailed contacts, even if emailed as subscribers")
     updates: dict[str, dict[str, int]] = Field(
         description="For the id of each update, the number of emails in each state, subscribers' included"
     )
@@ -103,9 +103,9 @@ class IncidentEmails(Answer):
 class CustomerRecipients(Answer):
     """A preview of which contacts of the given accounts would be emailed about an incident or maintenance."""
 
-    contacts: list[list[str]] = Field(description="The addresses of each contact")
-    unreachable: dict[str, str] = Field(description="For each account without such a contact, the reason")
-    has_mail_server: bool = Field(description="False without a relay, and with that of the demonstration")
+    contacts: list[list[str]] = Field(description="The email addresses of each contact who would be emailed")
+    unreachable: dict[str, str] = Field(description="For each account where nobody would be emailed, why")
+    has_mail_server: bool = Field(description="Whether a mail relay other than the demo's is configured")
     paused: list[str] = Field(default=[], description="The paused addresses of all subscribers and contacts")
 
 

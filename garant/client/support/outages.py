@@ -18,15 +18,17 @@ class TicketOutage(Answer):
         description="The names of the components or targets, by language"
     )
     starts_at: Time
-    ends_at: Time | None = Field(description="Null while something is still down")
+    ends_at: Time | None = Field(description="When the outage ended, or null while a target is still down")
 
 
 class TicketIncident(Answer):
     """An incident that affected a subscription at a given time, such as when a ticket was received."""
 
     incident: str
-    title: dict[Language, str] = Field(description="By language")
-    url: dict[Language, str] = Field(description="Its public page by language; empty if it has none")
+    title: dict[Language, str] = Field(description="The incident's title in each language")
+    url: dict[Language, str] = Field(
+        description="The URL of the incident's public page in each language; empty if it has none"
+    )
     opened_at: Time
 
 
@@ -44,7 +46,7 @@ class IncidentTicket(Answer):
     responded_at: Time | None
     status: str = Field(description="open or closed")
     obstacle: Literal["help_desk", "no_recipient"] | None = Field(
-        description="Why no reply can be sent from here; null if one can"
+        description="Why Garant cannot send a reply to this ticket, or null if it can"
     )
 
 
@@ -60,7 +62,7 @@ class IncidentTickets(Answer):
 class SentReplies(Answer):
     """The result of sending one reply to several tickets: which tickets were answered, and which skipped."""
 
-    answered: list[str] = Field(description="The tickets that have the reply now")
+    answered: list[str] = Field(description="The tickets that got the reply, now or in an earlier request")
     skipped: list[str] = Field(
         description="The tickets that were withdrawn or moved, belong to a help desk, have no recipient, or "
         "were answered by somebody else after `seen_at`"

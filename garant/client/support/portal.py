@@ -29,7 +29,7 @@ class Vendor(Answer):
         description="The `name` and `definition` of each severity in the current terms, indexed like "
         'severities["name"]["en"]["down"]',
     )
-    features: list[str] | None = Field(default=None, description="The answer of `GET /features`")
+    features: list[str] | None = Field(default=None, description="The features in use, as in `GET /features`")
 
 
 class SignedInContact(Answer):
@@ -99,8 +99,8 @@ class OwnTickets(Answer):
     )
     outages: dict[str, TicketOutage] = Field(
         default={},
-        description="What is down now, by subscription, so that the form for a new ticket can propose the "
-        "severity down",
+        description="The ongoing outage of each subscription, so that the form for a new ticket can propose "
+        "the severity `down`",
     )
 
 
@@ -119,8 +119,8 @@ class OwnEmail(Answer):
     attachments: list[Attachment]
     passages: list[tuple[str, bool]] = Field(
         default=[],
-        description="The parts of `text` in order, each with whether it only quotes earlier emails. Empty if "
-        "`text` is to be shown as it is",
+        description="The parts of `text` in order, each with a flag that is true if the part only quotes "
+        "earlier emails. Empty if `text` is to be shown as it is",
     )
 
 
@@ -128,7 +128,7 @@ class OwnThread(OwnTicket):
     closed_at: Time | None
     tag: str | None = Field(
         description="The text to put in an email's subject so that the email is added to this ticket. Null "
-        "if only a reply to one of the ticket's emails is added"
+        "if only replies to the ticket's emails are added"
     )
     emails: list[OwnEmail] = Field(description="The ticket's latest emails, the oldest first")
     left_out: int = Field(description="The number of earlier emails that are not included in `emails`")

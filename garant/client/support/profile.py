@@ -19,12 +19,12 @@ class Profile(Answer):
 
     company: str = ""
     product: str = ""
-    colour: str = Field(default="", description="Like #0b5fa5")
+    colour: str = Field(default="", description="The brand colour, such as #0b5fa5")
     logo: str = Field(default="", description="The logo's SHA-256")
     language: Literal["", Language] = ""
-    country: str = Field(default="", description="ISO 3166, like DE")
-    currency: str = Field(default="", description="ISO 4217, like EUR")
-    zone: str = Field(default="", description="Like Europe/Berlin")
+    country: str = Field(default="", description="An ISO 3166 country code, such as DE")
+    currency: str = Field(default="", description="An ISO 4217 currency code, such as EUR")
+    zone: str = Field(default="", description="A time zone, such as Europe/Berlin")
     languages: str = Field(
         default="",
         description="The languages that the status page and the portal offer, like de,en. Empty means all "
@@ -32,8 +32,8 @@ class Profile(Answer):
     )
     outage_severity: Literal["", "off"] = Field(
         default="",
-        description="Unless this is off, an email that names no severity opens a ticket as down while a "
-        "target of its subscription is down",
+        description="Unless this is `off`, an email that names no severity opens a ticket with the severity "
+        "`down` while a target of its subscription is down",
     )
 
 

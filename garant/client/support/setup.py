@@ -56,8 +56,8 @@ class SetupResponse(Answer):
         description="The recipients of staff alerts by email, except those to whom the alerts cannot be "
         "delivered",
     )
-    console_url: str | None = Field(default=None, description="Where links in emails to staff lead")
-    portal_url: str | None = Field(default=None, description="Where links in emails to customers lead")
+    console_url: str | None = Field(default=None, description="The console's URL, for links in staff emails")
+    portal_url: str | None = Field(default=None, description="The portal's URL, for links in customer emails")
 
 
 class MailDiagnosis(Answer):

@@ -223,7 +223,7 @@ class StaffAlert(Figures):
     at: Time
     zone: str = Field(max_length=100)
     about: TaggedSubject
-    customer_names: dict[str, str] = Field(default={}, description="By account, as far as they are known")
+    customer_names: dict[str, str] = Field(default={}, description="The known customer names, by account")
 
     def is_among(self, kinds: tuple[str, ...] | list[str]) -> bool:
         """Whether a recipient who has subscribed to the alert `kinds` receives this alert."""

@@ -39,7 +39,7 @@ class Ticket(Answer):
     responded_at: Time | None
     language: str
     origin: str
-    covered: bool | None = Field(description="Whether a first response is promised; null: not known yet")
+    covered: bool | None = Field(description="Whether a first response is promised, or null if not known yet")
     without_support: bool = Field(
         default=False,
         description="Whether the ticket's subscription is active but its terms promise no response time. "
@@ -106,7 +106,7 @@ class WorkEntry(Answer):
     entry: str
     minutes: int
     at: Time
-    description: str | None = Field(default=None, description="What was done. The customer reads it")
+    description: str | None = Field(default=None, description="The work done, as shown to the customer")
 
 
 class Note(Answer):
@@ -150,9 +150,9 @@ class TicketDetails(Ticket):
     emails: list[EmailWithText]
     notes: list[Note]
     viewers: list[Viewer] = Field(description="The staff who are viewing the ticket now")
-    outage: TicketOutage | None = Field(default=None, description="What was down when it was received")
+    outage: TicketOutage | None = Field(default=None, description="The outage when the ticket was received")
     incident: TicketIncident | None = Field(
-        default=None, description="The incident that concerned its subscription when it was received"
+        default=None, description="The incident affecting the subscription when the ticket was received"
     )
 
 
@@ -161,11 +161,11 @@ class LikelyCustomer(Answer):
 
     account: str
     reason: Literal["contact", "removed_contact", "domain", "ticket", "contact_domain"] = Field(
-        description="contact, removed_contact: the sender is or was a contact of the customer. domain: the "
-        "customer has the sender's domain. ticket: the sender wrote or was in copy in a ticket of the "
-        "customer. contact_domain: a contact of the customer has an address in the sender's domain"
+        description="Why the customer is suggested. contact, removed_contact: the sender is or was its "
+        "contact. domain: the customer has the sender's domain. ticket: the sender wrote or was copied in "
+        "one of its tickets. contact_domain: one of its contacts has an address in the sender's domain"
     )
-    ticket: str | None = Field(description="The newest such ticket, if the reason is ticket")
+    ticket: str | None = Field(description="If `reason` is ticket, the newest ticket involving the sender")
 
 
 class TicketSender(Answer):
@@ -178,10 +178,11 @@ class TicketSender(Answer):
     )
     can_become_contact: bool = Field(description="Whether the address is verified and no contact has it")
     addable_domain: str | None = Field(
-        description="The domain of a verified address, if it can be a customer's and no customer has it yet"
+        description="The domain of the sender's verified address, if it can be added to a customer and no "
+        "customer has it yet"
     )
     likely_customers: list[LikelyCustomer] = Field(
-        description="The likeliest customer is first. The list is empty if the ticket has a customer"
+        description="The sender's possible customers, the likeliest first. Empty if the ticket has a customer"
     )
 
 
