@@ -1,23 +1,23 @@
-/* What the console's pages do beyond links and forms: they stay up to date, answer to the keyboard, and keep what
-was typed. README.md says which attributes turn it on. */
+/* Adds live updates, keyboard shortcuts and saved drafts to the console's pages. Data attributes turn these on:
+see docs/contributing/screens.md. */
 "use strict";
 
 const content = () => document.getElementById("content");
 const isTyping = (element) => element.matches("input, textarea, select, [contenteditable]");
 
-/* What changes elsewhere. A page is reloaded in place where its data-live names what has changed. */
+/* Live updates. A page is reloaded in place when a subject that its data-live lists has changed. */
 
 const LIVE = "garant-live";
 let stream = null;
 let reloading = false;
 let reloadAgain = false;
-/* Answers to forms: a reload that began before the last of them brings an older page. */
+/* Counts the responses to forms. A reload that began before the latest response is stale, and is discarded. */
 let answers = 0;
 let answersBefore = 0;
 
 async function reload() {
-  if (content().querySelector("[data-once]")) return; /* such as a token, which no later answer has */
-  if ([...content().querySelectorAll("[data-keep-file]")].some((input) => input.files.length)) return; /* its preview would be lost */
+  if (content().querySelector("[data-once]")) return; /* a reload would lose a secret that is shown once */
+  if ([...content().querySelectorAll("[data-keep-file]")].some((input) => input.files.length)) return; /* the file's preview would be lost */
   if (reloading) { reloadAgain = true; return; }
   reloading = true;
   answersBefore = answers;
@@ -57,14 +57,14 @@ function setOffline(isOffline) {
   else toast.hidden = true;
 }
 
-/* A browser opens few connections to a server: windows that nobody sees give theirs back. */
+/* A browser allows only a few connections to a server, so a hidden window closes its event stream. */
 function followVisibility() {
   if (document.hidden) { stream?.close(); stream = null; }
   else { listen(); if (content().dataset.live) reload(); }
 }
 
-/* What is typed into a field with data-draft outlives the window, together with the form's key: where it had its
-effect and only the answer got lost, it has none a second time. Every other field begins with what the server says. */
+/* Drafts. The text of a field with data-draft is saved in localStorage, with the form's idempotency key: if only the
+response was lost, submitting again has no second effect. All other fields start with the server's values. */
 
 const draftKey = (form) =>
   `garant ${document.body.dataset.person} ${location.pathname}${location.search} ${form.id}`;
@@ -77,7 +77,7 @@ function saveDraft(form) {
   try { localStorage.setItem(draftKey(form), JSON.stringify(draft)); } catch { /* The disk is full. */ }
 }
 
-/* `sentBack` is the id of a form that has just come back with what was typed, such as with a mistake in it. */
+/* Restores saved drafts. `sentBack` is the id of a form that the server has just returned with its input, as after an error. */
 function restoreDrafts(sentBack) {
   for (const form of document.querySelectorAll("form[data-keep]")) {
     if ("changed" in form.dataset) continue;
@@ -91,7 +91,7 @@ function restoreDrafts(sentBack) {
   }
 }
 
-/* Fields with data-sentences offer one for each status, until the person writes in any of them. */
+/* A field with data-sentences is prefilled with a sentence for the chosen status, until the person edits any such field. */
 const isOffered = (field) => Object.values(JSON.parse(field.dataset.sentences ?? "{}")).includes(field.value);
 
 function offerSentences(form, edited) {
@@ -110,11 +110,11 @@ function forgetDraft(key, form) {
   delete form.dataset.changed;
 }
 
-/* Files to send with a form are chosen, dropped or pasted. Its field holds them; until the form was sent they are in the
-browser's database, too: localStorage takes only text. */
+/* Attachments are chosen, dropped or pasted, and the form's file input holds them. Until the form is submitted they are
+also saved in IndexedDB, because localStorage takes only text. */
 
 const WITH_FILES = "form:has([data-files])";
-/* The form around an element, else the first one that takes files. */
+/* Returns the enclosing form that takes files, or else the first such form on the page. */
 const formWithFiles = (element) => element.closest(WITH_FILES) ?? document.querySelector(WITH_FILES);
 
 function storeFiles(use) {
@@ -167,7 +167,7 @@ async function restoreFiles(form) {
   if (files?.length) showFiles(form, files);
 }
 
-/* A field would forget the files that it has when others are chosen in it. */
+/* Uses a temporary input, because choosing files in the form's own input would replace its earlier files. */
 function openFileChoice(form) {
   const input = Object.assign(document.createElement("input"), { type: "file", multiple: true });
   input.onchange = () => addFiles(form, input.files);
@@ -188,21 +188,21 @@ function dropFiles(event) {
 function pasteFiles(event) {
   const { files, types } = event.clipboardData;
   const form = event.target.closest(WITH_FILES);
-  /* Office programs add a picture of the text that was copied. */
+  /* Office programs copy text together with a picture of it, which must not become an attachment. */
   const isText = types.includes("text/plain") && types.includes("text/html");
   if (!form || !files.length || isText) return;
   event.preventDefault();
   addFiles(form, files);
 }
 
-/* A file that is previewed and then confirmed. The field keeps a copy: what is confirmed is then what was previewed,
-whatever happens on disk, and choosing the same file again is a change. */
+/* Replaces a chosen file by a copy in memory. The confirmed file is then the previewed one, even if it changes on
+disk, and choosing the same file again still fires a change event. */
 async function keepFile(input) {
   const isSentAtOnce = "sendAtOnce" in input.dataset;
   const [file] = input.files;
   const isTooLarge = file?.size > Number(input.dataset.most);
   input.parentElement.querySelector(".error").hidden = !isTooLarge;
-  /* Otherwise the old preview stays: its choices are sent with the new file. */
+  /* Clear the old preview only if there is no usable file. Otherwise its choices are submitted with the new file. */
   if (isSentAtOnce && (!file || isTooLarge)) document.querySelector(input.form.getAttribute("hx-target")).replaceChildren();
   if (isTooLarge) input.value = "";
   if (!file || isTooLarge) return;
@@ -212,7 +212,7 @@ async function keepFile(input) {
   if (isSentAtOnce) input.form.requestSubmit();
 }
 
-/* An answer that takes a while begins with how far it is: see progress_response.py. */
+/* Updates the form's progress bar from the markers that precede a slow response: see progress_response.py. */
 function showProgress({ detail: { elt, xhr } }) {
   const bar = elt.matches("form") && elt.querySelector(".working progress");
   if (!bar) return;
@@ -222,17 +222,17 @@ function showProgress({ detail: { elt, xhr } }) {
   });
 }
 
-/* What is open or being typed stays as it is when the page around it changes, and so do pictures and what a form has said.
-A form with typed text stays even where a reload has none any more: its answer says who was faster. */
+/* Morphing leaves open elements, edited forms, pictures and the notice after a form unchanged. An edited form stays
+even if the reloaded page lacks it: the response to submitting it then says who acted first. */
 const STAYS = "#notice, form[data-changed]";
-/* Whether the page has asked by itself for what is put in now. */
+/* Whether the current swap comes from a live reload, and not from the person's action. */
 let isLive = false;
 Object.assign(Idiomorph.defaults.callbacks, {
   beforeNodeMorphed: (old) => !(old instanceof Element && old.matches(isLive ? "form[data-changed], .picture, .preview, .audience" : "form[data-changed], .picture")),
   beforeNodeRemoved: (old) => !(isLive && old instanceof Element && (old.matches(STAYS) || old.querySelector(STAYS))),
   beforeAttributeUpdated: (name, element) => !(name === "open" && element.matches("details:not([data-wrong]), dialog")),
 });
-/* The library's own extension also puts the cursor into the first field, whatever somebody is typing elsewhere. */
+/* Replaces Idiomorph's own htmx extension, which focuses the first field even while somebody is typing elsewhere. */
 htmx.defineExtension("morph", {
   handleSwap: (style, target, fresh) => {
     const [kind, morphStyle] = style.split(":");
@@ -243,15 +243,15 @@ htmx.defineExtension("morph", {
   },
 });
 
-/* After the answer to a form one goes on with what is wrong in it, or with the first field of the next page. */
+/* After the response to a form, focuses the first invalid field, or else the page's autofocus field. */
 function placeCursor() {
   const wrong = content().querySelector("[aria-invalid]");
   (wrong ?? content().querySelector("[autofocus]"))?.focus();
-  /* A message without a field may be far above the button that was pressed. */
+  /* An error that belongs to no field may be far above the button that was pressed. */
   if (!wrong) content().querySelector("form :is(.bad, .error)[role=alert]:not([hidden])")?.scrollIntoView({ block: "nearest" });
 }
 
-/* The keyboard. An element with data-key is clicked by it; two keys after one another are written "g t". */
+/* Keyboard shortcuts. Pressing the key in an element's data-key clicks the element. A sequence is written "g t". */
 
 let firstKey = "";
 let firstKeyTimer;
@@ -285,7 +285,7 @@ function moveInList(step) {
   entries[next]?.focus();
 }
 
-/* What opens above the page, such as a choice of severities: arrows lead through it, and a choice closes it. */
+/* Popovers, such as the choice of a severity. The arrow keys move between the choices, and choosing closes the popover. */
 
 function moveInPopover(event) {
   const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
@@ -296,7 +296,7 @@ function moveInPopover(event) {
   event.preventDefault();
 }
 
-/* An element with data-insert puts its value where one types in the field of that id. */
+/* Inserts the element's value at the cursor of the field whose id is in data-insert. */
 function insertText(element) {
   const field = document.getElementById(element.dataset.insert);
   element.closest("[popover]")?.hidePopover();
@@ -305,7 +305,7 @@ function insertText(element) {
   field.dispatchEvent(new Event("input", { bubbles: true }));
 }
 
-/* A button with data-copy copies the text of the element with that id. Without https there is only the older way. */
+/* Copies the text of the element whose id is in data-copy. Without HTTPS, only execCommand is available. */
 async function copyText(button) {
   const source = document.getElementById(button.dataset.copy);
   getSelection().selectAllChildren(source);
@@ -313,28 +313,28 @@ async function copyText(button) {
   if (isCopied || document.execCommand("copy")) button.textContent = button.dataset.copied;
 }
 
-/* A button with data-enlarge opens the dialog in the template after it: outside the content, where no reload reaches it. */
+/* Opens the dialog in the template after the button. It is put outside #content, so that a reload cannot remove it. */
 function enlargePicture(button) {
   const dialog = document.body.appendChild(button.nextElementSibling.content.firstElementChild.cloneNode(true));
   dialog.onclose = () => dialog.remove();
   dialog.showModal();
 }
 
-/* A file that only claims to be a picture keeps just its link. */
+/* Hides the thumbnail of an attachment that is not a valid picture. The attachment's link stays. */
 function hideBrokenPictures() {
   for (const image of document.querySelectorAll("[data-enlarge] img")) {
     if (image.complete && image.currentSrc && !image.naturalWidth) image.parentElement.hidden = true;
   }
 }
 
-/* A frame that shows a page in full, so that only the window scrolls. */
+/* Makes an iframe with data-fit as tall as its content, so that only the window scrolls. */
 function fitFrame(event) {
   if (event.target.matches?.("iframe[data-fit]")) {
     event.target.style.height = `${event.target.contentDocument.documentElement.scrollHeight + 2}px`;
   }
 }
 
-/* The command palette: the server says what matches, the arrows choose. Enter may come before the matches. */
+/* The command palette. The server finds the matches. If Enter is pressed before they arrive, the first one opens then. */
 
 let opensFirst = false;
 const hasMatches = () =>
@@ -368,7 +368,7 @@ function keyInPalette(event) {
   event.preventDefault();
 }
 
-/* All shortcuts of this page, from its own elements. */
+/* Opens the help dialog, which lists the shortcuts of the elements on this page. */
 function openHelp() {
   const help = document.getElementById("help");
   const list = help.querySelector("dl");
@@ -447,7 +447,7 @@ if (document.body.dataset.person !== undefined) {
   });
   const sayUnsent = ({ detail }) => {
     if (!detail.requestConfig.elt.matches("form")) return;
-    /* A service that answers 503 says why, and what to do. */
+    /* A 503 response explains the cause and what to do, so show its text. */
     const answer = new DOMParser().parseFromString(detail.xhr.responseText ?? "", "text/html");
     const reason = answer.querySelector(".nothing .hint");
     const toast = document.getElementById("unsent");
@@ -458,7 +458,7 @@ if (document.body.dataset.person !== undefined) {
     toast.hidden = false;
   };
   document.body.addEventListener("htmx:sendError", sayUnsent);
-  /* Before an answer takes its place. Where a service is away, none does: a form keeps its text and its key. */
+  /* A 5xx response, as when a service is unreachable, is not swapped in: the form keeps its text and idempotency key. */
   document.body.addEventListener("htmx:beforeSwap", (event) => {
     const { xhr, requestConfig, target } = event.detail;
     isLive = LIVE in requestConfig.headers;
@@ -468,7 +468,7 @@ if (document.body.dataset.person !== undefined) {
     if (isSentBack(xhr)) delete requestConfig.elt.dataset.changed;
     else if (xhr.status < 400) forgetDraft(xhr.draftKey, requestConfig.elt);
   });
-  /* At once: a reload that came before would take away what is wrong in a form. */
+  /* Restore drafts right after the swap: a reload that came first would remove a form's error messages. */
   document.body.addEventListener("htmx:afterSwap", ({ target, detail }) => {
     addUpTicked();
     if (!target.closest("#matches")) restoreDrafts(isSentBack(detail.xhr) && detail.requestConfig.elt.id);
@@ -479,12 +479,12 @@ if (document.body.dataset.person !== undefined) {
       choose(first);
       if (opensFirst && hasMatches()) first?.click();
     }
-    /* What is wrong in a form stands beside its fields. */
+    /* Errors are shown beside their fields, so reopen a popover that contains one. */
     document.querySelector("main [popover]:not(:popover-open):has([role=alert])")?.showPopover();
     if (event.detail.requestConfig.elt.matches("form[method=post]")) { answers += 1; placeCursor(); }
   });
   setInterval(() => { if (!document.hidden && content().dataset.live) reload(); }, 60000);
-  /* A page with data-waiting waits for something that no event announces. */
+  /* A page with data-waiting polls, because no event announces the change that it waits for. */
   setInterval(() => { if (!document.hidden && content().querySelector("[data-waiting]")) reload(); }, 4000);
   restoreDrafts();
   addUpTicked();

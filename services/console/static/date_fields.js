@@ -1,10 +1,10 @@
-/* The browser's fields for dates ignore what is pasted, and send a half-filled one as empty, which may mean "now". */
+/* Works around two flaws of date inputs: they ignore pasted text, and submit a partial date as empty, which may mean "now". */
 "use strict";
 
 {
   const DATES = "input[type=date], input[type=datetime-local]";
 
-  /* The server reads dates in any usual form. */
+  /* Pasting turns the field into a text input, because the server accepts dates in any usual format. */
   document.addEventListener("paste", (event) => {
     const field = document.activeElement;
     const text = event.clipboardData.getData("text").trim();

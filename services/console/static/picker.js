@@ -1,4 +1,4 @@
-/* The field in which things are chosen by name (`picker` in layout/ui.html). The server says what matches. */
+/* The search field that picks items by name (`picker` in layout/ui.html). The server finds the matches. */
 "use strict";
 
 {
@@ -6,7 +6,7 @@
   const options = (picker) => [...picker.querySelectorAll("[role=option][data-id]")];
   const chips = (picker) => [...picker.querySelectorAll("button[data-id]")];
 
-  /* An empty `html` closes the list. Answers that are still on their way no longer count. */
+  /* Shows `html` as the list of options, or closes the list if `html` is empty. Pending searches are discarded. */
   function show(picker, html) {
     picker.asked = null;
     part(picker, "listbox").innerHTML = html;
@@ -16,7 +16,7 @@
     highlight(picker);
   }
 
-  /* Returns whether the list now shows this search's matches. */
+  /* Fetches and shows the matches. Returns false if a later search or update of the list has superseded this search. */
   async function search(picker, delay = 0) {
     const asked = picker.asked = {};
     await new Promise((resolve) => setTimeout(resolve, delay));
@@ -49,7 +49,7 @@
     if (!("several" in picker.dataset)) chips(picker)[0]?.remove();
     field.before(chip);
     show(picker, "several" in picker.dataset && !field.value ? part(picker, "listbox").innerHTML : "");
-    save(picker); // while the typed words are there: a new ticket guesses the caller from them
+    save(picker); // before the text is cleared: the form for a new ticket guesses the caller from it
     field.value = "";
   }
 
@@ -59,7 +59,7 @@
     search(target.closest("[data-picker]"), 120);
   });
 
-  /* A list closes after a click elsewhere, and not on blur: the button below it would move from under the pointer. */
+  /* Close a list on a click elsewhere, not on blur: on blur, a button below the list would move before the click lands. */
   document.addEventListener("click", ({ target }) => {
     const picker = target.closest("[data-picker]"), item = target.closest("[data-id]");
     for (const other of document.querySelectorAll("[data-picker]")) if (other !== picker) show(other, "");
@@ -69,7 +69,7 @@
     else if (target.closest(".chips") && part(picker, "listbox").hidden) { part(picker, "combobox").focus(); search(picker); }
   });
 
-  /* After typed words Enter picks the only match, or goes to the first of several, and does not send the form. */
+  /* If text was typed, Enter picks the only match or highlights the first of several, and does not submit the form. */
   document.addEventListener("keydown", async (event) => {
     if (!event.target.matches("[data-picker] [role=combobox]") || event.ctrlKey || event.metaKey || event.isComposing) return;
     const picker = event.target.closest("[data-picker]"), current = picker.querySelector("[aria-selected=true]");

@@ -1,4 +1,4 @@
-/* A page that reloads in place leaves alone what its reader has opened or selected, and rests while it is hidden. */
+/* Reloading in place keeps <details> open, and pauses while text is selected or the page is hidden. */
 Idiomorph.defaults.callbacks.beforeAttributeUpdated = (name, element) => !(name === "open" && element.matches("details"));
 
 document.addEventListener("htmx:beforeRequest", (event) => {
@@ -6,7 +6,7 @@ document.addEventListener("htmx:beforeRequest", (event) => {
 });
 
 document.addEventListener("htmx:afterRequest", (event) => {
-  if (event.target.id === "refresh" && event.detail.xhr.status === 404) location.reload(); // such as a withdrawn incident
+  if (event.target.id === "refresh" && event.detail.xhr.status === 404) location.reload(); // for example, the incident was withdrawn
   const notice = document.getElementById("unsent");
   if (notice) notice.hidden = event.detail.xhr.status > 0 && event.detail.xhr.status < 500;
 });

@@ -1,12 +1,12 @@
 "use strict";
-// Keeps an open page true. Once a minute it is fetched again, and only what differs is put in place: nothing
-// jumps, and what a reader opened or chose stays. A page that has grown old all the same says so.
+// Keeps an open page up to date. It fetches the page once a minute and replaces only the nodes that differ, so
+// nothing jumps and the visitor's choices stay. If the page is stale anyway, a warning is shown.
 
 const EVERY_MS = 60_000;
-const OLD_MS = 180_000; // it is written at least once a minute, and a cache may keep it for another
+const OLD_MS = 180_000; // the page is rendered at least once a minute, and may be cached for another minute
 
 const asOf = () => Date.parse(document.getElementById("as-of").dateTime);
-// How far the server's clock is ahead of this one. Until it is known the page is taken to be new.
+// How far the server's clock is ahead of the browser's, in ms. Until that is known, the page counts as fresh.
 let ahead = asOf() - Date.now();
 
 const files = (page) =>
@@ -33,7 +33,7 @@ function renew(old, fresh) {
 async function refresh(cache) {
   try {
     const answer = await fetch(location.href, { cache });
-    // The incident was withdrawn, for example. The first fetch does not reload, or it could do so for ever.
+    // A 404 means, for example, a withdrawn incident. The first fetch never reloads, as that could loop for ever.
     if (answer.status === 404 && cache !== "default") return location.reload();
     if (!answer.ok) throw new Error(answer.statusText);
     const said = Date.parse(answer.headers.get("Date")) + 1_000 * (answer.headers.get("Age") ?? 0);
@@ -44,15 +44,15 @@ async function refresh(cache) {
     renew(document.body, fresh.body);
     document.title = fresh.title;
   } catch {
-    // Offline, or the server is away: it is tried again, and the time tells.
+    // The browser is offline or the server is unreachable. The next refresh retries, and a stale page gets a warning.
   }
   document.getElementById("old").hidden = Date.now() + ahead - asOf() < OLD_MS;
 }
 
-// Feeds link to single changes, which are folded away. Not every browser unfolds them by itself.
+// Feeds link to single changes inside a closed <details>, which not every browser opens by itself.
 document.getElementById(location.hash.slice(1))?.closest("details")?.setAttribute("open", "");
 
 const refreshShown = () => document.hidden || refresh("no-cache");
-refresh("default"); // out of the browser's cache: whether the page was old already when it came
+refresh("default"); // reads the browser's cache, to find out whether the page was already stale on arrival
 setInterval(refreshShown, EVERY_MS);
 document.addEventListener("visibilitychange", refreshShown);
