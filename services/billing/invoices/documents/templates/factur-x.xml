@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-{# Cross Industry Invoice (UN/CEFACT D22B), profile EN 16931. The numbers are those of the standard's terms. #}
+{# Cross Industry Invoice (UN/CEFACT D22B), profile EN 16931. The BT numbers in comments name the standard's business terms. #}
 {% macro party(one) %}
 <ram:Name>{{ one.address.name }}</ram:Name>
 <ram:PostalTradeAddress>
