@@ -173,6 +173,16 @@ def test_others_are_left_alone_and_their_emails_that_mention_the_person_are_name
     assert http.delete("/messages/999").status_code == 404
 
 
+def test_an_email_about_a_longer_address_that_contains_the_persons_is_not_erased(
+    engine: Engine, http: httpx.Client
+) -> None:
+    add_correspondence(engine, http)
+    texts = [f"<{other}>: user unknown" for other in (f"marie-{ADDRESS}", f"{ADDRESS}.example")]
+    numbers = [store_email(engine, "mailer@example.ch", "Returned", text, state="bounce") for text in texts]
+    http.delete("/contacts/C-1")
+    assert [http.get(f"/messages/{number}").json()["text"] for number in numbers] == texts
+
+
 def test_of_emails_from_an_earlier_address_those_that_others_may_have_written_are_left_and_named(
     engine: Engine, http: httpx.Client
 ) -> None:

@@ -339,8 +339,9 @@ def _messages_naming(
     erased. An email outside any ticket, such as a bounce, also counts if it contains a Message-ID in
     `to_staff`."""
     message_ids = {message_id.lower().encode() for message_id in to_staff}
-    present = [one.encode() for one in its_addresses]
-    wanted = [*present, *(one.encode() for one in former)]
+    wanted = [one.encode() for one in (*its_addresses, *former)]
+    # Only a whole address justifies erasing: eva@example.com is also a part of geneva@example.com.
+    whole = [re.compile(address_pattern([one]).encode()) for one in its_addresses]
     if not wanted and not message_ids:
         return {}
     c = messages.c
@@ -352,10 +353,10 @@ def _messages_naming(
         for row in connection.execution_options(yield_per=50).execute(query):
             parsed = "\n".join(filter(None, (row.sender, row.subject, row.text))).lower().encode()
             raw = zlib.decompress(row.data).lower() if row.data else b""
-            named = [one for one in wanted if one in parsed or one in raw]
+            is_named = any(one in parsed or one in raw for one in wanted)
             quotes = row.ticket is None and not message_ids.isdisjoint(_MESSAGE_ID.findall(raw))
-            if named or quotes:
-                is_theirs = quotes or any(one in present for one in named)
+            if is_named or quotes:
+                is_theirs = quotes or any(one.search(text) for one in whole for text in (parsed, raw))
                 naming[row.message] = row.state in _ERASED_IF_NAMED and is_theirs
     return naming
 
