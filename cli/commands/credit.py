@@ -491,7 +491,8 @@ def list_unsettled_credits(as_json: bool) -> None:
 def list_quarantine(as_json: bool) -> None:
     """List credits that contradict the ledger.
 
-    They are not booked until they are resolved.
+    They are not booked. `garant credit resolve` records your decision, and books nothing unless you add
+    --book, which works only for a credit that new rules have restated.
     """
     print_table(
         BILLING.read_all(LIST_QUARANTINED),

@@ -170,7 +170,7 @@ async def _wait_for_subscriptions(
     because a new ticket is tied permanently to the subscription that covers it.
 
     The delay does no harm, since deadlines run from an email's receipt. If Kafka is unreachable and the
-    service has consumed events before, it waits only 30 seconds.
+    service has consumed events before, it waits only 30 seconds, unless its database may have been restored.
     """
     try:
         async with asyncio.timeout(_WAIT_FOR_KAFKA_S):

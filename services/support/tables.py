@@ -94,7 +94,8 @@ counters = Table(
 )
 """Named counters, such as the last number given to an email, ticket or event. Numbers have no gaps, because a
 counter's row stays locked until the transaction ends. Some rows hold times: nobody is notified of events
-before "notifications.begin", and the "news." rows date the last emails about new tickets and replies."""
+recorded before "notifications.begin", and the "news." rows date the last emails about new tickets and
+replies."""
 HELD_UNTIL, RESTORED_AT = "restore.held_until", "restore.at"
 """The names of two rows in `counters` that exist while staff have yet to review a restore. They hold the time
 of the last restore of any database, and of support's own database."""

@@ -199,7 +199,8 @@ class SheetColumns:
                     self._guessed[header] = Column("term", self.grid.labels.index(header), _LAST_RANK)
 
     def _pass_over_seconds(self) -> None:
-        """Drops all but the likeliest column for each field, except those that must agree with it."""
+        """Keeps the likeliest column for each field, and drops the others. A column also stays if it must
+        agree with the likeliest one, or if it is in `_plain` and equally likely."""
         for header, column in list(self._guessed.items()):
             if (first := self._headers_of(column.name)[0]) == header:
                 continue

@@ -42,7 +42,11 @@ def _close_to_others(path: Path, mode: int) -> None:
 
 def write_atomically(path: Path, data: bytes) -> None:
     """Replaces the file's content so that a crash leaves either all the old or all the new content. Returns
-    once the data is on disk. Raises OSError, which leaves the file unchanged."""
+    once the data is on disk.
+
+    Raises OSError. The file is then unchanged, unless only the last step, syncing the folder, has failed. In
+    that case the file has the new content, but a crash may bring back the old.
+    """
     new = path.with_name(f".{path.name}.new")
     try:
         _write_new(new, data)

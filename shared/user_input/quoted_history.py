@@ -47,7 +47,8 @@ _HYPHEN = re.compile(r"-(?:(?!\d)|(?<=\w-))")
 """Hyphens, bullets and rules, but no minus sign."""
 _IGNORED = " \t\r*_|'\"‘’‚“”„«»–—•·\xa0\xad\u2009\u200b\u202f\ufeff"
 _QUOTE_LEAST = 40
-"""The shortest match that counts as a quote. Shorter text, such as "Merci", may repeat by chance."""
+"""The shortest match (in characters) that counts as a quote in a place where no quote is expected. Shorter
+text, such as "Merci", may equal a line of an earlier email by chance."""
 _INSERTED_LEAST = 300
 """The shortest match that counts inside or below another quote. A shorter one may be a repeated answer."""
 

@@ -11,7 +11,8 @@ from shared.topics import JOURNAL, Topic
 
 def compare_input_events(source: TopicSource, settled_ms: int) -> Findings:
     """Compares the input topics with the journal, in both directions. Records from `settled_ms` on may not be
-    journalled yet, and are not reported. Raises JournalCorrupted and the errors of `source`."""
+    journalled yet, so they count as missing only if the SLA service has skipped them. Raises JournalCorrupted
+    and the errors of `source`."""
 
     def partitions(topic: Topic) -> list[int]:
         """Returns the partitions to read. Unused inputs are skipped, as each would cost a connection."""

@@ -81,7 +81,8 @@ BookingResult = Literal["booked", "held", "repeat", "quarantined"]
 - held: the ledger has a new entry, but no invoice deducts the credit yet, because it exceeds a daily limit or
   needs a review.
 - repeat: the revision was booked before, so nothing changes.
-- quarantined: the revision contradicts the ledger or itself, so it is not booked until staff decide.
+- quarantined: the revision contradicts the ledger or itself, so it is not booked. Staff can book only a
+  restated credit's total (see `book_quarantined`).
 """
 
 _LOCK_IDLE_MS = 30_000

@@ -177,7 +177,11 @@ class TcpProber:
 
 class _Race:
     """Races a name's addresses like `connect.connect_first`, but on the prober's selector and without a task.
-    Most names have several addresses, and an agent makes thousands of these checks a second."""
+    Most names have several addresses, and an agent makes thousands of these checks a second.
+
+    On a local shortage of resources, `connect_first` gives up at once. This race goes on with the other
+    addresses, and reports the shortage only if none of them accepts the connection.
+    """
 
     def __init__(
         self, prober: TcpProber, loop: asyncio.AbstractEventLoop, addresses: list[Address], timeout_s: float

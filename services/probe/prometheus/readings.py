@@ -27,7 +27,7 @@ class Reading(NamedTuple):
 
 
 def unknown(reason: str) -> Reading:
-    """Returns an unknown reading with `reason` as its error."""
+    """Returns the reading for a check whose state Prometheus cannot tell, with `reason` as its error."""
     return Reading(CheckResult("unknown", error=f"prometheus: {reason}"[:_MAX_ERROR]))
 
 

@@ -62,7 +62,7 @@ class JournalledEvent(Struct, frozen=True):
 
 
 class RevisionCause(Struct, frozen=True):
-    """The journal entry that caused a revision; `event` is None if it was rejected."""
+    """The journal entry that caused a revision. `event` is None if the entry's event cannot be decoded."""
 
     previous_at: Instant
     """When the entry before it was recorded."""

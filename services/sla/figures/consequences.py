@@ -28,7 +28,8 @@ from shared.terms.versions import TermsVersions
 
 
 def read_consequences(replica: JournalReplica, account: str, now: int) -> list[Consequences]:
-    """Lists each subscription's recent right to terminate and zeroed credits, if any. Raises Unavailable."""
+    """Lists the account's subscriptions that have a right to terminate or zeroed credits in the month of
+    `now` (ms) or the twelve before it. Raises Unavailable."""
     found = []
     with replica.reading() as histories:
         for number, ids in replica.ids_of(account).items():

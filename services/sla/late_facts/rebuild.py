@@ -35,7 +35,7 @@ from shared.terms.versions import TermsRejected, TermsVersions, publish_terms
 
 T = TypeVar("T")
 Withheld = Container[int]
-"""The journal offsets of the events to withhold, that is, to treat as if they were not backdated."""
+"""The journal offsets of the events to withhold. These count only from their recording, or not at all."""
 
 
 def rebuild_timeline(

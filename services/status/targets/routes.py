@@ -305,7 +305,8 @@ def _uptime(figure: Figure) -> dict[str, Any]:
 
 
 def event_of(projection: PageProjection, target: str) -> TargetConfigured | None:
-    """Returns the event with which staff last configured the target, or None if they never did."""
+    """Returns the event with which staff last configured the target. None if they never did, or removed
+    it."""
     known = projection.state.configured.get(target)
     return known.event if known else None
 

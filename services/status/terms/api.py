@@ -31,7 +31,7 @@ from shared.topics import TERMS_EVENTS
 from shared.web.api import IdempotencyKey
 
 _VERDICT_TURNS = 100
-"""How many polls (2 s in all) to wait for the journal's verdict. None comes while the SLA service is down."""
+"""How many polls (2 s in all) to wait for the journal's verdict. Without the SLA service it never comes."""
 
 
 def terms_routes(

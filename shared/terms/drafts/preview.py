@@ -93,7 +93,8 @@ class Preview(Struct, frozen=True):
     rows: list[Row]
     holidays: list[HolidayChange]
     years_without_holidays: list[int]
-    """The years without a listed holiday, from the draft's first year up to the current year, if later."""
+    """The years without a listed holiday, from the draft's first year up to the current year, if later. Years
+    more than ten before the current one are not checked."""
     customers: list[Customer] | None
     warnings: list[Finding] = []
     is_first: bool = False

@@ -99,7 +99,7 @@ def _submit(request: RequestContext, before: TargetDetailsResponse | None) -> Re
 
 
 def _check_is_new(request: RequestContext, name: str) -> None:
-    """Adds a form error if a target with this name exists, saying who added it and when."""
+    """Adds a form error if staff have already configured a target with this name, saying who and when."""
     for one in request.status.call(LIST_TARGETS, q=name, limit=20):
         if one.name.casefold() == name.casefold() and one.configured_at:
             who = request.who_and_when(one.author, one.configured_at)

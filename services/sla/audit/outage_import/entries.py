@@ -76,9 +76,9 @@ def end_log_entries(entries: Iterable[Entry], until: int) -> tuple[list[Entry], 
 
 
 def _find_longest_repeat(log: Sequence[Entry]) -> int:
-    """Returns the longest gap (ms) between two "down" rows of one outage. It is longer in a heartbeat log,
-    where most rows repeat the state. Repeated "down" rows alone prove no such log: they may be separate
-    outages."""
+    """Returns how far apart (ms) two "down" rows may be and still belong to one outage. The limit is higher
+    in a heartbeat log, where most rows repeat the state. Repeated "down" rows alone prove no such log: they
+    may be separate outages."""
     pairs = [(one, other) for one, other in pairwise(log) if one.start < other.start]
     repeats = [(one, other) for one, other in pairs if one.state == other.state]
     intervals = [other.start - one.start for one, other in repeats if one.state != "down"]

@@ -1,4 +1,4 @@
-"""Parse incoming emails leniently. Any input gives a `ParsedEmail`, whose contents are not verified."""
+"""Parse incoming emails leniently. Any bytes give a `ParsedEmail`, whose contents must not be trusted."""
 
 from __future__ import annotations
 

@@ -61,7 +61,8 @@ class Source:
         return numbers, page.after_cursor or cursor, self._has_more
 
     def read_ticket(self, number: str) -> DeskTicket | None:
-        """Reads a ticket and its history, or returns None. Only the export has deleted tickets."""
+        """Reads a ticket and its history, or returns None if Zendesk has no trace of it. A deleted ticket is
+        known only from the export."""
         if number in self._deleted:
             return self._deleted[number]
         api, path = self._api, f"tickets/{number}"

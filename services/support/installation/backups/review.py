@@ -105,6 +105,7 @@ def note_for_review(connection: Connection, action: str, now: int, **ids: str) -
 
 
 def read_review(connection: Connection) -> RestoreReview | None:
+    """Returns the review of the last restore, or None if no review is open."""
     if not is_review_open(connection):
         return None
     rows = connection.execute(select(counters).where(counters.c.name.startswith("restore.")))

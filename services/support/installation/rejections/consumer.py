@@ -120,7 +120,8 @@ def _unreadable(record: KafkaRecord, source: Source, reason: str) -> NewRejectio
 
 
 async def _read_rejected(kafka: KafkaSettings, records: Iterable[KafkaRecord]) -> list[NewRejection]:
-    """Turns `sla.rejected` records into rejections, looking up each event and its time in the journal."""
+    """Turns `sla.rejected` records into rejections. An EventRejected has only a reason and a position, so the
+    rejected event and its time are looked up in the journal."""
     found: list[NewRejection] = []
     reports: list[tuple[EventRejected, KafkaRecord]] = []
     for record in records:

@@ -47,6 +47,7 @@ def send_afterwards(afterwards: BackgroundTasks, engine: Engine, is_due: _Step, 
 
 
 def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
+    """Builds the portal's sign-in routes. Mount them with `add_portal_routes`, which checks the token."""
     routes = APIRouter(tags=["portal"])
 
     @routes.get("/vendor")

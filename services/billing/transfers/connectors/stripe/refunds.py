@@ -18,7 +18,8 @@ PLAIN_REFUNDS = "garant_plain_refunds"
 
 
 def add_plain_refunds(client: stripe.StripeClient, invoice: Json) -> None:
-    """Stores the sum of the invoice's plain refunds in it, unless already there. Raises Stripe's errors."""
+    """Stores the sum of the invoice's plain refunds under its key PLAIN_REFUNDS, unless the key exists.
+    Raises Stripe's errors."""
     if PLAIN_REFUNDS in invoice:
         return
     try:
