@@ -9,6 +9,7 @@ from playwright.sync_api import Browser, expect
 
 from garant.client import BILLING
 from garant.time import DAY, format_instant
+from services.console.screens.status_page.impact import _read_goodwill
 from tests.commands.helper import garant
 from tests.console.conftest import find_accessibility_problems, signed_in
 
@@ -83,3 +84,12 @@ def test_the_commands_give_explain_and_take_back(account: str) -> None:
     assert "10.00 is declined: Overdue" in garant(f"explain {credit}")
     assert "taken back: 1" in garant(f"credit take-back {credit} --reason Mistake")
     assert "10.00 taken back: Mistake" in garant(f"explain {credit}")
+
+
+def test_an_incidents_goodwill_is_read_beyond_the_first_page(account, monkeypatch):
+    for number in (1, 2, 3):
+        garant(f"credit give {account} --amount {number}.00 --key {account}-{number} --reason Sorry")
+    since = min(one["booked_at"] for one in BILLING.get("/credits", account=account))
+    monkeypatch.setattr("garant.client._PAGE", 1)
+    gifts = [one.granted for one in _read_goodwill(BILLING, since) if one.account == account]
+    assert gifts == ["3.00", "2.00", "1.00"]

@@ -10,7 +10,7 @@ from urllib.parse import urlencode
 
 from msgspec import Struct
 
-from garant.client import RequestRefused
+from garant.client import RequestRefused, ServiceClient
 from garant.client.billing.credits import LIST_CREDITS, BookedCreditResponse
 from garant.client.status.incidents import (
     GET_INCIDENT_COST,
@@ -59,9 +59,7 @@ def read_impact(request: RequestContext, incident: IncidentResponse) -> dict[str
     id = incident.incident
     asked_emails = request.start(lambda: call_if_offered(request.support, GET_INCIDENT_EMAILS, id))
     asked_credits = request.start(lambda: _read_credits(request, id))
-    asked_goodwill = request.start(
-        lambda: request.billing.call(LIST_CREDITS, search="/goodwill/", limit=1_000)
-    )
+    asked_goodwill = request.start(lambda: _read_goodwill(request.billing, incident.opened_at))
     impact = request.start(lambda: call_if_offered(request.status, GET_INCIDENT_IMPACT, id))()
     outages = [outage for outage in (impact.outages if impact else ()) if outage.is_included]
     asked_tickets = request.start(lambda: _read_tickets(request, incident, impact))
@@ -102,6 +100,16 @@ def read_impact(request: RequestContext, incident: IncidentResponse) -> dict[str
         "goodwill": _link_goodwill(request, incident, outages, rows or []),
         "is_waiting": is_recent or (impact and credits is None),
     }
+
+
+def _read_goodwill(billing: ServiceClient, since: str) -> list[BookedCreditResponse]:
+    """Reads all goodwill that was booked from the instant `since` on, and some from before it."""
+    gifts: list[BookedCreditResponse] = []
+    for page in billing.read_pages(LIST_CREDITS, search="/goodwill/"):  # the newest come first
+        gifts += page
+        if gifts and gifts[-1].booked_at < since:
+            break
+    return gifts
 
 
 def _read_tickets(
