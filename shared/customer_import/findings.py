@@ -131,7 +131,7 @@ MESSAGES = {
     "standard_plan": "subscriptions whose SLA 'Standard' is read as the base terms: {count}",
     "unmonitored_targets": (
         "subscriptions with a target that is not monitored: {count}. Outages of such a target go "
-        "unnoticed, and earn no credit"
+        "unnoticed, and an outage of another of the subscription's targets gives an uptime of 0 %"
     ),
     "total_row": "line {line} is a total, and is not imported",
     "list_prices": "an export of list prices knows no discounts; correct the price where a customer has one",
