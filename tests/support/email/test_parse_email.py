@@ -172,6 +172,7 @@ def test_several_from_headers_name_no_sender() -> None:
         (b"Auto-Submitted: auto-generated (cron)", "auto-generated", "Auto-Submitted"),
         (b"Auto-Submitted: no", None, ""),
         (b"Auto-Submitted: no (written by a person)", None, ""),
+        (b"Auto-Submitted: (vacation) auto-replied", "auto-reply", "Auto-Submitted"),
         (b"Precedence: bulk", "bulk", "Precedence"),
         (b"Precedence: junk", "bulk", "Precedence"),
         (b"Precedence: list", "list", "Precedence"),

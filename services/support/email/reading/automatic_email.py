@@ -95,4 +95,4 @@ def _word(headers: Headers, name: str, default: str = "") -> str:
     value = headers.first(name)
     if value is None:
         return default
-    return value.partition(";")[0].partition("(")[0].strip().lower() or ("yes" if default else "")
+    return re.sub(r"\([^()]*\)", "", value).partition(";")[0].strip().lower() or ("yes" if default else "")
