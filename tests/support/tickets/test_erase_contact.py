@@ -15,6 +15,7 @@ from services.support.tables import (
     messages,
     metadata,
     outgoing_emails,
+    raw_messages,
     ticket_events,
     ticket_message_ids,
 )
@@ -181,6 +182,20 @@ def test_an_email_about_a_longer_address_that_contains_the_persons_is_not_erased
     numbers = [store_email(engine, "mailer@example.ch", "Returned", text, state="bounce") for text in texts]
     http.delete("/contacts/C-1")
     assert [http.get(f"/messages/{number}").json()["text"] for number in numbers] == texts
+
+
+def test_a_bounce_is_erased_if_only_its_encoded_bytes_name_the_person(
+    engine: Engine, http: httpx.Client
+) -> None:
+    add_correspondence(engine, http)
+    number = store_email(engine, "mailer@example.ch", "Returned", "User unknown", state="bounce")
+    with write_transaction(engine) as connection:
+        encoded = zlib.compress(f"To: =3C{ADDRESS}=3E".encode())
+        assert connection.execute(
+            raw_messages.update().filter_by(message=number).values(data=encoded)
+        ).rowcount
+    assert http.delete("/contacts/C-1").json()["mentioned"] == []
+    assert secrets_in(dump(engine)) == []
 
 
 def test_of_emails_from_an_earlier_address_those_that_others_may_have_written_are_left_and_named(

@@ -54,6 +54,8 @@ from shared.database.long_lists import in_parts, select_in
 
 log = structlog.get_logger()
 
+_ESCAPE = re.compile(rb"[=%][0-9a-f]{2}")
+"""An encoded character, such as the bracket in =3ceva@example.com, which is not a part of the address."""
 _ERASED_IF_NAMED = ("sent-by-us", "bounce", "automatic", "repeat", "discarded")
 """Emails in these states are erased if they name the person, because nothing else in them matters."""
 _MESSAGE_ID = re.compile(rb"<[^<>\s]{1,250}>")
@@ -356,7 +358,8 @@ def _messages_naming(
             is_named = any(one in parsed or one in raw for one in wanted)
             quotes = row.ticket is None and not message_ids.isdisjoint(_MESSAGE_ID.findall(raw))
             if is_named or quotes:
-                is_theirs = quotes or any(one.search(text) for one in whole for text in (parsed, raw))
+                texts = parsed, raw, _ESCAPE.sub(b" ", raw)
+                is_theirs = quotes or any(one.search(text) for one in whole for text in texts)
                 naming[row.message] = row.state in _ERASED_IF_NAMED and is_theirs
     return naming
 
