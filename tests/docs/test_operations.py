@@ -18,8 +18,8 @@ PAGES = sorted(FOLDER.glob("*.md"))
 VALUES: dict[str, Any] = yaml.safe_load((ROOT / "deploy" / "chart" / "values.yaml").read_text())
 
 NO_VALUES = {*(topic.name for topic in TOPICS), "kafka.refused", "billing.terms.unread"}
-NO_VALUES |= {"billing.names.waiting", "status.outages.waiting"}
-"""Topics and log events: names with a dot that are no values of the chart."""
+NO_VALUES |= {"billing.names.waiting", "sla.restated", "status.outages.waiting", "status.snapshot"}
+"""Topics, log events and files: names with a dot that are no values of the chart."""
 
 
 def named(path: Path) -> str:
