@@ -20,6 +20,14 @@ def fields(text: str) -> set[str]:
     return {name for _, name, _, _ in Formatter().parse(text) if name}
 
 
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_the_shared_texts_of_an_erasure_have_the_same_values_in_every_language(language):
+    texts, english = (read_translations("shared", "locales", one) for one in (language, "en"))
+    keys = [key for key in english if key.startswith("erased_")]
+    assert keys
+    assert [fields(texts[key]) for key in keys] == [fields(english[key]) for key in keys]
+
+
 @pytest.mark.parametrize("folder", FOLDERS)
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_every_language_has_the_same_texts_with_the_same_values_in_them(
