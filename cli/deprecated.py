@@ -29,10 +29,10 @@ def post_as_olga(path: str, body: dict[str, Any]) -> Any:
 
 
 def format_warnings(warnings: Iterable[Finding], document: Document | None) -> Iterator[str]:
-    """Yields the lines of `list_warnings`, without their names."""
+    """Yields a printable line for each warning about draft terms, the `document`'s own warnings first."""
     return (line for _, line in list_warnings(warnings, document))
 
 
 def name_warning(line: str) -> str:
-    """Returns the name at the end of a line from `format_warnings`."""
+    """Returns the code in brackets at the end of a warning's line, as in "warning: ... [CODE]"."""
     return line.rpartition("[")[2].removesuffix("]")

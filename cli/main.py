@@ -18,7 +18,8 @@ from shared.runtime.checkout import link_docs
 from shared.runtime.settings_file import load_settings_file
 
 _WITHOUT_AUTHOR = ("up", "run", "trial", "demo")
-"""Commands that set no author: the work of services and simulations is not that of whoever starts them."""
+"""Commands that set no author. They start services or simulations, whose work must not be recorded in the
+name of the person who started them."""
 
 
 def _take_author(_context: object, _option: object, by: str | None) -> None:
@@ -36,7 +37,8 @@ def _name_author(context: click.Context, /, by: str | None) -> None:
 
 
 def _accepting_author(original: click.Command) -> click.Command:
-    """Returns a copy of the command that accepts `--by`. Some commands do, so people expect it everywhere."""
+    """Returns a copy of the command that accepts `--by`. Some commands have a `--by` option of their own, so
+    people expect it on every command."""
     command = copy(original)
     if isinstance(command, click.Group):
         command.commands = {name: _accepting_author(one) for name, one in command.commands.items()}

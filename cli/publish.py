@@ -138,7 +138,7 @@ def _may_batch_counts(settings: KafkaSettings) -> bool:
 
 
 def _warn_of_targets(events: Iterable[Event]) -> None:
-    """Warns of targets that the events refer to, but that neither the events nor the installation measure."""
+    """Warns if the events name an unmonitored target, unless they also declare it or give its state."""
     covered, named, measured = set[str](), set[str](), set[str]()
     for event in events:
         if isinstance(event, SubscriptionStarted | SubscriptionChanged):
@@ -193,9 +193,9 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
 
 
 def _check_end(count: RequestsCounted) -> str | None:
-    """Returns an error message if a count ends in the future, since it would overrule the probes until then.
-    A count of zero requests is allowed, because it withdraws such a count. The projection itself accepts
-    both, so that existing histories replay to the same bytes."""
+    """Returns an error message if a count of requests ends in the future. Such a count would overrule the
+    probes until its end. A count of zero requests may end in the future, because that is how a wrong count is
+    withdrawn. The projection does not make this check, so that old histories replay to the same bytes."""
     now = wall_clock()
     if count.total == 0 or count.until <= now + _CLOCK_DIFFERENCE_MS:
         return None

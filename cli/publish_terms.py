@@ -23,8 +23,9 @@ _TYPES = [one.__name__ for one in get_args(AnyTermsPublished)]
 
 
 def read_terms_line(line: bytes, number: int, earlier: Sequence[TermsPublished]) -> TermsPublished | None:
-    """Parses a line with terms into the event type that they need, or returns None for any other line.
-    `earlier` holds the terms of the preceding lines. Prints warnings, and raises DraftInvalid."""
+    """Parses a line that publishes terms, or returns None for any other line. The event gets the type that
+    its terms need, such as TermsPublishedV2, whichever type the line names. `earlier` holds the terms of the
+    preceding lines. Prints warnings, and raises DraftInvalid."""
     if _TYPES[0].encode() not in line and b"\\u" not in line:  # nearly no line is worth decoding twice
         return None
     try:
@@ -46,8 +47,11 @@ def read_terms_line(line: bytes, number: int, earlier: Sequence[TermsPublished])
 
 def check_against_installation(drafts: Sequence[TermsPublished]) -> None:
     """Raises OperatorError if a draft changes the time zone or drops a plan that is in use. Only the status
-    service can check this, because the journal must not look at subscriptions. If that service is
-    unreachable, prints a warning for any draft, since even terms without plans drop all existing plans."""
+    service can check this, because the journal must not look at subscriptions.
+
+    If that service cannot be asked, this only warns. It warns even of a draft without plans, because such a
+    draft drops all existing plans. From TermsPublishedV2 on, an HTTP 503 counts as a refusal, and raises.
+    """
     for index, draft in enumerate(drafts):
         try:
             STATUS.call(CHECK_SUBSCRIPTIONS, body=request_body(draft))

@@ -1,5 +1,5 @@
-"""`garant run agent`. It is a module of its own because the wheel that the receiver offers for download
-contains only this command, run as `python -m cli.run_agent`."""
+"""`garant run agent`. The receiver offers a wheel for download that contains only this command, run as
+`python -m cli.run_agent`. That is why the command has a module of its own."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
-"""Resynchronises a stopped service's database with Kafka, after either of them was restored. Each service's
-`restore_database.py` has the steps."""
+"""Resynchronises a stopped service's database with Kafka, after either of them was restored. The steps are in
+each service's `align_stopped`."""
 
 from __future__ import annotations
 

@@ -14,8 +14,8 @@ from shared.topics import Topic
 
 
 class ArchivedTopics:
-    """A `TopicSource` that reads the archive at `location`. It ignores records that are archived after it was
-    created. Raises ArchiveMissing, ArchiveDamaged and StorageFailed."""
+    """A `TopicSource` that reads the archive at `location`. It does not see records that a later archive run
+    adds. Raises ArchiveMissing, ArchiveDamaged and StorageFailed."""
 
     def __init__(self, location: str) -> None:
         self._location = location

@@ -20,12 +20,12 @@ from shared.settings import KafkaSettings
 
 _MARKER_TIMEOUT_S = 60.0
 _LONGEST_TRANSACTION = 1_000_000
-"""The most offsets that one transaction fills. This many are written long before it would time out."""
+"""The most offsets that one transaction fills. A transaction of this size ends long before its timeout."""
 
 
 class HoleFiller:
-    """Fills holes with aborted transactions. It connects at the first hole, and disconnects when `stack`
-    closes. Most archives have no holes, and then need no support or permission for transactions."""
+    """Recreates holes with aborted transactions. It connects only at the first hole, until `stack` closes. So
+    an archive without holes, the usual case, can be restored where transactions are not allowed."""
 
     def __init__(self, settings: KafkaSettings, stack: AsyncExitStack) -> None:
         self._settings, self._stack = settings, stack

@@ -54,8 +54,8 @@ class ArchivedFile(Struct, frozen=True):
 class ArchivedPartition(Struct, frozen=True):
     """The archived records of a partition, up to but not including offset `end`.
 
-    `digest` is the running digest after the last record. `last` is the digest of that record alone, by which
-    the next run recognises the partition. `kept_from` was Kafka's first offset when this was written.
+    `digest` is the running digest after the last record. `last` is the digest of the last record alone; the
+    next archive run uses it to recognise the partition. Kafka had deleted the records before `kept_from`.
     """
 
     topic: str

@@ -19,7 +19,6 @@ hourly runs would leave a file for each hour."""
 
 
 def record_file_path(topic: str, partition: int, day: date, first: int, end: int) -> str:
-    """Returns the path of the file with the offsets from `first` up to `end`."""
     return f"{topic}/partition={partition}/{day}_{first}-{end}.parquet"
 
 
@@ -68,7 +67,8 @@ class PartitionWriter:
         )
 
     def _reopen_file(self, day: date) -> _OpenFile | None:
-        """Reopens the last file to add records if it is small and of the same day, or returns None."""
+        """Reopens the last file so that records can be added. Returns None if that file is large, damaged or
+        of another day, or if a gap follows it."""
         file = self._files[-1] if self._files else None
         if file is None or not _belongs_to(day, file.day) or file.size > MAX_REWRITTEN_BYTES:
             return None
@@ -103,6 +103,6 @@ class PartitionWriter:
 
 
 def _belongs_to(day: date, file_day: date) -> bool:
-    """Whether a record of `day` belongs in the file of `file_day`. A record of the day before does too,
-    because the timestamps that clients set may go back a little."""
+    """Whether a record of `day` belongs in the file of `file_day`. A file also takes records of the day
+    before, because the timestamps that clients set may go back a little."""
     return timedelta(0) <= file_day - day <= timedelta(1)

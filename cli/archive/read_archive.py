@@ -110,8 +110,8 @@ def check_files(storage: Storage, manifest: Manifest) -> None:
 
 
 def _check_complete(storage: Storage, partition: ArchivedPartition) -> None:
-    """Raises ArchiveDamaged if the manifest lacks a file. Only probe results may have gaps, because Kafka
-    deletes them whether or not they were archived."""
+    """Raises ArchiveDamaged if records are missing between two files of the partition. Gaps in probe results
+    are allowed, because Kafka deletes old results whether or not they were archived."""
     next_offset = partition.first
     for previous, file in zip((None, *partition.files), partition.files, strict=False):
         is_gap = file.first != next_offset and partition.topic != PROBE_RESULTS.name
@@ -127,7 +127,7 @@ def _check_complete(storage: Storage, partition: ArchivedPartition) -> None:
 
 def _leads_to(storage: Storage, file: ArchivedFile, digest: str) -> bool:
     """Whether the running digest after `file` is `digest`, which shows that no record is missing before the
-    next file. Release 0.1.0 left the offsets of transaction markers out of both files."""
+    next file. Offsets cannot show that: release 0.1.0 left gaps between files at transaction markers."""
     return reduce(extend_digest, _read_file(storage, file), file.before) == digest
 
 

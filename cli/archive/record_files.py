@@ -113,7 +113,6 @@ class RecordWriter:
             self._write_row_group()
 
     def finish(self) -> bytes:
-        """Returns the whole file."""
         self._write_row_group()
         self._writer.close()
         return bytes(self._buffer.getvalue())

@@ -87,7 +87,8 @@ def restore_archive(
 
 
 def _needed_files(manifest: Manifest) -> Manifest:
-    """Leaves out the files whose records Kafka had deleted, so that their damage cannot block a restore."""
+    """Returns the manifest without the files whose records Kafka had already deleted at archiving time. A
+    restore does not write those records, so damage to those files must not block it."""
     partitions = (
         replace(each, files=tuple(file for file in each.files if file.end > each.kept_from))
         for each in manifest.partitions
@@ -188,7 +189,7 @@ _START_AGAIN = "Do not start any service: delete the topics and restore again."
 async def skip_offsets(
     settings: KafkaSettings, producer: Any, partition: TopicPartition, first: int, report: Report
 ) -> None:
-    """Lets the partition begin at offset `first`, by writing fillers and deleting them."""
+    """Makes an empty partition begin at offset `first`, by writing filler records and deleting them."""
     done, now_ms = 0, time.time_ns() // 1_000_000
     while done < first:
         count = min(_MAX_FILLERS_PER_BATCH, first - done)

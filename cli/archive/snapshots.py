@@ -2,7 +2,8 @@
 
 Without a snapshot a projection reads its input from the beginning. For the SLA projection that only takes
 longer, as the journal is kept for ever. The uptime projection needs its snapshots, as Kafka deletes
-`probe.results` after some weeks. The receiver needs the monitors' open outages, which would otherwise end.
+`probe.results` after some weeks. Ongoing outages that other monitors have reported are copied too, because
+the receiver would otherwise end them after a restore.
 """
 
 from __future__ import annotations

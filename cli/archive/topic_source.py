@@ -29,7 +29,7 @@ class Snapshot(NamedTuple):
 
 
 class TopicSource(Protocol):
-    """Read access to an installation's topics. Like a `Journal`, it is pickled and holds no connection.
+    """Read access to an installation's topics. It is pickled for worker processes, so it holds no connection.
 
     Its methods raise an OperatorError if something cannot be read.
     """

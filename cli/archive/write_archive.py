@@ -47,7 +47,8 @@ from shared.topics import (
 )
 
 HISTORY = tuple(topic for topic in TOPICS if not topic.compacted)
-"""The topics that are archived record by record. Of compacted topics, only the latest state is archived."""
+"""The topics that are archived record by record: all but the compacted ones. From compacted topics, the
+archive takes only the projections' newest snapshots and the open outages of other monitors."""
 _SOURCES = (UPTIME_CHANGES, SUBSCRIPTION_EVENTS, TICKET_EVENTS, TERMS_EVENTS)
 _NAMED_FILES = 5
 
@@ -214,7 +215,8 @@ def _check_same(storage: Storage, at: KafkaPartition, known: ArchivedPartition) 
 
 
 def _check_last_file(storage: Storage, at: KafkaPartition, file: ArchivedFile) -> None:
-    """Raises DifferentLog unless `file` contains the broker's last record within the file's offset range."""
+    """Checks that `file` came from this broker, and raises DifferentLog if it did not. The check takes the
+    broker's last record in the file's offset range, and compares it with the file's copy."""
     if at.end < file.end:
         raise _different_log(at, file.end)
     for last in deque(at.read(file.first, file.end), maxlen=1):

@@ -87,7 +87,7 @@ def evidence(account: str, output: str, archive: str | None, as_json: bool) -> N
 
 
 def _fetch_signed(account: str, archive: str | None) -> Evidence | None:
-    """Fetches the signed evidence from the status service. If it cannot, warns why and returns None."""
+    """Fetches the status service's signed evidence. With `archive` or on failure, warns and returns None."""
     why = "Leave out --archive to ask it."
     if archive is None:
         try:

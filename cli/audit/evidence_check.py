@@ -99,8 +99,8 @@ def _exit_on_error(name: str, as_json: bool) -> Iterator[None]:
 
 
 def _new_since(earlier: SignedFile, late: Sequence[LateFact]) -> list[LateFact]:
-    """Returns the late facts that the `earlier` file does not have. A signed list has no events to compare
-    with, so all late facts of its last millisecond count as new."""
+    """Returns the late facts that were recorded after the `earlier` file was made. If that file is a signed
+    list, it cannot tell which facts of its last millisecond it includes, so all of them count as new."""
     new = [one for one in late if one.recorded_at >= earlier.figures.through]
     known = late_facts_of_file(map(encode, earlier.lines)) if new else []
     return [one for one in new if one not in known]

@@ -72,7 +72,7 @@ def explain(credit: str, archive: str | None, as_json: bool, full_replay: bool =
 
 
 def _describe_decisions(record: CreditRecordResponse) -> list[str]:
-    """Describes billing's side of a credit: declines, holds, and deductions by another billing system."""
+    """Describes what only billing knows of a credit: declines, holds, and another system's deductions."""
     lines = [f"{record.currency} {record.open} is on hold until staff release it."] if record.held else []
     if record.declined != "0.00":
         lines.insert(0, f"{record.currency} {record.declined} is declined: {record.decline_reason}")
@@ -94,6 +94,5 @@ def _reader_of(archive: str) -> ReadArchive:
 
 
 def _document(explanation: Explanation, evidence: list[ConfirmedChange]) -> dict[str, Any]:
-    """Returns the explanation with its evidence, ready for JSON."""
     figures = None if explanation.figures is None else structs.asdict(explanation.figures)
     return {**structs.asdict(explanation), "figures": figures, "evidence": evidence}

@@ -174,7 +174,7 @@ def _states(console: Console, found: Explanation) -> None:
 
 
 def _sources(found: Explanation, period: TargetPeriod) -> Iterator[str]:
-    """Yields a label like "(SOURCE)" for each source other than the probes that set the period's state."""
+    """Yields labels like "(corrected)" or "(partly imported)" if the state did not come from probes."""
     stated_ms: Counter[str] = Counter()
     for one in found.stated_times:
         if one.target == period.target:

@@ -54,7 +54,8 @@ _BUFFER_BYTES = 256 * 1024
 _EXAMPLE = '{"recorded_at": "2026-11-01T00:00:00.000Z", "event": {"type": ...}}'
 
 _Entry = tuple[bytes, DecodedEntry | None, bool | None]
-"""A journal entry's bytes, its decoded form if known, and whether it bypassed the probes (`Fact.stated`)."""
+"""A journal entry: its bytes, its decoded form if known, and whether it gives a target's state that does not
+come from the probes (None if that is not known)."""
 
 
 class InvalidLine(ValueError):
@@ -160,7 +161,6 @@ def _replay_file(
 
 
 def count_lines(file: Path) -> int:
-    """Returns how many lines the file has."""
     with file.open("rb") as content:
         return sum(block.count(b"\n") for block in iter(lambda: content.read(1024 * 1024), b""))
 
@@ -196,7 +196,6 @@ def journal_entries(lines: Iterable[bytes]) -> Iterator[bytes]:
 
 
 def _entries(lines: Iterable[bytes], facts: Facts | None) -> Iterator[_Entry]:
-    """Yields each journal entry, and adds it to `facts`."""
     return _read_entries(lines) if facts is None else _note_facts(_read_entries(lines), facts)
 
 
@@ -208,8 +207,8 @@ def _note_facts(entries: Iterable[_Entry], facts: Facts) -> Iterator[_Entry]:
 
 
 def _read_entries(lines: Iterable[bytes]) -> Iterator[_Entry]:
-    """Yields the journal entries of a replay file. If the file has a target's probe results, only the states
-    computed from them count as measured, and any other state of that target is marked as `stated`."""
+    """Yields the journal entries of a replay file. If the file has a target's probe results, that target's
+    states in other lines are marked as not coming from the probes, unless the line's `stated` is false."""
     targets: dict[str, TargetState] = {}
     last_recorded_at, after_probe_event = 0, False
     for number, text in enumerate(lines, 1):
@@ -324,7 +323,6 @@ class PartitionOutput:
         self._ended: set[int] = set()
 
     def write(self, partition: int, events: Iterable[bytes]) -> None:
-        """Writes the next events of a partition."""
         file = self._out
         if partition != self._remaining[0]:
             if partition not in self._files:

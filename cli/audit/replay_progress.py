@@ -28,7 +28,6 @@ class ReplayProgress:
 
     @property
     def is_shown(self) -> bool:
-        """Whether the progress bar is displayed."""
         return self._bar is not None
 
     def __enter__(self) -> ReplayProgress:
@@ -43,12 +42,10 @@ class ReplayProgress:
             self._bar.stop()
 
     def expect(self, total: int) -> None:
-        """Sets the total number of events to replay."""
         if self._bar is not None:
             self._bar.update(self._bar.task_ids[0], total=total)
 
     def advance(self, events: int) -> None:
-        """Adds `events` to the number of replayed events."""
         self.events += events
         if self._bar is not None:
             rate = f"{self.events:,} events, {self.events / self._seconds():,.0f} a second"

@@ -116,8 +116,8 @@ def find_starts(settings: KafkaSettings, since: int, reader: OffsetLookup) -> St
 
 
 def published_since(settings: KafkaSettings, positions: Mapping[int, int]) -> Starts:
-    """Returns the offsets from which to read the SLA service's topics for all events that the journal entries
-    after `positions` caused. `positions` has a journal offset for each partition."""
+    """Returns where to start reading the SLA service's topics, to find every event that later journal entries
+    caused. "Later" means after `positions`, which has a journal offset for each partition."""
     journal = KafkaJournal(settings)
     times = [
         next(journal.read_partition(partition, position)).timestamp_ms if position >= 0 else 0

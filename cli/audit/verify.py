@@ -106,7 +106,7 @@ def verify(
 
 
 def _note_restore(findings: Findings) -> None:
-    """Adds a note to `findings` if a restore awaits review. Without access to support, it adds nothing."""
+    """Adds a note if a restore awaits review. An auditor without access to the support service gets none."""
     with suppress(OperatorError):
         if SUPPORT.call(GET_BACKUPS, timeout_s=5.0).review:
             findings.left_out.append(

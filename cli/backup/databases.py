@@ -65,7 +65,8 @@ def read_signing_keys(file: str | Path) -> set[str]:
 
 
 def read_identity(url: str, config: DatabaseConfig) -> str:
-    """Returns a digest of the database's random key, or "" if it has none. Only its copies share this key."""
+    """Returns a digest of the database's random key, or "" if it has none. A copy of the database has the
+    same key, and a newly created database has a different one."""
     with _connect(url, config) as connection:
         has_key = sa.inspect(connection).has_table("hash_keys")  # not before the upgrade from 0.5.0
         key = connection.scalar(sa.text("SELECT secret FROM hash_keys")) if has_key else None

@@ -105,9 +105,9 @@ def read_dump(storage: Storage, dump: Dump, folder: Path, passphrase: str) -> No
 
 
 def choose_kept(names: Sequence[str], keep: int, hourly: Collection[str]) -> set[str]:
-    """Returns the dumps to keep out of `names`, which is sorted oldest first: the last `keep` daily dumps,
-    and up to three of the latest `hourly` ones that are newer than the oldest of those. A `keep` of 1 keeps
-    only the newest dump, to fit the smallest target."""
+    """Returns the dumps to keep out of `names`, which is sorted oldest first. It keeps the last `keep` daily
+    dumps and the last three `hourly` dumps. An hourly dump is dropped if it is older than every daily dump
+    that is kept. A `keep` of 1 keeps only the newest dump, so that the backup fits on a small disk."""
     if keep == 1:
         return set(names[-1:])
     daily = [name for name in names if name not in hourly][-keep:]

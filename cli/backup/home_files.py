@@ -28,8 +28,8 @@ _SECRET_NAME = re.compile(
 _LOGIN_OR_QUERY = re.compile(r":\S*@|://.*\?")
 _PLAIN_HEADER = re.compile(r"accept.*|user-agent|cache-control|x-scope-orgid", re.IGNORECASE)
 _MISSING = {"env": "NOT_IN_THE_BACKUP"}
-"""Replaces a redacted header's value with an unset variable, which makes the check's result unknown. If the
-header were dropped, the check might be down and earn credits."""
+"""Stands in for a secret header's value in a backup. It names an unset variable, so after a restore the
+check's result is unknown. Without the header, the check might report an outage that earns credits."""
 _LOCATES_DATA = re.compile(r"GARANT_KAFKA_\w+|\w+_DATABASE_URL")
 
 
@@ -67,7 +67,8 @@ def _list_files(paths: Iterable[Path]) -> Iterator[Path]:
 
 
 def _redact_probes(source: Path, target: Path) -> Iterator[str]:
-    """Copies the probe configuration without comments, query strings and header values. Yields advice."""
+    """Copies the probe configuration without comments, query strings and header values that may be secret.
+    Yields advice on what to enter again after a restore."""
     try:
         config = load(source).model_dump(mode="json", exclude_unset=True)
     except ConfigurationInvalid:

@@ -44,7 +44,6 @@ def read_pace(home: Path) -> Pace:
 
 @contextmanager
 def record_pace(home: Path) -> Iterator[None]:
-    """Times a run of `garant backup`."""
     began_s, start = time.time(), time.monotonic()
     try:
         yield

@@ -30,9 +30,9 @@ from shared.topics import JOURNAL, PROBE_RESULTS
 
 
 def restore_installation(storage: Storage, home: Path, folder: Path, dump: Dump) -> Iterator[str]:
-    """Restores Kafka, the databases and GARANT_HOME, and yields notes for the operator. Until the end, a
-    marker file lists the servers being filled, so that a retry can tell this attempt's data from other
-    data."""
+    """Restores Kafka, the databases and GARANT_HOME, and yields notes for the operator. While it runs, a
+    marker file lists the servers that it fills. After a failure, a retry can thus tell the failed attempt's
+    data from somebody else's."""
     manifest, marker, urls = read_manifest(storage), home / UNFINISHED_RESTORE, databases.find_urls(home)
     shutil.copytree(folder / SECRETS / "home", folder / "home", dirs_exist_ok=True)
     settings = home_files.read_new_settings(folder / "home", dump.home, home)
@@ -92,8 +92,8 @@ def restore_one_database(home: Path, folder: Path, dump: Dump, service: str) -> 
 def _claim_databases(
     home: Path, urls: Mapping[DatabaseConfig, str], dump: str, earlier: list[str]
 ) -> Iterator[str]:
-    """Checks that the databases are free to fill, and yields a marker line for each. Deletes what an
-    `earlier` attempt left in `home`, and raises NotEmpty for any other data."""
+    """Checks that the databases may be filled, and yields a line of the marker file for each. `earlier` has
+    the lines of a failed attempt, whose files in `home` are deleted. Any other data raises NotEmpty."""
     for path in [*home.glob("kafka"), *(file for one in urls for file in home.glob(f"{one.name}.db*"))]:
         if not earlier:
             raise NotEmpty(f"{home} already holds an installation. Move it away, or set GARANT_HOME.")

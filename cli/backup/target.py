@@ -35,8 +35,9 @@ def last_dump_file(storage: Storage, home: Path) -> Path:
 
 
 def check_target(storage: Storage, home: Path, *, is_default: bool, new_archive: bool = False) -> None:
-    """Raises OperatorError if the target is not mounted, or lacks the last dump that went there. Once the
-    installation has been backed up or restored anywhere, GARANT_BACKUP_TARGET must hold at least one dump."""
+    """Raises OperatorError if the target is not mounted, or lacks the last dump that went there. An empty
+    GARANT_BACKUP_TARGET folder or bucket is also refused if the installation was ever backed up or restored,
+    even with another target. `new_archive` skips all but the check of the mount."""
     with suppress(OSError):  # only Linux has both files
         for point in _read_mount_points(_FSTAB) - _read_mount_points(_MOUNTED):
             if Path(storage.location).is_relative_to(point):
@@ -55,8 +56,8 @@ def check_target(storage: Storage, home: Path, *, is_default: bool, new_archive:
 
 
 def check_databases(home: Path, identities: Mapping[str, str], *, new_archive: bool) -> None:
-    """Raises OperatorError if a database was replaced since the last backup. A service that has lost its file
-    starts with an empty database, whose dumps would soon displace all good ones."""
+    """Raises OperatorError if a database was replaced since the last backup, unless `new_archive` is set. A
+    service that lost its file starts with an empty database, whose dumps would displace the good ones."""
     for name, identity in identities.items():
         file = home / KNOWN_DATABASES / name
         if file.exists() and file.read_text() not in ("", identity) and not new_archive:

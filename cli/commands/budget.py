@@ -48,8 +48,8 @@ def budget(
 ) -> None:
     """Show the downtime left, and what a breach would cost.
 
-    Without ACCOUNT or a filter, there is one line for each target that uses budgets, the most urgent first.
-    JSON always has every matching subscription, with times in ms.
+    Without ACCOUNT or a filter, there is one line for each target whose downtime uses up error budgets, the
+    most urgent first. JSON always has every matching subscription, with times in ms.
     """
     query = {"account": account, "target": target, "used_percent": used_percent}
     if as_json or account is not None:

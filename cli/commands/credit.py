@@ -356,9 +356,11 @@ def settle_credit(
 ) -> None:
     """Record that a credit was paid out, or deducted elsewhere.
 
-    A negative amount (write `--` before it) waives what cannot be taken back. With --document, a negative
-    amount reopens the credit because that document was voided or, for a price rise, records that the document
-    charged it. A credit that was written off can still be paid out. The amount 0 corrects a document's date.
+    A negative amount (write `--` before it) waives what the customer owes back. With --document, a negative
+    amount instead reopens the credit, because that document was voided. For a price rise, it records that the
+    document charged the rise.
+
+    A credit that was written off can still be paid out. The amount 0 corrects a document's date.
     """
     body = {"settlement": key, "credit": credit, "amount": amount, "reason": reason, "document": document}
     body |= {"document_date": document_date} if document_date else {}  # release 0.5.0 refuses the field
@@ -519,7 +521,6 @@ def resolve_quarantined_credit(id: int, resolution: str, book: bool = False) -> 
 
 
 def _subscription_of(credit: str) -> str:
-    """The subscription that a credit's id begins with."""
     return credit.partition("/")[0]
 
 

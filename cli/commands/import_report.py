@@ -38,7 +38,8 @@ def show_progress() -> Iterator[Progress]:
 
 
 def print_results(report: Report, *, is_preview: bool) -> None:
-    """Prints each row's outcome on standard output, and its problems and warnings on standard error."""
+    """Prints the rows' problems and warnings on standard error. Prints the outcome of each row without
+    problems on standard output, if this is a preview or the import was applied."""
     for row in report.rows:
         for problem in row.problems:
             click.echo(one_line(f"line {row.line}: {problem.message}"), err=True)
@@ -85,7 +86,8 @@ def print_documents(report: Report) -> None:
 
 
 def _print_invoices(invoices: Sequence[PlannedInvoice]) -> None:
-    """Prints a line for each invoice. `print_rows` would take longer than the import for 10,000 invoices."""
+    """Prints a line for each invoice. It avoids `print_rows`, which for 10,000 invoices would take longer
+    than the import itself."""
     width = max(len(one.subscription) for one in invoices)
     for one in invoices:
         notes = [one.kind.replace("-", " ")] if one.kind != "invoice" else []

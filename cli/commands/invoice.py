@@ -384,7 +384,6 @@ def resend_invoice(number: str) -> None:
 
 @takes_json
 def print_invoices(invoices: list[InvoiceResponse], as_json: bool = False) -> None:
-    """Prints invoices, a line each."""
     print_table(
         invoices,
         as_json,
@@ -400,7 +399,6 @@ def print_invoices(invoices: list[InvoiceResponse], as_json: bool = False) -> No
 
 
 def print_invoice_or_draft(invoice: DraftResponse, as_json: bool = False) -> None:
-    """Prints an invoice or a draft, line by line."""
     if as_json:
         print_json(invoice)
         return

@@ -43,8 +43,8 @@ def ps(as_json: bool) -> None:
 
 
 def component_state(component: Component) -> str:
-    """Asks a component, and returns "ready", "not ready" or "no answer". For a component without a process or
-    a readiness URL, returns the state that the supervisor knows."""
+    """Requests a component's readiness URL, and returns "ready", "not ready" or "no answer". For a component
+    without a process or without such a URL, returns the state that the supervisor knows."""
     if component.pid is None or not component.ready_url:
         return component.state
     try:
@@ -55,7 +55,6 @@ def component_state(component: Component) -> str:
 
 
 def status_table(run: Run, states: dict[str, str] | None = None) -> Table:
-    """Returns a table of components with their processes, states and ports."""
     table = Table("component", "pid", "state", "since", "ports", box=None, header_style="bold")
     now_s = time.time()
     for one in run.components:

@@ -78,9 +78,9 @@ def _print_link(person: str) -> None:
 
 
 def _lacks_email_sign_in(page: str) -> bool:
-    """Whether the console serves the sign-in `page`, but not the page for emailed links. It asks the console,
-    whose settings may differ from this terminal's. If in doubt, it returns False, because a link may be
-    somebody's only way in."""
+    """Whether the console has sign-in by email switched off: it serves the sign-in `page`, but no page for
+    links. The console itself is asked, because its settings may differ from this terminal's. In doubt this
+    returns False, so that the link is still printed. It may be somebody's only way in."""
     if os.environ.get("GARANT_CONSOLE_EMAIL_SIGN_IN") != "true":
         with suppress(OSError):
             statuses = [send_request("GET", url, timeout_s=3).status for url in (page, f"{page}/link")]

@@ -125,8 +125,8 @@ def start_subscription(**subscription: Any) -> None:
 
 
 def _choose_currency(*, may_be_swiss: bool = True) -> str:
-    """Returns the installation's currency, or else asks for one. A script gets CHF, the default that it may
-    rely on, or a usage error if CHF is evidently wrong."""
+    """Returns the installation's currency, or else asks for one. A script cannot be asked. It gets CHF, as
+    scripts always have, or a usage error if CHF is evidently wrong."""
     found = BILLING.call(GET_CURRENCIES)
     if found.currency:
         return found.currency

@@ -53,8 +53,8 @@ from shared.targets.kinds import CHECK_EXAMPLES
 app = click.Group(help="Add, see and check targets; announce maintenance, correct or exclude downtime.")
 
 _TRIAL_S = 30.0
-"""How long a trial waits for results, beyond the checks' timeout. A location silent this long has no
-agent."""
+"""How long `--try` waits for results, beyond the checks' timeout. A location that has not answered by then is
+taken to have no agent."""
 _PROBED = ("name", "host", "checks", "locations", "query")
 _EXCLUSION_WARNINGS = {
     "no_downtime": "the target has no downtime in this interval. Check the times and their time zone",

@@ -20,9 +20,8 @@ def find_existing(
     search: Callable[[str], list[TargetResponse]], name: str, target_id: str | None
 ) -> TargetResponse | None:
     """Returns the monitored target that has this name or id. `search` lists the targets that match a text.
-
-    Without `target_id`, the id that is made of the name counts too. Otherwise a pipeline would add "Shop"
-    again, as shop-2, after somebody has renamed it in the console."""
+    Without `target_id`, the id is derived from the name: "Shop" gives shop. So a target is still found after
+    somebody has renamed it in the console, and a pipeline does not add it again as shop-2."""
     name, wanted_id = name.strip(), target_id or new_id(name, ())
     by_id = [target for target in search(wanted_id) if target.source and target.target == wanted_id]
     by_name = [target for target in search(name) if target.name.casefold() == name.casefold()]

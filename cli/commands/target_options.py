@@ -121,7 +121,7 @@ def find_checks(checks: list[dict[str, Any]], typed: Iterable[str]) -> list[dict
 
 def apply_options(checks: list[dict[str, Any]], settings: dict[str, Any], unset: Iterable[str] = ()) -> None:
     """Moves the options for checks out of `settings` into `checks`, and removes the options whose flags are
-    in `unset`. Raises an OperatorError for an option that no check can have."""
+    in `unset`. Raises an OperatorError for an HTTP option if none of the chosen checks is an HTTP check."""
     for typed in settings.pop("optional", ()):
         if name_check(typed) not in [name_check(one["check"]) for one in checks]:
             checks.append({"check": typed})

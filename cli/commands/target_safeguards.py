@@ -1,4 +1,4 @@
-"""Warnings and confirmations that protect the commands that take a target from costly mistakes."""
+"""Warnings and confirmations that prevent costly mistakes in commands about targets."""
 
 from __future__ import annotations
 
@@ -28,9 +28,8 @@ UNMONITORED_EFFECT = (
 
 
 def read_host_and_checks(typed: str | None, checks: tuple[str, ...]) -> tuple[str | None, tuple[str, ...]]:
-    """Parses HOST, which may be a URL, and returns the host and the checks. A URL becomes a check that
-    replaces the default of --check, and joins any that were given. Without a host there is no default
-    check."""
+    """Returns the host and the checks for HOST and --check. If HOST is a URL, a check of that URL is added.
+    The default of --check is dropped if HOST is a URL or is left out."""
     from shared.targets.address import check_of_address, read_target_address
 
     is_default = click.get_current_context().get_parameter_source("checks") is ParameterSource.DEFAULT
@@ -72,8 +71,8 @@ def warn_of_unmonitored(targets: Collection[str], effect: str = "") -> None:
 
 
 def confirm_removal(target: str, *, is_confirmed: bool) -> None:
-    """Lists the subscriptions that depend on a target, today or later. At a terminal it then asks for
-    confirmation, unless `is_confirmed`. A script is not asked."""
+    """Lists the subscriptions that depend on a target, today or later. If there are any, or billing cannot
+    tell, it asks for confirmation. It does not ask with `is_confirmed`, or without a terminal."""
     billing = BILLING._replace(timeout_s=_TIMEOUT_S)
     try:
         (found,) = billing.call(LIST_DEPENDENTS, target=target, or_later=True, limit=_NAMED_MOST)

@@ -352,8 +352,8 @@ def _ask_about_built_in_terms() -> bool | None:
 
 
 def _ask_about_targets(terms: Terms) -> None:
-    """Asks whether the outages of several targets should add up, as by default. If not, raises OperatorError:
-    the rule must be written in the file, so that later versions have it too."""
+    """If the terms add up the outages of several targets (the default), asks whether that is meant. A "no"
+    raises OperatorError, because the other rule must be in the file, where later versions inherit it."""
     question = "If a subscription has several targets, do their outages add up in your contract?"
     if terms.uptime and terms.uptime.targets == "together" and not click.confirm(question, default=True):
         raise OperatorError("To judge each alone, write `targets: worst` under `uptime`, and `outage: null`.")
@@ -374,7 +374,7 @@ def list_terms(as_json: bool) -> None:
 
 
 def _read_verdict(terms: TermsResponse) -> str | None:
-    """Returns whether the journal accepted the terms, or None if an older status service does not say."""
+    """Returns the journal's verdict, such as "rejected", or None if an older status service sends none."""
     return terms.verdict if "verdict" in terms.model_fields_set else None
 
 

@@ -21,7 +21,6 @@ _SUBJECT_WIDTH = 60
 
 @takes_json
 def format_worklist(worklist: Worklist) -> RenderableType:
-    """Returns the service's work list, ready to print."""
     now = worklist.now
     parts: list[RenderableType] = [Text(f"Support, {format_time(now)}", style="bold")]
     parts += [Text(line, style="yellow") for line in _what_needs_attention(worklist)]
@@ -38,8 +37,8 @@ def format_worklist(worklist: Worklist) -> RenderableType:
 
 @takes_json
 def format_sla_status(ticket: Ticket) -> str:
-    """Returns the ticket's SLA status, with "without-support" in place of "uncovered" if the customer's terms
-    promise no response time."""
+    """Returns the ticket's SLA status for display. If the customer's terms promise no response time, the
+    status reads "without-support" instead of "uncovered"."""
     is_without_support = ticket.sla_status == "uncovered" and ticket.without_support
     return "without-support" if is_without_support else ticket.sla_status
 

@@ -134,7 +134,8 @@ def _read_events(folder: Path) -> Iterator[TargetDeclared | ProbeResult]:
 
 
 def _group_by_slot(events: Iterator[TargetDeclared | ProbeResult]) -> Iterator[WaitingEvent]:
-    """Merges consecutive results of one slot into one event, without moving any past a declaration."""
+    """Merges consecutive results of the same probe round (slot) into one event. Only neighbours are merged,
+    so that no result overtakes a target's declaration."""
     for slot, neighbours in groupby(events, lambda one: one.slot if isinstance(one, ProbeResult) else None):
         results = []
         for one in neighbours:

@@ -11,5 +11,5 @@ def list_cuts(folder: Path) -> list[str]:
 
 
 def is_old_backup(location: str) -> bool:
-    """Whether `location` holds a format 1 backup and no archive, which would be newer and take priority."""
+    """Whether `location` holds a format 1 backup. False if it also holds an archive, as that is newer."""
     return bool(list_cuts(Path(location))) and not Path(location, "manifest.json").exists()

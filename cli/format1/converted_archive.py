@@ -132,7 +132,8 @@ class _UptimeReplay:
 def _note_dead_letters(
     history: ConvertedHistory, number: int, skipped: Iterable[MissingEntry]
 ) -> Iterator[ArchivedRecord]:
-    """Yields a no-op journal entry for each dead letter, as `garant verify` expects of today's journal."""
+    """Yields a journal entry without effect for each unreadable input record (dead letter). Today's journal
+    has such entries and format 1's did not, so `garant verify` would report them as missing."""
     dead = [one for one in skipped if one.journal_partition == number and one.skipped and not one.type_name]
     if not dead:
         return

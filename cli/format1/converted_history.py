@@ -34,7 +34,6 @@ class ConvertedHistory:
         self._outputs = outputs
 
     def read(self, topic: Topic, partition: int, start: int = 0) -> Iterator[ArchivedRecord]:
-        """Yields the converted records of a partition from offset `start` on."""
         for record in self.old.read(topic, partition, start):
             if record.value is None or topic is DEAD_LETTERS:
                 yield record
@@ -46,8 +45,8 @@ class ConvertedHistory:
                 yield _with_value(record, convert_event(record.value))
 
     def _convert_output(self, old: bytes) -> bytes:
-        """Returns the recomputed event for an old record of the SLA service. A record that the journal does
-        not explain only gets today's format, so that `garant verify` can report it."""
+        """Returns the recomputed event for an old record of the SLA service. If the replay has no matching
+        event, the old record is kept, in today's format, so that `garant verify` can report it."""
         renamed = convert_event(old)
         new = self._outputs.get(position) if (position := _position(renamed)) else None
         return new if new is not None and _meaning(new) == _meaning(renamed) else renamed
@@ -87,8 +86,8 @@ def _replay(old: OldTopics, partition: int) -> Iterator[tuple[Position, bytes]]:
 
 
 def _check_same_meaning(old: OldTopics, outputs: dict[Position, bytes]) -> None:
-    """Raises NotConverted if the recomputed `outputs` contradict the old SLA service's events. If several old
-    records share a journal position, one match is enough: billing has quarantined the others."""
+    """Raises NotConverted if the recomputed `outputs` contradict the old SLA service's events. Several old
+    records may claim the same journal position. Only one must match: billing has quarantined the rest."""
     confirmed: set[Position] = set()
     differing: dict[Position, bytes] = {}
     for topic in _OUTPUTS:
@@ -132,7 +131,8 @@ def _meaning(value: bytes) -> dict[str, Any]:
 
 
 def _with_value(record: ArchivedRecord, value: bytes) -> ArchivedRecord:
-    """Returns the record with a new value and type name. `ce_id` is kept, for consumers to deduplicate."""
+    """Returns the record with a new value and type name. The `ce_id` header is kept, so that a consumer that
+    has seen the old record recognises the new one."""
     if value == record.value:
         return record
     headers = tuple(

@@ -1,7 +1,8 @@
 """Creates and fills the new topics of a conversion.
 
-A marker topic exists from before the first database is written until the last record is written. It keeps
-services from starting. Only while it exists may a later run delete the new topics and start over.
+An extra topic marks the conversion as unfinished. It is created before the first database is written, and
+deleted after the last record. While it exists, no service starts. A later run may delete the new topics and
+start over only if this marker is still there.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _WITHIN_S = 120.0
 
 
 def holds_history(kafka: KafkaSettings) -> bool:
-    """Whether the topics have records and are not marked as unfinished, so they must not be replaced."""
+    """Whether the topics have records and are not marked as unfinished. Such topics must not be replaced."""
     if kafka.prefix + UNFINISHED in _list_topics(kafka):
         return False
     return any(end for found in partition_offsets(kafka, *TOPICS).values() for _, end in found.values())

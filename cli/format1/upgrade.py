@@ -29,7 +29,7 @@ from shared.runtime.failpoints import failpoint
 from shared.topics import JOURNAL, PROBE_RESULTS, SLA_STATE
 
 _LAST_OFFSETS = 100
-"""How many final offsets are searched for a partition's last record, as transaction markers may follow it."""
+"""How far before a partition's end its last record is looked for, as transaction markers may follow it."""
 _BEGIN_ANEW = "Choose another --to-home, --to-prefix, --to-archive and databases, or delete what is there."
 
 
@@ -59,8 +59,8 @@ class Outcome(Struct, frozen=True):
 
 
 def upgrade(plan: Plan, report: Report) -> Outcome:
-    """Converts whatever is not converted yet. If the old and new totals differ, the new topics stay marked as
-    unfinished. Raises OperatorError, and the errors of Kafka's clients."""
+    """Converts whatever is not converted yet. If the old and new totals differ, the new topics are not
+    filled, and stay marked as unfinished. Raises OperatorError, and the errors of Kafka's clients."""
     if (run := read_run(plan.home)) is not None:
         raise NotConverted(f"Garant still runs in {plan.home} (pid {run.pid}). Stop it first.")
     with (
@@ -115,7 +115,8 @@ def _convert_files(plan: Plan, outcome: Outcome, report: Report) -> None:
 
 
 def _check_holds(new: TopicSource, history: ConvertedHistory, name: str) -> None:
-    """Raises NotConverted unless `new` has the last record of every old partition, or has deleted it."""
+    """Raises NotConverted unless `new` was converted from this `history`. The check compares the last record
+    of each old partition, and skips a partition if retention has deleted that record from `new`."""
     for topic, ranges in history.old.ranges.items():
         kept = new.ranges(topic)
         for number, (_, end) in ranges.items():

@@ -94,11 +94,11 @@ def _run_garant(arguments: Sequence[str], env: Mapping[str, str], log: Path, err
 
 
 def ends_with_starter() -> Callable[[], None]:
-    """Returns a function that ties a child's life to this process. The child calls it, as `preexec_fn` for
-    example. Linux then sends the child SIGTERM when this process ends, even by `kill -9`. Other systems do
-    not.
+    """Returns a function for a child process to call, for example as `preexec_fn`. Linux then sends the child
+    SIGTERM when this process ends, even by `kill -9`. On other systems the child keeps running.
 
-    The signal follows the end of the thread that forked, so start such children from the main thread.
+    Start such children from the main thread, because Linux sends the signal as soon as the forking thread
+    ends.
     """
     starter = os.getpid()
 

@@ -49,7 +49,7 @@ FEW_CLIENTS = {
     **{"broker.heartbeat.interval.ms": "2000", "broker.session.timeout.ms": "6000"},
     **{"metric.reporters": "", "metrics.jmx.exclude": ".*"},
 }
-"""Broker properties that save resources when it serves one installation. Existing topics are not resized."""
+"""Broker properties that save resources for a single installation. Existing topics keep their partitions."""
 
 
 class BrokerFailed(OperatorError):
@@ -64,11 +64,9 @@ class LocalKafka:
         self.bootstrap = f"{HOST}:{port}"
 
     def alive(self) -> bool:
-        """Whether the broker is still running."""
         return self.process.poll() is None
 
     def stop(self) -> None:
-        """Stops the broker in an orderly way."""
         stop_process(self.process, STOP_S)
 
 
@@ -156,11 +154,11 @@ def broker_command(
 
 
 def _complete_storage(storage: Path, config: Path, java: Sequence[str]) -> None:
-    """Restores the files of a formatted Kafka storage that are missing, or that a power cut has left blank.
-    Raises BrokerFailed.
+    """Creates the files that Kafka needs in its storage folder, if they are missing or a power cut has left
+    them blank. Raises BrokerFailed.
 
-    Kafka's format tool does not fsync, so it runs on a temporary folder, and the files are copied from there.
-    The tool never sees a folder with records.
+    Kafka's format tool does not fsync. So the tool formats a temporary folder, and the files are copied
+    safely from there. This also keeps the tool away from a folder with records.
     """
     missing = [name for name in (_BOOTSTRAP, _IDENTITY) if _is_blank(storage / name)]
     if not missing:

@@ -1,7 +1,8 @@
 """Finds free ports on the loopback interface.
 
-Ports are picked below the kernel's ephemeral range, which clients use too. In that range, a client could take
-the port of a server that is down (even by connecting to itself), and the server could not start again.
+The kernel gives outgoing connections their ports from its ephemeral range, so ports are picked below it.
+Otherwise a client could get the port of a server that is down, and the server could not start again. That can
+even be a client that tries to reach this server, and then connects to itself.
 """
 
 from __future__ import annotations
@@ -36,7 +37,6 @@ def free_port() -> int:
 
 
 def port_taken(port: int) -> bool:
-    """Whether the loopback port is in use, so that a server could not listen on it."""
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:

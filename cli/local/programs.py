@@ -165,7 +165,6 @@ def _last_good(path: Path, read: Callable[[Path], object], home: Path) -> Path:
 
 
 def _unless_set(env: Mapping[str, str]) -> dict[str, str]:
-    """Returns the variables in `env` that are not already set in the process's environment."""
     return {name: value for name, value in env.items() if not os.environ.get(name)}
 
 
@@ -177,7 +176,8 @@ def _service(name: str, port: int, env: Mapping[str, str] | None = None) -> Prog
 
 
 def _login() -> str:
-    """Returns the user's login name as a staff id, with "-" for any character that an id cannot have."""
+    """Returns the staff id under which commands record this user's work: the login name, with "-" for any
+    character that an id cannot have."""
     try:
         return re.sub(r"[^\w.@-]", "-", getuser(), flags=re.ASCII)
     except (OSError, KeyError):  # a container's user may have no name

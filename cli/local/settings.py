@@ -11,7 +11,7 @@ from shared.settings import Settings
 
 
 class ImageSettings(Settings):
-    """The settings that a container image sets about itself. They can be read even if others are invalid."""
+    """What a container image says about itself. It can be read even if other settings are invalid."""
 
     model_config = SettingsConfigDict(env_prefix="GARANT_", extra="ignore", env_ignore_empty=True)
 

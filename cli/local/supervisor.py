@@ -34,8 +34,8 @@ class Program(Struct, frozen=True):
 
     `ports` maps each port that it listens on to the variable that sets that port. The program is ready when
     `ready_url` answers 200 or, without a URL, when its ports accept connections. With `once` it is not
-    restarted. With `after` it starts once that file exists, nothing waits for it, and a taken port fails only
-    this program.
+    restarted. With `after` it starts only once that file exists. Nothing waits for such a program, and if its
+    port is taken, the other programs still run.
     """
 
     name: str
@@ -48,8 +48,6 @@ class Program(Struct, frozen=True):
 
 
 class SupervisedProgram:
-    """A program and its process, if it is running."""
-
     def __init__(self, program: Program, env: Mapping[str, str], log: Path) -> None:
         self.program = program
         self.env = {**env, **program.env}
@@ -165,7 +163,6 @@ class Supervisor:
         return [one.program.name for one in self._all if one.state != "ready" and not one.program.after]
 
     def components(self) -> tuple[Component, ...]:
-        """Returns the current state of every program."""
         return tuple(one.component() for one in self._all)
 
     def stop(self) -> None:

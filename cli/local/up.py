@@ -166,7 +166,8 @@ def run_kafka() -> None:
 
 @contextmanager
 def _running(home: Path, console: Console) -> Iterator[Supervisor]:
-    """Locks `home` and yields a supervisor, stopped on exit, SIGINT or SIGTERM. Raises AlreadyRuns."""
+    """Locks `home` and yields a supervisor. Its programs are stopped when the block ends, or at SIGINT or
+    SIGTERM. Raises AlreadyRuns."""
 
     def interrupt(*_: object) -> None:
         for number in (signal.SIGINT, signal.SIGTERM):
@@ -227,8 +228,8 @@ def wait_for_kafka(supervisor: Supervisor, kafka: KafkaSettings, home: Path, con
 def _wait_until_ready(
     supervisor: Supervisor, kafka: KafkaSettings, home: Path, console: Console, heading: str
 ) -> None:
-    """Waits until all programs are ready, and names those that are not after 90 seconds. Prints `heading` as
-    soon as the console answers."""
+    """Waits until all programs are ready. After 90 seconds it names those that are not, and goes on waiting.
+    Prints `heading` as soon as the console answers."""
     deadline = time.monotonic() + _READY_S
     while waiting := supervisor.waiting():
         if time.monotonic() >= deadline:

@@ -91,7 +91,8 @@ def _number_of(record: Record) -> int | None:
 
 
 def _numbers_after(last: int, published: set[int]) -> range:
-    """Returns the consecutive published numbers after `last`: events that are newer than a database dump."""
+    """Returns the published outbox numbers that follow `last` without a gap. If the database is an older dump
+    that ends at `last`, these are the events that billing published after the dump."""
     end = last + 1
     while end in published:
         end += 1
@@ -134,7 +135,8 @@ def _compare_ledger(stored: Mapping[int, _Stored], entries: Iterable[LedgerEntry
 def _compare_goodwill(
     events: Mapping[int, CreditApproved], entries: list[LedgerEntry]
 ) -> Iterator[Difference]:
-    """Checks that booked goodwill and published decisions match one to one. The journal has neither."""
+    """Checks that each goodwill revision in the ledger has a published decision, and the reverse. Goodwill
+    does not come from the journal, so a replay cannot check it."""
     booked = {
         (one.revision, one.total, one.amount, one.note, one.author, one.booked_at): one
         for one in entries
@@ -168,8 +170,8 @@ def _compare_declines(
 
 
 def _compare_uses(events: Mapping[int, CreditSettled], uses: list[LedgerEntry]) -> Iterator[Difference]:
-    """Checks that each use of a credit has one event. Only account, currency and amount must agree, because a
-    restore books an invoice's deduction as a settlement."""
+    """Checks that each deduction or settlement of a credit has one event. Only account, currency and amount
+    are compared. The kind may differ, because a restore books an invoice's deduction as a settlement."""
     for number, event in events.items():
         wanted = (event.account, event.currency, -event.amount)
         use = next((one for one in uses if (one.account, one.currency, one.amount) == wanted), None)
@@ -225,8 +227,8 @@ def _compare_approvals(
 
 
 def _exceeds_limit(balance: CreditBalance) -> bool:
-    """Whether a limit or a claim that awaits approval holds the credit, so that no approval may exist. Other
-    reviews do not count, because they can begin after an approval."""
+    """Whether the credit is held by a daily limit, or until staff approve a claim. Billing must not have
+    published an approval of such a credit. Other holds do not count: they can begin after an approval."""
     return balance.awaits_approval or (balance.held and balance.held_amount > 0)
 
 

@@ -100,7 +100,8 @@ class _Systems:
         return None
 
     def search(self, transfer: Row[Any], amount: Amount, but: str = "") -> dict[str, Sequence[PlacedCredit]]:
-        """Returns a transfer's credits in every reachable system that has any, except in the system `but`."""
+        """Looks for a transfer in every billing system except `but`, and returns the credits found by system.
+        Systems that cannot be checked are skipped."""
         found = {}
         for system in (one for one in READABLE if one != but):
             with suppress(_NotChecked):
@@ -109,15 +110,17 @@ class _Systems:
 
 
 def _read_sparingly(connector: Connector, accounts: int) -> Connector:
-    """Caches a connector's reads if its system limits them, since every deduction is looked up each night."""
+    """Caches a connector's reads if its system has a quota of reads. Every deduction ever made is looked up
+    each night, which would use up that quota."""
     return connector.cached(accounts) if isinstance(connector, RationsReads) else connector
 
 
 def check_deductions(billing: Engine, invoiced_by: InvoicedBy, today: date | None = None) -> DeductionCheck:
     """Compares each deduction with the system that made it, and finds credits left behind in a former system.
 
-    A balance counts as unpaid only if its subscription has ended by `today`, since until then an invoice may
-    still use it up. Raises OperatorError if the current system is one of `ANSWERING` and is unreachable.
+    A credit may have become a customer's balance in that system. The balance is reported as unpaid only if
+    the subscription has ended by `today`, since until then an invoice may still use it up. Raises
+    OperatorError if the current system is unreachable, and is one that keeps its deductions for years.
     """
     today = today or datetime.now(UTC).date()
     with read_transaction(billing) as connection:
@@ -209,7 +212,8 @@ def _compare(transfer: Row[Any], placed: Sequence[PlacedCredit]) -> Iterator[Dif
 
 
 def _is_booked(placed: PlacedCredit, transfer: Row[Any]) -> bool:
-    """Whether the ledger accounts for the document's amount, counting manual payouts of its balance."""
+    """Whether the document's amount matches the deduction in the ledger. If the document owes the customer
+    money, its amount may be higher by what staff have paid out by hand."""
     return bool(0 <= placed.amount - transfer.deducted <= (transfer.by_hand if placed.needs_payout else 0))
 
 

@@ -33,7 +33,6 @@ class Findings(Struct):
     """Lines about differences that have a known, harmless cause."""
 
     def add(self, other: Findings) -> None:
-        """Adds the result of another check."""
         self.differences += other.differences
         self.compared += other.compared
         self.left_out += other.left_out

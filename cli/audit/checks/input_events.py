@@ -41,5 +41,5 @@ def _unexpected(entry: UnexpectedEntry) -> Difference:
 
 
 def _name(type_name: str) -> str:
-    """Returns an event's type name only if it is an identifier, because any producer may have chosen it."""
+    """Returns `type_name`, or "not an event" if it is no identifier: a producer may write any text there."""
     return type_name if type_name.isidentifier() else "not an event"

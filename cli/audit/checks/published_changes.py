@@ -45,11 +45,12 @@ class PublishedChanges(Struct):
     first_causes: dict[str, int] = {}
     """For each target, the offset of the probe result that caused its first event."""
     stated: list[tuple[int, str]] = []
-    """The publication time (ms) and a description of each event that did not come from the probes."""
+    """Report lines about what a person or a program entered, such as corrections, each with its time (ms)."""
     differences: list[Difference] = []
     """The records that name a probe result as their cause, although no probe result can have caused them."""
     counts: dict[tuple[str, str], tuple[int, int]] = {}
-    """For each target and producer of request counts: their line's index in `stated`, and their number."""
+    """Request counts share one line of `stated` for each target and producer. This maps (target, producer) to
+    the index of that line and the number of counts so far."""
     endings: set[int] = set()
     """The offsets of the events that end the measuring of a silent target."""
 
@@ -125,7 +126,6 @@ def _add_stated(changes: PublishedChanges, record: Record, event: Event | None) 
 
 
 def targets_of(event: UptimeEvent) -> tuple[str, ...]:
-    """The targets that an event is about."""
     return event.targets if isinstance(event, TargetsObserved) else (event.target,)
 
 

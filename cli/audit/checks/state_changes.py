@@ -53,16 +53,16 @@ class _Result(Struct):
     left_out: Counter[str] = msgspec.field(default_factory=Counter)
     is_whole: bool = True
     exact_since: int | None = None
-    """When (ms) the replay first became exact for a target. None if it never did, or began at the first
-    record."""
+    """When (ms) a replay that began in the middle was first sure of some target's state. None if it never
+    was, or if the replay began at the partition's first record."""
     has_snapshot: bool = True
 
 
 def compare_states(
     source: TopicSource, settled_ms: int, since_ms: int | None = None, processes: int | None = None
 ) -> Findings:
-    """Compares uptime.changes with a replay of the probe results, all or those since `since_ms`. Events of
-    results from `settled_ms` on are not reported as missing. The errors of `source` propagate."""
+    """Compares uptime.changes with a replay of the probe results, all or those since `since_ms`. An event is
+    not reported as missing if its cause is from `settled_ms` or later. Errors of `source` propagate."""
     ranges = source.ranges(PROBE_RESULTS)
     starts = {} if since_ms is None else source.offsets_since(PROBE_RESULTS, since_ms)
     tasks, records = [], 0
@@ -217,7 +217,8 @@ class _Comparison:
                 self.result.exact_since = record.timestamp_ms
 
     def end_range(self, replay: UptimeReplay, offset: int) -> None:
-        """Advances to `offset`. Events whose cause is before it and was not replayed are unexpected."""
+        """Notes that every probe result before `offset` has been replayed. An event that still waits for a
+        cause before `offset` has none. It is reported as unexpected if the replay is exact for its target."""
         self._end = offset
         if self._waiting and self._waiting[0][0] < offset:
             for _, published in self._take_before(offset):
@@ -284,5 +285,5 @@ class _Comparison:
 
 
 def _claim(event: UptimeEvent) -> TargetStateChanged | int:
-    """Returns the value to compare for each target: the event itself, or an observation's `through`."""
+    """Returns what an event says of its targets: the change of state, or until when they were observed."""
     return event.through if isinstance(event, TargetsObserved) else event

@@ -63,7 +63,7 @@ def _check_start(
     history: History, subscription: Subscription, predecessors: Sequence[Subscription], zone: str
 ) -> Iterator[Difference]:
     """Yields a difference if a subscription overlaps a predecessor or started late. Release 0.3.0 set some
-    starts wrongly, and synchronising with Stripe never moves a start."""
+    starts too early or too late, and synchronising with Stripe never corrects a start."""
     about, starts_on = f"{history.id} of {history.account}", subscription.started.starts_on
     for other in predecessors if not history.is_missing else ():
         day = max(starts_on, other.started.starts_on)

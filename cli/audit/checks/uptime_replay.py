@@ -1,10 +1,10 @@
 """Replays the uptime projection from the middle of probe.results, and tracks for which targets that is exact.
 
-Kafka deletes old results, so the projection's state at the first remaining one is unknown. But the projection
-has a short memory: which locations it waits for depends on the last minutes, and a confirmed state on the
-last run of slots. Only a tied vote carries an old state forward for ever. So once those minutes are over, a
-target is replayed twice, as if it had been up and as if it had been down. When both replays reach the same
-state, any other past would have too, and the replay is exact from there on.
+Kafka deletes old results, so the projection's state at the first remaining result is unknown. But the
+projection has a short memory. The last few minutes decide which locations it waits for, and the last few
+probe rounds decide whether a target is up or down. Only a tie between the locations can keep an old state for
+ever. So after those minutes a target is replayed twice: as if it had been up, and as if it had been down.
+Once both replays reach the same state, the unknown past no longer matters, and the replay is exact.
 """
 
 from __future__ import annotations
@@ -46,8 +46,9 @@ class UptimeReplay:
         """Starts the replay in the middle of the partition, at a record appended at `now` (ms).
 
         `first_events` has the offset that caused each target's first event. Agents declare targets only when
-        they start, so `policies` comes from the snapshot at offset `position` (-1 without one). These
-        policies are valid throughout, except for targets that the replay sees declared up to that offset.
+        they start, so the replay may see no declaration. It therefore takes the targets' `policies` from the
+        snapshot at offset `position` (-1 without one). It assumes that a target had this policy all along,
+        unless it finds a declaration of the target at or before `position`.
         """
         self._began_at, self._first_events = now, first_events
         self._knows_all_targets, self._assumed_through = position >= 0, position
@@ -73,14 +74,14 @@ class UptimeReplay:
         return apply_probe_event(self._states, event, now)
 
     def end_measuring(self, targets: set[str]) -> Sequence[UptimeEvent]:
-        """Stops measuring `targets`, as the service's events say it did, and returns the resulting events. A
-        forged ending cannot hide downtime, because the next probe result must undo it."""
+        """Stops measuring `targets`, and returns the resulting events. The replay trusts the service on when
+        measuring stopped. A forged stop hides no downtime, as the next probe result must undo it."""
         end_measuring(self._as_if_down, targets)
         return end_measuring(self._states, targets)
 
     def converge(self, events: Sequence[UptimeEvent], now: int) -> None:
-        """Checks whether the replay has become exact for the targets that `events` observe. `events` are
-        those of the last record. Observations are hourly, so each target is checked once an hour."""
+        """Checks whether the replay has become exact for some targets. `events` are those of the last record.
+        Only the targets of a TargetsObserved event are checked, so each target is checked once an hour."""
         for event in events if self._inexact_since else ():
             for target in event.targets if isinstance(event, TargetsObserved) else ():
                 if target in self._inexact_since:
@@ -115,7 +116,8 @@ class UptimeReplay:
 
 
 def _longest_wait(interval: int) -> int:
-    """Returns how long (ms) a record can affect when later slots are decided: a grace period plus a wait."""
+    """Returns for how long (ms) a record can still affect the timing of later decisions about a target. That
+    is one grace period, plus the longest wait for a probe round's results."""
     return 2 * max(MAX_LAG, 3 * interval)
 
 

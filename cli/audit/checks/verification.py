@@ -183,8 +183,8 @@ def _allow_divergence(source: TopicSource, partition: int, ledger: _Ledger, pend
 def _allow_restatements(
     source: TopicSource, partition: int, ledger: _Ledger, pending: _Pending
 ) -> Iterator[Difference]:
-    """Accepts the events with which the SLA service restated an earlier release's results, and what staff
-    booked for those credits. Yields a difference for each restated credit that awaits a decision."""
+    """Accepts the events with which the SLA service restated an earlier release's results. Also accepts what
+    staff booked for the restated credits. Yields a difference for each such credit that awaits a decision."""
     records = source.read_topic(CREDITS)
     genuine = (one for one in records if _fingerprint(CREDITS, one.value) not in pending.unmatched)
     for event in find_restatements(source.journal, partition, genuine):
@@ -217,16 +217,16 @@ def _describe_checkpoints(checked: Mapping[int, CheckedCheckpoints]) -> Findings
 
 
 def _leave_out(credits: dict[_Position, Any], unknown: Sequence[_Position], why: str) -> list[str]:
-    """Removes from `credits` the `unknown` ones, which only the newer of archive and database can have.
-    Returns a line for the report."""
+    """Removes the `unknown` credits from `credits`, and returns a line for the report. These credits cannot
+    be compared, because the archive and the database were saved at different times."""
     for position in unknown:
         del credits[position]
     return [f"{counted(len(unknown), 'credit')} {why} than the archive."] if unknown else []
 
 
 class _Ledger(Struct):
-    """The ledger's credits by their journal position, the digests of resolved credits in quarantine, and how
-    far billing has read each partition."""
+    """What is read from billing's database. `entries` has the credits by journal position. `resolved_digests`
+    identifies quarantined credits that staff have resolved. `offsets` says how far billing has read."""
 
     entries: dict[_Position, RowMapping] = {}
     resolved_digests: set[str] = set()
@@ -274,8 +274,8 @@ def _replay(
     checkpoints_at: KafkaSettings | None,
     ends: list[Replayed],
 ) -> Iterator[tuple[EmittedEvent, bytes]]:
-    """Replays the journal, and yields the events in `scope`. A snapshot that was saved meanwhile narrows the
-    scope. Each partition's final results (checkpoints and late facts) are appended to `ends`."""
+    """Replays the journal, and yields the events in `scope`. If the replay resumes from a newer snapshot than
+    expected, `scope` is narrowed to match. `ends` collects each partition's checkpoints and late facts."""
     remaining = {partition: size - 1 - scope.after[partition] for partition, size in sizes.items()}
     progress.expect(sum(remaining.values()))
     for partition, replayed in replay_partitions(journal, remaining, scope.begin, processes, checkpoints_at):
@@ -297,8 +297,8 @@ def _compare_events(
 ) -> Iterator[Difference]:
     """Yields a difference for each published record in `scope` whose fingerprint is `unmatched`.
 
-    A record that has the journal position of an `unpublished` event is that event with other content: it is a
-    changed event, and the original is no longer reported as missing.
+    A record may have the same journal position as an event in `unpublished`. It is then reported as a changed
+    version of that event, and the event is removed from `unpublished`.
     """
     for topic in EMITTED_TOPICS:
         for record in source.read_topic(topic, scope.starts.get(topic)):

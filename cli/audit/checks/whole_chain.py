@@ -37,8 +37,6 @@ _TRANSACTION_WAIT_S = 5.0
 
 
 class ChainOptions(Struct, frozen=True):
-    """The options of `garant verify` that say what is compared, and how."""
-
     settle_s: float
     archive: str | None = None
     from_snapshot: bool = False

@@ -15,8 +15,8 @@ _ANY_ZONE_MS = 14 * HOUR
 
 
 def find_new_keys(announced: Mapping[str, int], events: Iterable[object]) -> dict[str, int]:
-    """Maps today's key of each announced event in `events` to the time of its announcement (ms). `announced`
-    is the same mapping with the old keys."""
+    """Returns today's keys for those `events` that the status page has already announced, each with the time
+    of the announcement (ms). `announced` has the old keys with these times."""
     corrected = [
         (*_parse_correction(key), at) for key, at in announced.items() if key.startswith("corrected/")
     ]
@@ -35,7 +35,8 @@ def find_new_keys(announced: Mapping[str, int], events: Iterable[object]) -> dic
 
 
 def _parse_correction(key: str) -> tuple[str, int, int]:
-    """Returns an old key's component, and bounds (ms) that enclose its day or month in any time zone."""
+    """Parses the old key of a correction, which names a component and a day or month. Returns the component,
+    and a start and end (ms) that enclose that day or month in any time zone."""
     _, component, period, _ = key.split("/")
     is_month = len(period) == len("2026-06")
     first = date.fromisoformat(f"{period}-01" if is_month else period)

@@ -1,7 +1,8 @@
 """Converts each database once, however often the conversion is killed and repeated.
 
 First, every new database gets a placeholder schema revision, on which no service starts. One transaction then
-replaces it with the tables, their rows and the old databases' digests, which show a rerun that it is done.
+replaces the placeholder with the tables and their rows. It also stores the digests of the old databases, from
+which a later run can tell that this database is done.
 """
 
 from __future__ import annotations
@@ -109,7 +110,7 @@ def _check_urls(old: Mapping[str, str], new: Mapping[str, str]) -> None:
 
 
 def _setting(service: str) -> str:
-    """Returns the variable that names the new database. The service's usual one still names the old."""
+    """Returns the environment variable for the new database. The usual variable still names the old one."""
     return f"GARANT_UPGRADE_{service.upper()}_DATABASE_URL"
 
 

@@ -1,4 +1,4 @@
-"""Adds the events and entries to a converted ledger that billing records today but format 1 did not."""
+"""Adds the events and entries that billing records today, but format 1 did not, to a converted ledger."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _PRICE_NOTE = "before the upgrade, a new price counted from the next term"
 
 def publish_ledger(connection: Connection) -> None:
     """Queues an event for billing.credits for each approval and settlement in the ledger. Audits compare that
-    topic with the ledger, and after a database loss it shows which credits are used up."""
+    topic with the ledger. If the database is lost, the topic tells which credits are used up."""
     c = ledger_entries.c
     keys = dict(connection.execute(select(c.sequence, c.settlement_key).where(c.kind == "settlement")).all())
     for subscription in connection.scalars(select(c.subscription).distinct().order_by(c.subscription)).all():

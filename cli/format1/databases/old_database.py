@@ -82,8 +82,8 @@ class OldDatabase:
         return f"{sum(int.from_bytes(sha256(row.encode()).digest()) for row in rows) % 2**256:064x}"
 
     def find_difference(self) -> str | None:
-        """Describes how the schema differs from format 1's, or returns None if it does not. Columns are
-        compared too, because later releases restarted the revision numbers."""
+        """Describes how the schema differs from format 1's, or returns None if it does not. Later releases
+        reused the schema revision numbers, so the columns are compared too."""
         if self._connection is None or not self.exists:
             return None
         revision = ", ".join(MigrationContext.configure(self._connection).get_current_heads())

@@ -13,8 +13,9 @@ _EVENTS_PER_ENTRY = 1 << 20
 def merge_positions(support: OldDatabase, notify: OldDatabase) -> dict[str, int]:
     """Returns the rows of support's table `positions`, as an offset for each partition name.
 
-    Deadlines and quotas resume where the slower of the two old services stopped. The faster one's work is not
-    repeated, because a ticket records its acknowledgement and a notification has a unique id.
+    The old support and notify services both read the topics of deadlines and quotas. These topics resume
+    where the slower service stopped, so some events are read twice. That sends no second email, because a
+    ticket records its acknowledgement and a notification has a unique id.
     """
     of_support = {row["place"]: row["offset"] for row in support.rows("positions")}
     of_notify = {}

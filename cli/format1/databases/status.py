@@ -85,8 +85,8 @@ def _old_digest(kind: bytes, fields: Values) -> str:
 
 
 def _read_notifications(old: OldDatabase) -> Iterator[Values]:
-    """Yields the queued notifications with their old ids, so that support recognises any that notify had
-    already received."""
+    """Yields the queued notifications with their old ids. The old notify service may have received some of
+    them already, and support recognises those by their ids."""
     for row in old.rows("mails"):
         if row["refused"] is None:
             yield old.rename("mails", row) | {

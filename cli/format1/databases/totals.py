@@ -42,7 +42,8 @@ def _sum(amounts: str) -> str:
 
 
 def _sum_credits(entries: str = "TRUE", sign: str = "", having: str = "sum(amount) <> 0") -> str:
-    """Returns SQL that counts and sums the ledger's credits by currency, leaving out price changes."""
+    """Returns SQL that counts and sums the ledger's credits by currency. Today's ledger also has price
+    changes, which are not credits and are left out."""
     return _sum(
         f"SELECT currency, {sign}sum(amount) AS amount FROM ledger_entries"
         f" WHERE coalesce(cause, '') <> 'price' AND {entries} GROUP BY credit, currency HAVING {having}"

@@ -77,7 +77,7 @@ def _show(command: str) -> str:
 
 
 def _split(arguments: Sequence[str]) -> Iterator[_Word]:
-    """Splits arguments into words. An option keeps its value, so a value like "--id" is not misread."""
+    """Splits arguments into words. An option keeps its value, so that a value "--id" is not an option."""
     remaining = iter(arguments)
     for text in remaining:
         name, equals, value = text.partition("=")

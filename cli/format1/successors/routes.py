@@ -58,8 +58,6 @@ def add_old_routes(service: str, api: ASGIApp) -> ASGIApp:
 
 
 class RouteTable:
-    """Finds the old route, if any, that an HTTP request matches."""
-
     def __init__(self, rows: list[Route]) -> None:
         self._patterns = []
         for row in rows:

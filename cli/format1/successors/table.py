@@ -213,7 +213,7 @@ CHART_VALUES = (
         for parent in ("secrets", "externalSecrets.keys", "kafka.security.certSecrets")
     ),
 )
-"""The old Helm chart values. The chart's schema refuses them, and old names in a service's `settings`."""
+"""The old Helm chart values. The chart refuses these, and it refuses old names in a service's `settings`."""
 
 
 def _stayed(
