@@ -218,7 +218,7 @@ class UptimeTerms(_Section, frozen=True):
     whole_period: Annotated[bool, Since(3)] = False
     """If true, the days of a period before the subscription starts or after it ends count as uptime."""
     share_of: Annotated[Literal["period", "month"], Since(4)] = "period"
-    """Whether the percentages in `credit` refer to the whole period's fee, or to its mean monthly fee."""
+    """The fee that the percentages in `credit` are taken of: the whole period's, or an average month's."""
     targets: Annotated[Literal["together", "worst"], Since(5)] = "together"
     """With `together`, the outages of a subscription's targets add up. With `worst`, each target is judged
     alone, and the target that earns the highest credit decides the period."""

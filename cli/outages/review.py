@@ -31,7 +31,7 @@ from shared.runtime import logs
 
 _KEPT_BECAUSE = {"measured": "Garant measured it", "corrected": "somebody corrected it"}
 _KEPT_MOST = 5
-"""The most spans to print per target among those that an import leaves unchanged."""
+"""An import skips spans that were already measured or corrected. At most this many are printed per target."""
 _MAX_INCIDENTS = 10
 _BILLING_TIMEOUT_S = 10
 
@@ -90,9 +90,9 @@ def review_correction(
     yes: bool,
     ask_status: Callable[[], ExclusionResponse] | None = None,
 ) -> None:
-    """Prints the credits that a correction or an event would cause, and asks for confirmation at a terminal.
-    If the credits cannot be computed, a dry run fails. A real run only warns, because the correction itself
-    needs only the status service."""
+    """Prints the credits that a correction or an exclusion would cause, and asks for confirmation at a
+    terminal. If the journal cannot be read, the preview comes from `ask_status`. Without any preview, a dry
+    run fails. A real run only warns, because the correction itself needs only the status service."""
     logs.configure()
     try:
         billing = BILLING._replace(timeout_s=_BILLING_TIMEOUT_S)

@@ -115,7 +115,6 @@ def default_settings() -> KafkaSettings:
 
 
 def document() -> dict[str, Any]:
-    """Returns the AsyncAPI document as plain dictionaries and lists."""
     return {
         "asyncapi": "3.0.0",
         "info": {
@@ -272,8 +271,8 @@ def _schemas() -> dict[str, Any]:
 
 
 def _for_generators(schema: dict[str, Any], name: str, named: dict[str, Any]) -> dict[str, Any]:
-    """Returns an equivalent schema in a form from which Modelina generates working Go and Java. `name`
-    becomes the title if the schema is an enum, and `named` holds the schemas that `$ref` can refer to."""
+    """Rewrites `schema` so that the code generator Modelina makes working Go and Java from it. The result
+    accepts the same values. An enum gets `name` as its title. `named` has the targets of `$ref`."""
     found = dict(schema)
     if found.get("default") in ([], {}):
         del found["default"]  # Java would get `String[] contains = ;`

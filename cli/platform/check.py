@@ -46,7 +46,8 @@ from shared.topics import TOPICS
 from shared.user_input.yaml_text import ConfigurationInvalid
 
 _TRANSACTIONS_AT_ONCE = 6
-"""The database connections that billing needs at once: four leader locks, a transfer's lock, one for work."""
+"""The number of database connections that billing needs at once. Four hold the locks of leader elections, one
+holds the lock of a credit transfer, and one does the work."""
 _POOL_WAIT_S = 8.0
 
 
@@ -164,7 +165,7 @@ def check_kafka(services: Sequence[ServiceInputs], topics_follow: bool) -> list[
 
 
 def _check_layout(service: str, kafka: KafkaSettings) -> tuple[list[str], list[str]]:
-    """Returns the problems with the service's topics, and the names of its topics that are missing."""
+    """Returns two lists: the problems with the service's topics, and the names of its missing topics."""
     topics = ACCESS[service].topics if kafka.secured else TOPICS
     layout = describe_layout(kafka, topics)
     names = [kafka.topic(topic) for topic in topics]
@@ -172,7 +173,8 @@ def _check_layout(service: str, kafka: KafkaSettings) -> tuple[list[str], list[s
 
 
 def check_watched(service: str, kafka: KafkaSettings) -> str | None:
-    """Returns a warning if the service may not read its optional topics, as after an upgrade, or None."""
+    """Returns a warning if Kafka does not let the service read its optional topics, and otherwise None. The
+    permission can be missing after an upgrade. The service still starts without these topics."""
     if not kafka.secured or not (access := ACCESS[service]).watches:
         return None
     try:
@@ -249,7 +251,8 @@ def check_database(url: str, config: DatabaseConfig, own_tables: Collection[str]
 
 
 def _check_owner(connection: Connection, config: DatabaseConfig, own_tables: Collection[str]) -> None:
-    """Raises DatabaseUnusable if the tables are another service's. All services share revision names."""
+    """Raises DatabaseUnusable if the database belongs to another service. Only the tables can show that,
+    because the schema versions have the same names in every service."""
     tables = set(inspect(connection).get_table_names())
     if "alembic_version" in tables and not tables & set(own_tables):
         raise DatabaseUnusable(
@@ -278,8 +281,8 @@ def _check_privileges(connection: Connection, config: DatabaseConfig) -> None:
 
 
 def _check_pool_size(url: URL, config: DatabaseConfig) -> None:
-    """Raises DatabaseUnusable if the connection pooler has too few connections. Each leader holds one
-    permanently, and a service hangs if none is left over."""
+    """Raises DatabaseUnusable if the connection pooler has too few connections. Each task that wins a leader
+    election keeps one connection for itself. If none is left for other work, the service hangs."""
     engine, opened = read_only_engine(url), list[Connection]()
 
     def open_transaction() -> Connection:

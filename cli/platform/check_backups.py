@@ -1,5 +1,5 @@
-"""Checks the storage to which `garant backup` writes. Only a malformed setting is an error, and the rest are
-warnings, because restarts and upgrades depend on the exit status of `garant platform check`."""
+"""Checks the storage to which `garant backup` writes. An error in `garant platform check` would block
+restarts and upgrades. So only a malformed setting is an error, and any other problem is a warning."""
 
 from __future__ import annotations
 

@@ -16,8 +16,8 @@ from shared.service.certificates import list_common_sources
 
 
 def diagnose_certificates(inputs: ServiceInputs, no_outside: bool) -> list[Diagnosis]:
-    """Returns a warning for each of the service's certificates that has expired or soon will. A connection
-    that an expired certificate breaks is reported as an error by another check."""
+    """Returns a warning for each of the service's certificates that has expired or soon will. It returns no
+    errors: if an expired certificate breaks a connection, the check of that connection reports the error."""
     sources, now = list_common_sources(inputs.service, inputs.kafka, inputs.database_url or ""), wall_clock()
     if isinstance(inputs.settings, Configuration):
         sources += list_authorities(inputs.settings)

@@ -23,7 +23,8 @@ _OWN_SECRETS = "GARANT_SECRET_"
 
 
 def check_home_files(home: Path) -> Iterator[str]:
-    """Yields a line for each mistake in the files in `home`, such as a misspelt (so ignored) setting."""
+    """Yields a line for each mistake in the files in `home`. A misspelt setting counts as a mistake, because
+    Garant would silently ignore it."""
     for name, load in (("probes.yaml", load_probes), ("status.yaml", load_page)):
         try:
             if os.access(home / name, os.F_OK):

@@ -35,8 +35,9 @@ class SecretMissing(OperatorError):
 
 
 class ServiceKind(Struct, frozen=True):
-    """What a service needs: its settings, its database with some `tables` that no other service has, the
-    `token` that its callers must send, and the `other_token` that it sends to another service."""
+    """What a service needs to start. `tables` names some tables that only this service's database has.
+    `token` is the token that callers must send, and `other_token` is the one that it sends to another
+    service."""
 
     settings: type[Settings] | None = None
     database: DatabaseConfig | None = None
@@ -83,7 +84,6 @@ class Secrets(Struct, frozen=True):
     folder: Path | None
 
     def path(self, service: str, key: str) -> Path | None:
-        """Returns the file of a secret, if there is one."""
         path = self.folder / service / key if self.folder is not None else None
         return path if path is not None and path.is_file() else None
 
@@ -93,15 +93,14 @@ class Secrets(Struct, frozen=True):
         return "" if path is None else path.read_text("utf-8").strip()
 
     def settings(self, service: str, kind: type[Settings]) -> Settings:
-        """Returns settings from the environment, with the secrets that are named after them: the key
-        `stripe-key` of billing is GARANT_BILLING_STRIPE_KEY."""
+        """Reads settings of the class `kind` from the environment, and adds the service's mounted secrets.
+        For example, billing's secret `stripe-key` sets GARANT_BILLING_STRIPE_KEY."""
         prefix = str(kind.model_config["env_prefix"]).lower().removeprefix(f"garant_{service}_")
         names = [name for name, one in kind.model_fields.items() if one.annotation is SecretStr]
         found = {name: self.value(service, f"{prefix}{name}".replace("_", "-")) for name in names}
         return kind(**{name: value for name, value in found.items() if value})
 
     def where_to_put(self, service: str, key: str, setting: str) -> str:
-        """Returns advice that tells the operator where to put a missing secret."""
         if self.folder is None:
             return f"set {setting}"
         path = self.folder / service / key

@@ -46,8 +46,8 @@ class NoAuthorizer(OperatorError):
 
 
 class AppliedGrants(Struct, frozen=True):
-    """The result of `apply_grants`. `new` has the grants that were missing, and `surplus` has shell commands
-    that would remove the permissions which Garant's Kafka users do not need."""
+    """The result of granting permissions. `new` has the grants that were missing. Garant's Kafka users may
+    also have permissions that they do not need: `surplus` has the shell commands that would remove those."""
 
     new: tuple[Grant, ...]
     surplus: tuple[str, ...]

@@ -58,7 +58,7 @@ QUOTAS = {
 """The Kafka quota of each user. They are far above normal use, but keep a runaway service, or someone with a
 stolen password, from overloading the broker."""
 _TOPICS_A_SECOND = 10.0
-"""How many partitions per second a user who may create topics can create or delete."""
+"""How many partitions a Kafka user may create or delete per second. It applies to users who create topics."""
 
 
 @click.command()

@@ -171,9 +171,9 @@ def _change_compaction(settings: KafkaSettings, changes: Sequence[SettingChange]
 def _check_taken(
     settings: KafkaSettings, plan: TopicPlan, awaited: Sequence[SettingChange]
 ) -> tuple[SettingChange, ...]:
-    """Reads the settings back, because some providers accept a value but keep their own. Waits briefly for
-    the `awaited` changes. Returns the compaction settings that still differ. Raises PlanRefused if others
-    do."""
+    """Reads the topics' settings back, because some providers accept a new value but keep their own. Waits
+    briefly for the `awaited` changes to show. Returns the compaction settings that still differ from the
+    registry. Raises PlanRefused if any other setting differs."""
     names = {one.topic for one in plan.change} | {settings.topic(topic) for topic in plan.create}
     waiting_for = {(one.topic, one.setting) for one in awaited}
     deadline = time.monotonic() + _SETTLE_S
@@ -257,8 +257,8 @@ class SettingChange(Struct, frozen=True):
 
 
 class TopicPlan(Struct, frozen=True):
-    """The topics to `create` and the settings to `change`. Settings to `keep` differ from the registry, but
-    are as good. If there are `refusals`, nothing may be done."""
+    """The topics to `create` and the settings to `change`. `keep` has the settings that differ from the
+    registry but are good enough. If there are `refusals`, no part of the plan may be carried out."""
 
     create: tuple[Topic, ...]
     change: tuple[SettingChange, ...]

@@ -69,7 +69,6 @@ def render_files(root: Path, program: Path, user: str, addresses: Mapping[str, s
 
 
 def render_template(name: str, values: Mapping[str, object]) -> str:
-    """Renders the Jinja template `name` from the folder `files` with `values`."""
     templates = Environment(  # noqa: S701 (none of them is HTML)
         loader=FileSystemLoader(_TEMPLATES), undefined=StrictUndefined, keep_trailing_newline=True
     )

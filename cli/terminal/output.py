@@ -49,7 +49,6 @@ def print_rows(
 
 
 def print_json(value: Any) -> None:
-    """Prints the response of a service as JSON, for programs."""
     click.echo(json.dumps(value, indent=2, ensure_ascii=False))
 
 

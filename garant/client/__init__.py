@@ -51,8 +51,6 @@ class ServiceAway(RequestRefused):
 
 
 class Response(NamedTuple):
-    """An HTTP response: its status code, headers and body."""
-
     status: int
     headers: HTTPMessage
     body: bytes
@@ -258,7 +256,6 @@ def _without_none(values: dict[str, Any]) -> dict[str, Any]:
 
 
 def _error_message(status: int, body: bytes) -> str:
-    """Returns the error message in the body of a service's error response."""
     try:
         detail = json.loads(body)["detail"]
     except (ValueError, KeyError, TypeError):

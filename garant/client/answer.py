@@ -150,7 +150,8 @@ else:
                         setattr(cls, name, one.resolve()(one.decorated))
 
         def __reduce__(self):
-            """Pickles the instance as its plain `Answer` class, as pickle finds a class by its name."""
+            """Pickles the instance under its plain `Answer` class. Pickle looks a class up by its name, and
+            that name leads to the plain class, not to the pydantic model that was built from it."""
             plain = type(self).__bases__[0]
             named = plain if _models.get(plain) is type(self) else type(self)
             return Answer.__new__, (named,), self.__getstate__()

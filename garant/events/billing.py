@@ -14,7 +14,7 @@ from garant.money import Amount
 from garant.time import Instant
 
 GOODWILL: Final = "goodwill"
-"""The `cause` of a credit that staff gave as goodwill. It is also the `kind` of their `CreditDecision`."""
+"""The `cause` of a credit that staff gave as goodwill, and the `kind` of the `CreditDecision` to give it."""
 
 
 class GoodwillRevision(CreditGranted, frozen=True):
@@ -28,9 +28,9 @@ class GoodwillRevision(CreditGranted, frozen=True):
 class CreditDecision(Struct, frozen=True):
     """What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
 
-    `kind` is `decline`, `goodwill`, `claim` or `settlement`, and later releases may add kinds. `amount` is
-    the part of the credit that the decision covers from now on, so it is 0 if the decision was taken back.
-    A `claim` awaits approval, and its `at` is the start of the day on which the customer asked.
+    `kind` is `decline`, `goodwill`, `claim`, `settlement` or `batch`, and later releases may add kinds.
+    `amount` is the part of the credit that the decision covers from now on. It is 0 if the decision was taken
+    back. For `claim`, staff have yet to approve the claim, and `at` is the start of the day of the claim.
     """
 
     kind: Id
@@ -91,10 +91,11 @@ BillingEvent = CreditApproved | CreditSettled
 
 
 class DeductionChanged(Struct, frozen=True, tag=True, tag_field="type"):
-    """The invoice line `reference` is now to deduct `amount`, without VAT. The amount 0 removes the line.
+    """Tells another billing system to deduct `amount`, without VAT, on the invoice line `reference`.
 
-    Ignore the event if that line is invoiced already. The VAT rate is that of `service_date`. With
-    `needs_credit_note`, the subscription has ended, so the line belongs on a credit note.
+    The amount 0 removes the line. Ignore the event if the line is invoiced already. Use the VAT rate that
+    applied on `service_date`. If `needs_credit_note` is true, the subscription has ended, so the line belongs
+    on a credit note.
     """
 
     reference: Annotated[str, Meta(max_length=600)]

@@ -47,8 +47,8 @@ _BRACKETS = re.compile(rb"[][{}]")
 _STRINGS = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*"', re.DOTALL)
 _ESCAPED_NUL = b"\\u0000"
 _BACKSLASH, _SPACE, _TAB, _RETURN, _NEWLINE = b"\\ \t\r\n"
-"""Bytes that the codec searches a record for before it runs a slower check or conversion. Few records contain
-these bytes, so the slower step can usually be skipped."""
+"""Bytes that few records contain. The codec looks for them first, and skips a slower check or conversion if
+the record does not have them."""
 _NUL = re.compile(rb"(?<!\\)(?:\\\\)*\\u0000")
 _ASTRAL = re.compile(rb"[\xf0-\xf4][\x80-\xbf]{3}|\\u[dD][89abAB]\w\w\\u[dD]\w{3}")
 """Matches a character above U+FFFF in JSON, whether it is written in UTF-8 or as an escaped surrogate

@@ -82,8 +82,6 @@ class JournalEntry(Struct, frozen=True, gc=False):
 
 
 class DecodedEntry(Struct, frozen=True):
-    """An entry of the journal, with its event decoded."""
-
     recorded_at: Instant
     source: Source | None
     event: Event
@@ -96,5 +94,5 @@ class ReplayLine(Struct, frozen=True):
     event: Raw
     source: Source | None = None
     stated: Any = None
-    """For a line with a target's state or observation: False if Garant's probes measured it, and True if
+    """Where a target's state or observation came from: False if Garant's probes measured it, and True if
     another source, such as a person, stated it. Any other value is treated as if the field were missing."""

@@ -70,7 +70,8 @@ class LocationHeard(Struct, frozen=True, omit_defaults=True, tag=True, tag_field
 class ReportedChange(Struct, frozen=True, omit_defaults=True):
     """A third-party monitor reported that one of its alerts changed to `state` at the time `at`.
 
-    If an alert fires again with an earlier start, `at` is the arrival of the call, and `since` is that start.
+    An alert that has ended can fire again with a start time that is not after its last change. `at` is then
+    the time at which the report arrived, and `since` is the start time that the monitor gave.
     """
 
     at: Instant
@@ -82,8 +83,8 @@ class ReportedChange(Struct, frozen=True, omit_defaults=True):
 class MonitorReported(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
     """The latest state changes of one alert of a third-party monitor, ordered by `at`.
 
-    `name` is the monitor's name for the monitored system. Several alerts can have the same name.
-    `repeated_at` is when the monitor last repeated the latest change, if that is an outage which can expire.
+    `name` is the monitor's name for the monitored system. Several alerts can have the same name. Some
+    monitors repeat an ongoing outage, which expires if they stop. `repeated_at` is the last repeat's time.
     """
 
     location: Id

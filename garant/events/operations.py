@@ -56,8 +56,8 @@ class DowntimeCorrected(Struct, frozen=True, omit_defaults=True, tag=True, tag_f
 
 
 class DowntimeExcluded(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
-    """A person decides that the target's downtime from `starts_at` to `ends_at` does not count, for the
-    `subscriptions`, or for all if that field is missing. The measurement stays as it is.
+    """A person decides that the target's downtime from `starts_at` to `ends_at` does not count. The
+    measurement stays as it is. The exclusion applies to `subscriptions`, or to all if that field is missing.
 
     Customers read `cause`, and only staff see `author`. A later event with the same `exclusion` and `target`
     replaces this one.

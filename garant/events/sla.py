@@ -78,13 +78,13 @@ class MonthClosed(Struct, EndOfPeriod, frozen=True, gc=False, omit_defaults=True
     terms: Id
     journal: JournalPosition
     quarter: QuarterFigures | None = None
-    """The figures of the whole quarter, if the terms promise uptime by quarter. They are set only on the last
-    month of the quarter in which the subscription was active."""
+    """The figures of the whole quarter, if the terms promise uptime by quarter. They are set only on the
+    quarter's last month, or on the subscription's last month if the subscription ends earlier."""
     may_terminate: bool = False
     """Whether the uptime period that ends with this month gives the customer the right to terminate."""
     year: QuarterFigures | None = None
-    """The figures of the whole year, if the terms promise uptime by year. They are set only on the last month
-    of the year in which the subscription was active."""
+    """The figures of the whole year, if the terms promise uptime by year. They are set only on the year's
+    last month, or on the subscription's last month if the subscription ends earlier."""
 
 
 class CreditGranted(Struct, frozen=True, gc=False, tag=True, tag_field="type"):

@@ -36,11 +36,11 @@ than comparing it with the cached list."""
 
 
 def cut_targets(record: bytes) -> tuple[bytes, TargetList] | None:
-    """Splits an encoded record into the record with its list of targets emptied, and the decoded list.
-    Returns None if the record has no valid list in compact JSON.
+    """Cuts the list of targets out of an encoded record. Returns the record with `[]` in place of the list,
+    and the decoded list. Returns None if the record has no valid list in compact JSON.
 
-    This function does not check the type of the event. If the emptied record does not decode as a journal
-    entry with a `TargetsObserved` event, the caller must discard the result and decode the original record.
+    The record may still be invalid. If the returned record does not decode as a journal entry with a
+    `TargetsObserved` event, the caller must discard the result and decode the original record.
     """
     before, _, rest = record.partition(b"[")
     names, _, after = rest.rpartition(b"]")

@@ -74,8 +74,8 @@ def build_api(
 ) -> FastAPI:
     """Builds billing's FastAPI application. `live` and `ready` return the problems for /live and /ready.
     `connector` is the client of an external billing system that issues the invoices. `partitions` is the
-    partition count of subscription.events. `why_unchecked` returns why credits are waiting for the status
-    service, or "". `is_started` returns whether the database has been compared with Kafka."""
+    partition count of subscription.events. `why_unchecked` returns why credits still wait for a check by the
+    status service, or "". `is_started` returns whether the database has been compared with Kafka."""
     api = new_api("Garant billing")
     add_health(api, live, ready, metrics.REGISTRY)
     find = partial(asyncio.to_thread, find_conditions, engine, rules, connector, clock, why_unchecked)

@@ -234,7 +234,8 @@ async def _run(
 
 
 class _CurrentRules:
-    """Returns the current invoicing rules when called. `refresh` reloads who issues the invoices."""
+    """A callable that returns the current invoicing rules. Staff can switch who issues the invoices, and this
+    instance sees that choice only after its next `refresh`."""
 
     def __init__(self, engine: Engine, settings: Callable[[], BillingSettings]) -> None:
         self._engine, self.settings, self.credits_only = engine, settings, False
@@ -277,7 +278,7 @@ async def _transfer_credits(
     clock: Clock,
     beat: Callable[[], None],
 ) -> None:
-    """Transfers credits to the external billing system. On PostgreSQL, only the leading instance does so."""
+    """Transfers credits to the external billing system. On PostgreSQL, one instance at a time does so."""
     await gate.wait(beat)
     every_s, cache = rules.settings().issue_every_s, ChangeCache[list[str]]()
 

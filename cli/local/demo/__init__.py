@@ -1,1 +1,1 @@
-"""The demonstration: an application to break, a month of history, and a customer who writes to support."""
+"""The demonstration: an application to break, 90 days of history, and a customer who writes to support."""

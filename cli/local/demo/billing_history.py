@@ -54,12 +54,11 @@ class Customer(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def read_customers() -> tuple[Customer, ...]:
-    """The made-up customers."""
     return convert(read_bundled(_CUSTOMERS), tuple[Customer, ...])
 
 
 def start_subscriptions(billing: Engine, customers: Sequence[Customer], now_ms: int) -> None:
-    """Starts each subscription on the first day of its month. Nothing is invoiced yet."""
+    """Starts each subscription on the first of the month, `months` months ago. Nothing is invoiced yet."""
     this_month = month_of(local_date(now_ms, BUILT_IN.zone))
     for customer in customers:
         plan = customer.subscription
@@ -85,8 +84,9 @@ def issue_invoices(
     outages: Mapping[str, Outage],
     now_ms: int,
 ) -> None:
-    """Issues the last few months' invoices, each on the first of its month. A customer who had an outage gets
-    only the later invoices, because earlier ones would deduct the credit, which is already booked."""
+    """Issues the last few months' invoices, each on the first of its month. A customer with an outage is
+    invoiced only from the next month on. An earlier invoice would deduct the credit, which is already
+    booked."""
     this_month = month_of(local_date(now_ms, BUILT_IN.zone))
     months = [add_months(this_month, -ago) for ago in reversed(range(_INVOICED_MONTHS))]
     for customer in customers:

@@ -34,8 +34,9 @@ _DOWN_MS = 40 * MINUTE
 
 
 def plan_claimed_outage(now_ms: int) -> Outage:
-    """Returns an outage of up to 40 minutes on the first day for which new terms can still be published. It
-    is shorter just after midnight, and around midnight it ends some seconds after `now_ms`."""
+    """Returns an outage of up to 40 minutes that lies within today, the first day on which new terms can take
+    effect. Just after midnight, the outage is shorter. In the last seconds of a day, the terms might be
+    recorded too late, so the next day is used. Around midnight, the outage can thus end after `now_ms`."""
     midnight = day_start(local_date(now_ms + _MARGIN_MS, BUILT_IN.zone), BUILT_IN.zone)
     starts_at = max(midnight, now_ms // MINUTE * MINUTE - 2 * HOUR)
     return Outage(starts_at, max(starts_at + _MARGIN_MS, min(starts_at + _DOWN_MS, now_ms)))
@@ -49,7 +50,8 @@ def publish_plan(kafka: KafkaSettings, outage: Outage) -> None:
 
 
 def earn_credit(outage: Outage, wait_s: float) -> None:
-    """Moves the customer to the claim plan, records `outage`, and awaits its credit. Raises DemoFailed."""
+    """Moves the customer to the plan that requires claims, records `outage`, and waits until billing has
+    booked its credit. Raises DemoFailed."""
     change = {"effective_on": str(_day_of(outage)), "plan": _PLAN}
     bruno = BILLING._replace(author="bruno")
     wait_until(

@@ -24,7 +24,8 @@ from shared.security.private_files import make_private_folder
 TARGET = "demo-app"
 _CHANGE_S = 120.0
 _SLOT_MS = 2_000
-"""How long before the command (ms) its change may be dated, since a change counts from its probe's slot."""
+"""The length of a probe interval (ms). A change of state is dated to the start of the interval that first saw
+it, which can be up to this long before the command that caused the change."""
 
 
 @click.group(help="Break the demonstration and see what follows.")
@@ -140,7 +141,7 @@ def _change(*, broken: bool) -> None:
     state = "down" if broken else "up"
 
     def since() -> str | None:
-        """Returns when the target reached the wanted state, or None until the SLA service sees that."""
+        """Returns the time at which the target entered `state`, or None until the SLA service sees it."""
         target = _target(settings)
         changed_at = target.since if target and target.state == state else None
         return changed_at if changed_at and changed_at >= began else None

@@ -131,8 +131,9 @@ def create_history(now_ms: int) -> None:
 
 
 def continue_history(now_ms: int) -> None:
-    """Publishes current results for the made-up servers. After a long stop, they would otherwise count as
-    unmonitored until the agents' next minute. Raises DemoFailed and RequestRefused."""
+    """Publishes current probe results for the made-up servers that have gone silent during a long stop. Those
+    servers would otherwise count as unmonitored until the agents probe them at the next minute. Raises
+    DemoFailed and RequestRefused."""
     measuring, port = STATUS.call(GET_MEASURING), LocalSettings().status_port
     if silent := {one.target for one in SERVERS if measuring.get(one.target) == "silent"}:
         asyncio.run(publish_events(find_kafka(), make_current_results(now_ms, port, silent), _SOURCE))
@@ -188,8 +189,8 @@ def _handle_incident(outages: dict[str, Outage], customers: Sequence[Customer]) 
 def _tell_support(
     incident: IncidentResponse, target: str, outage: Outage, customers: Sequence[Customer]
 ) -> None:
-    """Reports the past outage and its incident to support, so that the tickets of that day show them. The
-    status service itself reports only the last day's outages and incidents."""
+    """Reports a past outage and its incident to support, so that tickets from the day of the outage show
+    both. The status service would not report them, because they are more than a day old."""
     name = next(server.name for server in SERVERS if server.target == target)
     users = {"subscriptions": [one.account for one in customers if one.subscription.target == target]}
     span = outage.starts_at, outage.ends_at

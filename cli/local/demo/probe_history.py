@@ -21,7 +21,8 @@ LOCATIONS = ("zurich", "geneva", "lugano")
 _RTT_US = {"zurich": 2_100, "geneva": 5_400, "lugano": 7_800}
 _NEAR_MISS_LEAVES_MS = 13 * MINUTE
 _LONE_FAILURES = 0.002
-"""The probability that a probe fails at a single location, which the quorum of three ignores."""
+"""The probability that a made-up probe fails by chance at one location. The other two locations outvote
+it."""
 
 
 class Server(Struct, frozen=True):
@@ -73,8 +74,8 @@ def plan_outages(now_ms: int) -> dict[str, Outage]:
 
 
 def plan_near_miss(now_ms: int) -> NearMiss | None:
-    """Returns an outage of yesterday that nearly uses up the error budget, or None on the first of a month.
-    It cannot be today, because today's outages earn a credit under the demo's terms."""
+    """Returns an outage that happened yesterday and nearly uses up this month's error budget. Returns None on
+    the first of a month. Today cannot be used: under the demo's terms, an outage today earns a credit."""
     today, zone = local_date(now_ms, BUILT_IN.zone), BUILT_IN.zone
     if today.day == 1:
         return None
@@ -107,8 +108,9 @@ def configure_servers(port: int) -> list[TargetConfigured]:
 def make_results(
     now_ms: int, port: int, outages: Mapping[str, Outage], clock: Clock = wall_clock
 ) -> Iterator[Event]:
-    """Yields the history's probe events: hourly around the outages and over the last day, then every minute
-    of the current hour. Other days get one probe each, because every service must process each result."""
+    """Yields the probe events of the demo's history. The current hour has a probe every minute. The last day
+    and the time around each outage have one every hour. All other days have just one, because every service
+    must process each result."""
     chance, hour = random.Random(HISTORY_DAYS), now_ms // HOUR * HOUR
     hourly = [*outages.values(), Outage(hour, hour)]
     slot, declared = hour - HISTORY_DAYS * DAY, 0

@@ -31,7 +31,7 @@ class DemoSettings(Settings):
     smtp_port: int = Field(default=28025, ge=1, le=65_535)
     imap_port: int = Field(default=28143, ge=1, le=65_535)
     mail_password: SecretStr = SecretStr("")
-    """The password of every mailbox. If empty, it is read from GARANT_HOME/mail.token."""
+    """The password of the built-in mailboxes. If empty, it is read from GARANT_HOME/mail.token."""
 
 
 def unfinished_flag() -> Path:

@@ -1,5 +1,5 @@
-"""Sets up the demonstration of `garant up` and the trial: a subscription of the demo application, its
-customer, and terms by which every outage earns a credit, so that even an outage of seconds is on the next
+"""Sets up the demo for `garant up` and for the Kubernetes trial: a customer, its subscription to the demo
+application, and the terms. Under these terms, even an outage of seconds earns a credit on the next
 invoice."""
 
 from __future__ import annotations
@@ -40,8 +40,9 @@ ADDRESS = {
 
 
 def set_up_demo(now_ms: int, *, invoice: bool = True) -> str:
-    """Creates the demo's missing subscription, terms and contact, and describes them. With `invoice`, this
-    month is invoiced now, otherwise never, so credits go on the next invoice. Raises RequestRefused."""
+    """Creates the demo's subscription, terms and contact if they are missing, and returns a summary to print.
+    A new subscription's first month is invoiced at once, or never if `invoice` is false. Either way, credits
+    go on next month's invoice. Raises RequestRefused."""
     today = local_date(now_ms, BUILT_IN.zone)
     if not has_subscription():
         month = month_of(today)

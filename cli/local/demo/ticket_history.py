@@ -33,7 +33,8 @@ _STEP = 5 * MINUTE
 
 
 class Message(Struct, frozen=True, forbid_unknown_fields=True):
-    """A message `after` this many minutes into a ticket, `by` a staff member, or by the customer if None."""
+    """A message in a ticket. `after` is the number of minutes since the ticket was received. `by` is the
+    staff member who wrote it, or None for the customer."""
 
     after: int
     text: str

@@ -8,7 +8,7 @@ from garant.errors import OperatorError
 from shared.security.private_files import create_atomically
 
 DEMO_PROBES_NAME = "demo-probes.yaml"
-"""The file that every release writes into a home where the demo runs, and so identifies such a home."""
+"""The file whose presence in GARANT_HOME shows that the demo has run there. Every release writes it."""
 _MARKER = "empty"
 _MARKER_TEXT = b"While this file exists, `garant up` runs this installation without the demonstration.\n"
 

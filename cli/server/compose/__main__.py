@@ -48,8 +48,8 @@ def _run_container(container: str) -> int:
 
 
 def _write_settings(service: str) -> None:
-    """Writes the settings of the portal or the receiver. Their only secrets are their own login at Kafka, and
-    the portal's token for the customers' routes."""
+    """Writes the settings file of the portal or the receiver. The only secret in it is that service's own
+    Kafka login. The portal also gets its token for calling the routes that serve customers."""
     from cli.local.broker_logins import KAFKA_PASSWORDS, create_password, create_portal_secrets
     from shared.kafka.permissions import user
 
@@ -69,7 +69,7 @@ def _write_settings(service: str) -> None:
 
 
 async def _wake_receiver() -> None:
-    """Waits until the receiver is needed for a location, then creates the file that starts its container."""
+    """Waits until a probe location needs the receiver, then creates the file that lets the receiver start."""
     marker, copy = home_folder() / RECEIVER_MARKER, _VOLUMES["receiver"] / RECEIVER_MARKER
     while not marker.exists():
         copy.unlink(missing_ok=True)

@@ -36,8 +36,8 @@ OUTER_PORTS = {
 
 
 def list_own_networks(routes: str, kernel: str) -> list[IPv4Network]:
-    """The networks from which this machine and the other containers connect. `routes` is the text of
-    /proc/net/route, in which the container's own networks have a mask and no gateway."""
+    """Returns the networks from which the host and the other containers connect. `routes` is the text of
+    /proc/net/route. A route there with a mask and no gateway is one of the container's own networks."""
     # Docker Desktop rewrites client addresses, and other machines cannot reach its containers directly.
     if "linuxkit" in kernel:
         return [IPv4Network("0.0.0.0/0")]

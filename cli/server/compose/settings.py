@@ -8,7 +8,8 @@ from shared.settings import Settings, SettingsInvalid
 
 class ComposeSettings(Settings, env_prefix="GARANT_", env_ignore_empty=True):
     domain: str = ""
-    """The parent domain of the sites `status`, `my` and `console`, unless a site has its own `..._domain`."""
+    """With example.com, the sites are status.example.com, my.example.com and console.example.com. The three
+    settings below can each give one site a different name."""
     status_domain: str = ""
     portal_domain: str = ""
     console_domain: str = ""

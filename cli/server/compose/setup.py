@@ -27,8 +27,8 @@ _BACKUPS, _USER = Path("/backups"), 10001
 
 
 def become_garant() -> None:
-    """Makes Garant's user the owner of the backup folder, which Docker creates as root, and switches to that
-    user. Raises OperatorError if the folder has other files, which must keep their owner."""
+    """Switches to Garant's user, after giving that user the backup folder, which Docker creates as root.
+    Raises OperatorError if the folder holds files that are not backups, since those must keep their owner."""
     with suppress(PermissionError):  # a network share may deny root access
         names = {path.name for path in _BACKUPS.iterdir()} - {"lost+found"}
         if names and "manifest.json" not in names and _BACKUPS.stat().st_uid != _USER:

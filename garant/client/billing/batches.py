@@ -33,7 +33,7 @@ class ImportOptions(Answer):
 
 
 class DownloadOptions(ImportOptions):
-    """The options for downloading a batch. `ImportOptions` lacks `taxes` because release 0.5.0 rejects it."""
+    """The options for downloading a batch. `taxes` is not in `ImportOptions`, as release 0.5.0 rejects it."""
 
     taxes: dict[Annotated[str, StringConstraints(pattern="^[A-Z]{2}$")], _Name] | None = Field(
         default=None,
@@ -65,7 +65,8 @@ class CreditToBatch(_Amount):
 
     @property
     def reason_to_wait(self) -> str | None:
-        """Why the credit should wait: its `caution`, or "usage" if it awaits a usage fee, or None."""
+        """Why the credit should not go into a batch yet, or None. The reason is the credit's `caution`, or
+        else "usage" if a usage fee may still raise the credit."""
         return self.caution or ("usage" if self.awaits_usage else None)
 
 

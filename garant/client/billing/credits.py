@@ -120,8 +120,8 @@ class HeldCreditResponse(Answer):
 
 
 class CreditReviews(Answer):
-    """The ids of an account's credits whose evidence was doubted. The status service takes both lists as
-    query parameters, to decide which of the account's figures are under review."""
+    """The ids of an account's credits that were held because their downtime was in doubt. The status service
+    takes both lists as query parameters, to decide which of the account's figures are under review."""
 
     held: list[str] = Field(
         default=[], description="The credits held because of unmeasured time or unconfirmed outages"
@@ -146,7 +146,8 @@ class QuarantinedCreditResponse(Answer):
 
 
 RESTORED_REASON = "approved before the database was restored"
-"""The `reason` of a release or claim that was recreated after a restore. Such a claim's date is estimated."""
+"""The `reason` of a release or claim that billing recreated after its database was restored from a backup.
+The date of a recreated claim is only an estimate."""
 
 
 class ClaimResponse(Answer):
@@ -167,7 +168,7 @@ class ClaimResponse(Answer):
 
     @property
     def is_restored(self) -> bool:
-        """Whether a restore has recreated the claim, so that `asked_on` is only an estimate."""
+        """Whether the claim was recreated after a database restore. If so, `asked_on` is only an estimate."""
         return self.reason == RESTORED_REASON
 
 
@@ -254,7 +255,7 @@ class GoodwillResponse(Answer):
 
 
 class GoodwillSums(Answer):
-    """The sums of goodwill credits in each currency: in total, by the month given, and by account."""
+    """The sums of goodwill in each currency: in total, by the month in which it was given, and by account."""
 
     total: dict[str, MoneyText]
     months: dict[str, dict[str, MoneyText]]
@@ -262,7 +263,7 @@ class GoodwillSums(Answer):
 
 
 class ProposedDeadline(Answer):
-    """The claim deadline that a proposed credit would get."""
+    """The last day on which the customer could claim a credit, if the credit were booked now."""
 
     credit: str
     claim_until: date

@@ -57,8 +57,8 @@ class ImportedResponse(CheckedResponse):
 
 
 class WaitingResponse(Answer):
-    """The billing periods of a subscription that began before the subscription was imported. Billing does not
-    invoice them until staff approve."""
+    """An imported subscription's billing periods that had already begun at the time of the import. Billing
+    does not invoice these periods until staff approve."""
 
     subscription: str
     account: str

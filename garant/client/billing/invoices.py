@@ -135,8 +135,8 @@ class UnsettledCreditResponse(Answer):
 
 
 class UnsettledResponse(Answer):
-    """The items that staff must settle by hand: credits that no future invoice will deduct, and invoices for
-    billing periods that will not begin because the subscription was cancelled."""
+    """The items that staff must settle by hand. `credits` has the credits that no future invoice will deduct.
+    `invoices_after_end` has the invoices for billing periods after a cancelled subscription's end."""
 
     credits: list[UnsettledCreditResponse]
     invoices_after_end: list[InvoiceResponse]

@@ -29,7 +29,7 @@ class OwnSubscription(Answer):
 
 
 class EarlyClaim(Answer):
-    """A claim for a month, quarter or year that had no credit when the claim was recorded."""
+    """A claim that was made for a month, quarter or year before any credit existed for that period."""
 
     subscription: str
     credit: str

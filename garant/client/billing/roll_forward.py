@@ -1,4 +1,5 @@
-"""Billing's endpoint and models for the roll-forward: the credits' opening balance, movements and closing."""
+"""Billing's endpoint and models for the roll-forward report. The report shows how much credit the vendor owed
+at the start of a date range, what changed, and how much it owed at the end."""
 
 from __future__ import annotations
 
@@ -30,13 +31,14 @@ ROLL_FORWARD_FIGURES: tuple[RollForwardFigure, ...] = get_args(RollForwardFigure
 ExtendedFigure = Literal[
     "owed", "overpaid", "dated_outside", "booked_outside", "open_batches", "documents", "closing_by_documents"
 ]
-"""Extra figures that split the closing balance into owed and overpaid, and reconcile `deducted` with the
-dates of invoices and credit notes."""
+"""The report's extra figures. `owed` and `overpaid` split the closing balance. The others reconcile
+`deducted`, which goes by booking date, with the dates on invoices and credit notes."""
 EXTENDED_FIGURES: tuple[ExtendedFigure, ...] = get_args(ExtendedFigure)
 AnyFigure = Literal[RollForwardFigure, ExtendedFigure]
 ALL_FIGURES: tuple[AnyFigure, ...] = get_args(AnyFigure)
 SETTLED_WITHIN = timedelta(days=31)
-"""How long after a report's last day an undated deduction may be booked and still belong to that report."""
+"""Another system's invoice may have no known date. If its deduction is booked up to this long after a
+report's last day, the invoice may still belong to that report."""
 RollForwardKind = Literal["paid_before", "offset"]
 
 

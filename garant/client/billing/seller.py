@@ -127,9 +127,8 @@ class Seller(Party):
     def check_account(self, currency: str, issued_on: date | None = None) -> None:
         """Raises ValueError unless customers can pay into the seller's account for `currency`.
 
-        A QR-IBAN is valid only for CHF. As an exception, a QR-IBAN for EUR is accepted for an invoice that is
-        issued on `issued_on` and is due before `EUR_QR_IBAN_ENDS`. Without `issued_on`, the exception does
-        not apply.
+        A QR-IBAN is valid only for CHF, with one exception. It is accepted for EUR if an invoice dated
+        `issued_on` would be due before `EUR_QR_IBAN_ENDS`. Without `issued_on`, there is no exception.
         """
         if not is_qr_iban(self.account_for(currency)) or currency == "CHF":
             return

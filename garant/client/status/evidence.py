@@ -54,9 +54,8 @@ T = TypeVar("T", bound=SignedEvidence)
 def wait_for_evidence(status: ServiceClient, endpoint: Endpoint[T | None], account: str) -> T:
     """Polls the status service until the account's evidence file is ready, and returns the file.
 
-    Raises RequestRefused or TokenMissing if this service cannot provide the file. Raises a plain
-    OperatorError if no evidence file can exist for the account, so that building the file elsewhere would
-    fail too.
+    Raises RequestRefused or TokenMissing if the status service cannot provide the file. The caller may then
+    build an unsigned file itself. Raises a plain OperatorError if no evidence can exist for the account.
     """
     began, waited_s = monotonic(), 0.0
     try:

@@ -66,8 +66,8 @@ class LateFact:
     resolution_missed_before: bool = False
     resolution_missed_after: bool = False
     changes: tuple[FieldChange, ...] = ()
-    """The late event's changes to results that have no field of their own here. A change to a support quota
-    is listed under the month in which the quota's year began."""
+    """The late event's other effects, for which `LateFact` has no field. A change to a support quota is
+    listed under the month in which the quota's year began."""
     detail: str = ""
     """A more specific description of the late event than `kind`. It is empty, or one of these values:
 

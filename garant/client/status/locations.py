@@ -73,8 +73,8 @@ class ReportedName(Answer):
 
 
 class SuggestedCorrection(Answer):
-    """A correction of downtime that Garant suggests to staff. A monitor reported this interval too late to be
-    counted, and the target's history has a different state for it."""
+    """A correction of downtime that Garant suggests to staff. A monitor reported `state` for this interval,
+    but the report came too late to count. The target's history shows a different state for the interval."""
 
     id: str
     location: str

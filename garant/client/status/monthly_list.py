@@ -63,5 +63,5 @@ class MonthlyList(Figures):
     credits: list[SignedCredit]
     rules: int | None = None
     tzdata: str | None = Field(default=None, pattern=TZDATA_VERSION)
-    """The version of the time zone database with which the figures were calculated. Like `rules`, the version
-    of the calculation rules, it is None in lists from release 0.3.0 and earlier."""
+    """The version of the time zone database with which the figures were calculated. `rules` is the version of
+    the calculation rules. Both are None in lists from release 0.3.0 and earlier."""

@@ -52,8 +52,8 @@ class Brand:
     languages: str = ""
 
     def plain(self) -> Brand:
-        """Returns a copy as a real `Brand` instance, which can be compared and hashed. A client reads a
-        `Brand` from a response as a view of a dict, which cannot be hashed."""
+        """Returns a copy that is a plain `Brand`, and so can be compared and hashed. A `Brand` that a client
+        has read from a response is really a dict, which cannot be hashed."""
         return Brand(*(getattr(self, name) for name in Brand.__match_args__))
 
     def name_product(self, product: str, company: str) -> str:

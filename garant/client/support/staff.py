@@ -30,7 +30,7 @@ class TicketEmails(Answer):
     address: str
     is_on: bool
     is_support: bool
-    """False if the address gets emails only about replies in the tickets that are assigned to its owner."""
+    """Whether the address is one of the support staff's. Others hear only of replies in their own tickets."""
 
 
 class StaffLink(Answer):

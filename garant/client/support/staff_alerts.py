@@ -216,8 +216,8 @@ TaggedSubject = Annotated[AlertSubject, ReadWith(_read_subject), Field(discrimin
 
 
 class StaffAlert(Figures):
-    """An alert to staff. Its id `alert` is derived from its causes, so an alert that is raised twice is
-    emailed only once."""
+    """An alert to staff. `alert` is its id, which is derived from what caused the alert. An alert that is
+    raised twice therefore has the same id, and is emailed only once."""
 
     alert: str = Field(pattern=r"^[0-9a-f]{1,64}$")
     at: Time
