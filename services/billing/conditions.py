@@ -40,8 +40,8 @@ _OWED_WITH_USAGE = (
     .having(func.sum(ledger_entries.c.amount) > 0)
 )
 _MONTHS_REVISED = select(func.sum(closed_months.c.revision)).where(HAS_USAGE)
-"""The number of revisions of closed months, if the vendor has entered any usage fee. It is part of the
-key of `_ledger_cases`, because `ChangeCache` does not notice when a month is revised."""
+"""The query that counts the revisions of closed months, if the vendor has entered any usage fee.
+`ChangeCache` does not notice when a month is revised, so this count is part of the cache key."""
 _ledger_cases: WeakKeyDictionary[Engine, ChangeCache[list[Finding]]] = WeakKeyDictionary()
 
 

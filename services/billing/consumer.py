@@ -69,9 +69,9 @@ def subscribe(
     `consume_topics` for `busy`. `limits` may be a function that returns the current limits. `outages` checks
     credits for unconfirmed outages before they are booked.
 
-    If subscription.events is not among `topics`, it is read only for its usage fees, and from its beginning
-    at each start. With stored offsets, a later switch to another billing system would skip the subscriptions
-    that the other system has published.
+    If subscription.events is not among `topics`, billing still reads that topic, but takes only the usage
+    fees. It stores no offsets for the topic, and reads it from the beginning at each start. Stored offsets
+    would make billing skip an external billing system's subscriptions if the vendor later switches to it.
     """
     reread = None if SUBSCRIPTION_EVENTS in topics else SUBSCRIPTION_EVENTS
     get_limits = limits if callable(limits) else lambda: limits
@@ -81,8 +81,6 @@ def subscribe(
 
 
 class _Consumer:
-    """Stores the records of billing's input topics in the database."""
-
     def __init__(
         self,
         connection: KafkaConnection,

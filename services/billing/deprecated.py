@@ -36,7 +36,7 @@ def seller_rates_for(self: Seller, customer: Party | None) -> tuple[VatRate, ...
 def find_dependents(
     connection: Connection, targets: Collection[str], day: date, *, or_later: bool = False
 ) -> dict[str, list[Subscription]]:
-    """Returns by target the subscriptions that depend on it on `day` (with `or_later`, or on a later day)."""
+    """Maps each target to the subscriptions that depend on it on `day`. `or_later` includes later days."""
     found: dict[str, list[Subscription]] = {target: [] for target in targets}
     for _, subscription in sorted(read_subscriptions(connection).items()):
         for target in found.keys() & list_targets(subscription, day, or_later=or_later):

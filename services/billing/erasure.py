@@ -67,7 +67,8 @@ def erasure_routes(engine: Engine, clock: Clock) -> APIRouter:
 
 
 def erase_again(engine: Engine, clock: Clock, left: Mapping[str, int]) -> None:
-    """Repeats the erasures that a restore has undone. `left` has their times (ms), by hashed name."""
+    """Repeats the erasures that a database restore has undone. `left` maps the hash of each erased address or
+    account to the time of its erasure (ms)."""
     with sync_transaction(engine) as connection:
         if addresses := ERASURES.find(connection, list_addresses(connection, _WITH_ADDRESSES), among=left):
             _erase_addresses(connection, list(addresses), clock)
@@ -98,8 +99,7 @@ def _without_addresses(details: dict[str, Any], pattern: str, account: str) -> d
 
 
 def _erase_from_customers(connection: Connection, pattern: str, clock: Clock) -> dict[str, str]:
-    """Erases matching addresses from billing details. Returns the changed customers' old emails by
-    account."""
+    """Erases matching addresses from billing details. Returns each changed account's former email."""
     naming = select(customers).where(customers.c.details.regexp_match(pattern)).order_by(customers.c.account)
     emails = {}
     for row in connection.execute(naming.with_for_update()).all():

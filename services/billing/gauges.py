@@ -89,7 +89,6 @@ def list_figures(
 
 
 def sum_figures(figures: Iterable[Figure]) -> LedgerFigures:
-    """Adds the figures of single subscriptions up to the totals of the whole ledger."""
     sums, held_at = defaultdict[str, Counter[str]](Counter), []
     for name, currency, number in figures:
         if name == "held_at":
@@ -140,7 +139,6 @@ def update_ledger_gauges(
 
 
 def update_outbox_gauges(engine: Engine, now: Instant) -> None:
-    """Updates the gauges of the event outboxes."""
     with read_transaction(engine) as connection:
         unsent = [outbox.count_unsent(connection) for outbox in (EVENT_OUTBOX, CREDIT_OUTBOX)]
     metrics.UNSENT.set(sum(number for number, _ in unsent))

@@ -30,7 +30,6 @@ with an older version, or with one that only another instance has sent, gets the
 def overview_routes(
     engine: Engine, rules: InvoicingRules, clock: Clock, has_stripe: bool = False, has_connector: bool = False
 ) -> APIRouter:
-    """Builds the routes /overview and /features."""
     routes = APIRouter(tags=["subscriptions"])
     sent: dict[str, Promises] = {}
     features = ChangeCache[list[str]]()  # every page of the console asks for them
@@ -93,8 +92,8 @@ def _list_changes(before: Promises, after: Promises) -> list[Dependents]:
 
 @lru_cache(maxsize=1)
 def _group_blocked(summaries: Summaries, is_unconfirmed: bool) -> list[BlockedInvoices]:
-    """Groups the blocked invoices so that one action fixes each group. If many accounts are blocked for the
-    same reason, they form a single group."""
+    """Groups the blocked invoices so that one action, such as entering an address, unblocks a whole group. If
+    many accounts are blocked for the same reason, they form a single group."""
     if is_unconfirmed and summaries.next_invoices:
         return [_describe("restored", UNCONFIRMED, summaries.next_invoices)]
     groups: dict[tuple[Reason, str], dict[str, list[NextInvoice]]] = {}

@@ -132,8 +132,8 @@ def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
 
     @routes.post("/early-claims/{credit:path}")
     def claim_period(account: AnyId, credit: CreditPath, body: OwnClaim) -> list[EarlyClaim]:
-        """Claims a period's credit before it is granted, and lists the account's early claims. Whether the
-        claim was in time is decided at the grant. A credit that exists by now is claimed as usual."""
+        """Claims a period's credit in advance, and lists the account's early claims. Billing checks the claim
+        deadline once the credit is granted. If the credit exists already, it is claimed as usual."""
         id, cause, period = split_credit_id(credit)
         with read_transaction(engine) as connection:
             owner = connection.scalar(select(subscriptions.c.account).filter_by(subscription=id))

@@ -21,8 +21,8 @@ from shared.web.support_client import SupportClient
 def describe_database(
     engine: Engine, rules: Callable[[], InvoicingRules], support: SupportClient, clock: Clock
 ) -> WatchedDatabase:
-    """Describes billing's database for `RestoreWatch`. Invoices and credit notes are watched too, because
-    billing issues them without an entry in the activity log."""
+    """Describes billing's database for `RestoreWatch`. The activity log has no entry for an invoice or credit
+    note that billing issues by itself, so the tables of those documents are watched too."""
 
     def begin(connection: Connection, lost_tables: Collection[str]) -> None:
         # `garant archive align --last-invoice` accounts for lost invoices, but not for lost bank details.

@@ -29,10 +29,11 @@ class BillingSettings(ServiceSettings):
     round_to_5_cents: bool = True
     """Whether totals in CHF are rounded to 0.05, on a line of their own: there are no smaller coins."""
     issue_after_hours: int = Field(default=24, ge=0, le=24 * 28)
-    """How long after its billing period begins an invoice waits for the earlier months to be closed."""
+    """The longest time that an invoice waits for the SLA service to close the preceding months. The time
+    counts from the start of the invoice's billing period."""
     final_invoice_after_days: int = Field(default=7, ge=0, le=365)
-    """How long a final invoice waits, after the end of its subscription or the last change, so that somebody
-    can waive it."""
+    """How long a final invoice waits, so that somebody can waive it. The wait begins when the subscription
+    ends, and begins again when the subscription or one of its invoices changes."""
     quiet_minutes: int = Field(default=15, ge=0, le=12 * 60)
     """How long invoices, credit notes, transfers and emails wait after a subscription or credit changed."""
     seller_file: Path | None = None
@@ -72,7 +73,7 @@ class BillingSettings(ServiceSettings):
 
     @property
     def upserts(self) -> bool:
-        """Whether the system that issues the invoices upserts its lines by their references."""
+        """Whether the external billing system overwrites an invoice line that has the same reference."""
         return self.invoiced_by == "kafka" or (self.invoiced_by == "webhook" and self.webhook_upserts)
 
     @property
@@ -115,6 +116,4 @@ class BillingSettings(ServiceSettings):
 
 TOKEN = Token("billing", "GARANT_BILLING_TOKEN")
 SUPPORT_TOKEN = Token("support", "GARANT_BILLING_SUPPORT_TOKEN")
-"""The token with which billing authenticates to the support service."""
 STATUS_TOKEN = Token("status", "GARANT_BILLING_STATUS_TOKEN")
-"""The token with which billing authenticates to the status service."""

@@ -40,13 +40,13 @@ from shared.requests.billing.customers import CustomerSearch
 from shared.user_input.words import fold_text
 
 Promises = dict[str | None, tuple[int, str]]
-"""By target: how many subscriptions are promised its uptime, and the first subscription's account."""
+"""For each target: the number of subscriptions with an uptime promise, and the first one's account."""
 DRAFTS_AHEAD = timedelta(days=32)
 """How far ahead the summaries keep the sort keys of draft invoices. The console lists the next 31 days."""
 
 
 class NextInvoice(NamedTuple):
-    """The fields of a `PendingInvoice` that a summary needs. `reason` is the category of `blocked_by`."""
+    """The fields of a `PendingInvoice` that a summary needs. `reason` says why the invoice is blocked."""
 
     place: str
     subscription: str
@@ -66,8 +66,7 @@ class Summary(Struct, frozen=True, gc=False):
     """The targets that the subscription depends on. Empty if it is not running."""
     targets_or_later: tuple[str, ...]
     promised: tuple[str | None, ...]
-    """The targets whose uptime is promised to the subscription. `(None,)` if a cloud subscription has
-    none."""
+    """The targets with an uptime promise. `(None,)` if a cloud subscription has a promise but no target."""
     next_invoice: NextInvoice | None
     waiting: tuple[str, int, Amount] | None
     """The currency, number and sum of the invoices that wait after an import."""
@@ -115,8 +114,8 @@ class Summaries:
         return sorted((fold_text(name), account) for account, name in self.names.items())
 
     def _rank(self, sort: str) -> list[list[str]]:
-        """Returns the `ranks` of `cut_customer_page` for a sort by plan or price. Accounts whose
-        subscriptions have all ended have neither, and get no rank."""
+        """Sorts the accounts by plan or price, and returns each in a list of its own for `cut_customer_page`.
+        An account whose subscriptions have all ended has no plan or price, and is left out."""
         if sort not in self._ranks:
             ordered = sort_accounts(self.names, self._rows, sort.removeprefix("-"), sort.startswith("-"))
             self._ranks[sort] = [[one] for one in ordered if self._rows[one].prices]

@@ -188,8 +188,8 @@ invoices = Table(
 )
 """The issued invoices. `edition` counts the invoices of one billing period: edition 2 replaces a voided first
 invoice. `held` is the credit that could not be deducted because it was on hold. `document` is the content for
-the customer, as JSON (see `document.py`). It and `due_on` are NULL if there was no seller's file. A final
-invoice has an empty billing period (see `final_invoices.py`)."""
+the customer, as JSON (see `document.py`). `document` and `due_on` are NULL if no seller had been entered. A
+final invoice has an empty billing period (see `final_invoices.py`)."""
 
 credit_notes = Table(
     "credit_notes",
@@ -288,8 +288,8 @@ iban_changes = Table(
     Column("chat_due", Boolean, nullable=False),
     info=PRIMARY,
 )
-"""Each change of the seller's IBANs, in the database or the seller's file, and which alerts are still
-unsent."""
+"""Each change of the seller's IBANs, whether made in the database or in the seller's file. `email_due` and
+`chat_due` say which alerts about the change are still to be sent."""
 
 invoice_starts = Table(
     "invoice_starts",
@@ -323,7 +323,7 @@ usage_fees = Table(
     Column("recorded_at", _INSTANT, nullable=False),
     info=rebuilt_except("recorded_at"),
 )
-"""Each subscription's usage fee by month, from the `UsageCharged` that applies, whoever published it."""
+"""Each subscription's usage fee by month. A fee comes from a `UsageCharged` event of any producer."""
 
 column_mappings = Table(
     "column_mappings",
@@ -383,9 +383,9 @@ import_holds = Table(
     CheckConstraint("decision IN ('released', 'invoiced-elsewhere')", name="known_decision"),
     info=PRIMARY,
 )
-"""Subscriptions that were already running when they were imported without `invoice_from`. Billing periods
-that began by `imported_on` are not invoiced until `invoice_starts` has a date. `decision` is NULL if somebody
-entered that date by hand."""
+"""Subscriptions that were already running when they were imported, and for which the import gave no date to
+invoice from. Billing periods that began by `imported_on` are not invoiced until the table `invoice_starts`
+has that date. `decision` is NULL if somebody entered the date by hand."""
 
 contact_handovers = Table(
     "contact_handovers",
@@ -541,8 +541,9 @@ limit_checks = Table(
     ),
     info=PARTLY_REBUILT,
 )
-"""The daily limit check of each credit revision: which limit holds the revision, if any, and the day's
-running totals of credits that were not held, for its account and for all accounts."""
+"""The result of checking each credit revision against the daily limits. A row says which limit holds the
+revision, if any. It also has the day's running totals for the account and for all accounts, without held
+credits."""
 
 credit_reviews = Table(
     "credit_reviews",
@@ -563,8 +564,8 @@ earlier_reviews = Table(
     Column("until", _INSTANT, nullable=False),
     info=PRIMARY,
 )
-"""The history of `credit_reviews`, from which the holds of a past day can be read. A row has the `reason`
-that applied to an entry `until` a change, or NULL if the entry needed no review."""
+"""The history of `credit_reviews`, which shows what was on hold on a past day. A row says that its entry
+needed a review for `reason` up to the time `until`. A NULL `reason` means that no review was needed."""
 
 unconfirmed_credits = Table(
     "unconfirmed_credits",
@@ -607,8 +608,8 @@ credit_conditions = Table(
     CheckConstraint("needs_claim OR claim_until IS NULL", name="last_day_is_of_a_claim"),
     info=PARTLY_REBUILT,
 )
-"""The conditions of credit revisions that need a claim, or are forfeited when the subscription ends. A NULL
-`claim_until` means no deadline. `is_renewed` means that the time to claim runs from a staff decision."""
+"""The conditions of each credit revision that needs a claim or is forfeited when the subscription ends. A
+NULL `claim_until` means no deadline. `is_renewed` is explained at `LedgerEntry.is_renewed`."""
 
 claims = Table(
     "claims",
@@ -628,9 +629,9 @@ claims = Table(
     Index("claims_by_credit", "subscription", "credit"),
     info=PARTLY_REBUILT,
 )
-"""Customers' claims for credits. A claim that is made before its credit exists is not `accepted`. When a
-claim later covers a credit, an accepted copy is added, whose `made_for` is the credit id originally
-claimed."""
+"""Customers' claims for credits. A claim that is made before its credit exists is not `accepted`. If a claim
+later turns out to cover a credit, an accepted copy is added for that credit. The copy's `made_for` is the
+credit id that the customer originally claimed."""
 
 claim_holds = Table(
     "claim_holds",
@@ -726,8 +727,8 @@ batch_lines = Table(
     Index("batch_lines_open", "credit", unique=True, sqlite_where=_IS_OPEN, postgresql_where=_IS_OPEN),
     info=PARTLY_REBUILT,
 )
-"""The credits of batches, each with a frozen `amount` and the `number` of its credit note. `state` is open,
-settled or cancelled. The first line of a batch has the `options` of its last download, as JSON."""
+"""One row for each credit in a batch for export, with a fixed `amount` and the `number` of its credit note.
+`state` is open, settled or cancelled. A batch's first row has the `options` of the last download, as JSON."""
 
 country_taxes = Table(
     "country_taxes",
@@ -761,8 +762,9 @@ unbooked_events = Table(
     Column("settled_by", String(20)),
     info=PARTLY_REBUILT,
 )
-"""Credit events that a restore has recovered, but that are not booked in the ledger yet. `settled_by` is the
-event's `by`. For an event from release 0.1.0 it is inferred, and NULL if that is impossible."""
+"""Credit events that a restore has recovered, but that are not booked in the ledger yet. `settled_by` says
+how the credit was settled, such as "invoice". Events from release 0.1.0 do not say that, so billing infers
+it, and stores NULL if it cannot."""
 
 unconfirmed_restores = Table(
     "unconfirmed_restores", metadata, Column("restored_at", BigInteger, primary_key=True), info=PRIMARY
@@ -821,9 +823,10 @@ sent_statements = Table(
     info=PARTLY_REBUILT,
 )
 """The statements that were emailed. `summary` is what the last email said and `changes` what differs now,
-both as JSON. A statement is compared again when billing's own data no longer has the hash `basis`, or at
-`recheck_at`. `outdated_at` is NULL unless there are changes that staff have not dismissed. `requested_at` is
-when staff asked to send the correction, and `problem` is why it could not be sent."""
+both as JSON. `basis` is a hash of billing's data for the statement. The statement is checked again when that
+hash changes, or at `recheck_at`. `outdated_at` is NULL unless there are changes that staff have not
+dismissed. `requested_at` is when staff asked to send the correction, and `problem` is why it could not be
+sent."""
 
 statement_checks = Table(
     "statement_checks",
@@ -834,8 +837,8 @@ statement_checks = Table(
     Column("next_attempt_at", BigInteger, nullable=False, index=True),
     info=PRIMARY,
 )
-"""The queue of accounts whose sent statements are to be compared or corrected. With `asks_support`, support's
-outbox may have statements that `sent_statements` lacks."""
+"""The queue of accounts whose sent statements are to be checked or corrected. With `asks_support`, the check
+first searches support's outbox for statements that are missing from `sent_statements`."""
 
 credit_queue = Table(
     "credit_queue",
@@ -849,7 +852,8 @@ credit_queue = Table(
     info=PRIMARY,
     sqlite_autoincrement=True,
 )
-"""Credit changes that wait to be emailed to customers through support. `approved_before` is in hundredths."""
+"""Credit changes that wait to be emailed to customers through support. `approved_before` is the credit's
+approved total before the change, in hundredths."""
 
 quarantine = Table(
     "quarantine",

@@ -46,7 +46,7 @@ DECLINE = "decline"
 PRICE = "price"
 """The `cause` of ledger entries that settle a price change, not an SLA credit (see price_settlement.py)."""
 UNDONE = "undone/"
-"""The key prefix of an entry that undoes a manual settlement. The key of that settlement follows."""
+"""An entry that undoes a manual settlement has a key made of this prefix and that settlement's key."""
 
 
 class LedgerEntry(Struct, frozen=True):
@@ -97,12 +97,13 @@ class LedgerEntry(Struct, frozen=True):
     credit_note: str | None = None
     """The number of Garant's own credit note that settled the amount."""
     declined_revision: int | None = None
-    """The last revision that the credit had when this entry changed how much of it is declined."""
+    """The credit's latest revision at the time when this entry changed the declined amount."""
     document_date: date | None = None
     """The date on the other billing system's `document`, if known. The date that was given last for a
     document applies to all of the credit's entries with that document."""
     is_renewed: bool = False
-    """Whether the time to claim this revision runs from the decision of staff that made it claimable."""
+    """Whether the claim deadline was renewed. If a staff decision, such as a correction, first makes a credit
+    claimable, the time to claim counts from that decision."""
 
     def __post_init__(self) -> None:
         if self.purpose is None and self.kind in ("settlement", "write-off"):
@@ -175,16 +176,19 @@ class CreditBalance(Struct, frozen=True):
     conditions: tuple[_Conditions, ...] = ()
     """The conditions of each revision whose total was not zero, in the order of the revisions."""
     owed: Amount = Amount(0)
-    """The unpaid amount that is still owed although the credit `forfeits`, because an invoice could have
-    deducted it or the subscription has a successor. Only `read_with_owed` fills it in."""
+    """The unpaid amount that the customer keeps although the credit `forfeits`. An amount is kept if an
+    invoice had room to deduct it, or if the subscription has a successor. Only `read_with_owed` fills it
+    in."""
     has_claim_hold: bool = False
-    """Whether staff have yet to approve the claim. Unlike `awaits_approval`, a decline leaves it set."""
+    """Whether staff have yet to approve the claim. Unlike `awaits_approval`, this stays true after a
+    decline."""
     declined: Amount = Amount(0)
-    """The amount that staff have declined. It is not part of `written_off`, which an invoice may deduct."""
+    """The declined amount. It is kept apart from `written_off`, because an invoice may still deduct that."""
     decline_reason: str | None = None
     """Why staff declined the credit, or None. It stays set even if a revision lowers `declined` to 0."""
     declined_revision: int = 0
-    """The revision at which the decline last changed. A restore books the decline before that revision."""
+    """The credit's latest revision when the decline last changed. After a restore, the ledger may have the
+    decline but still lack this revision."""
 
     @property
     def payable(self) -> Amount:
@@ -260,8 +264,7 @@ class CreditBalance(Struct, frozen=True):
 
     @property
     def status(self) -> CreditStatus:
-        """The credit's status, ignoring the deadline for a claim. Use `status_on` to get "expired" as
-        well."""
+        """The credit's status, ignoring the claim deadline. `status_on` can also return "expired"."""
         if self.claimable:
             return "claimable"
         if self.open:
@@ -385,9 +388,9 @@ def find_unsettled(
     """Returns the open or incomplete credits of a subscription that no invoice settles unless somebody acts.
 
     `account` is None for a subscription that was never started. `ended` is whether all of the subscription's
-    billing periods are invoiced. A negative credit is returned only as far as the subscription's other open
-    credits do not cover it. A credit that is forfeited at the subscription's end is left over only as far as
-    it is `owed`.
+    billing periods are invoiced. Deductible credits are netted first: credits of -30 and 20 leave -10
+    unsettled. If a credit is forfeited at the subscription's end, only the part that is still `owed` counts
+    as left over.
     """
     unsettled: list[UnsettledCredit] = []
     deductible: list[CreditBalance] = []

@@ -30,14 +30,14 @@ def find_credit_note_date(connection: Connection, number: str) -> date | None:
 
 
 def find_open_line(connection: Connection, credit: str) -> Row[Any] | None:
-    """Returns the credit's line in an open batch, if it has one."""
     return connection.execute(select(batch_lines).filter_by(credit=credit).where(IS_OPEN)).first()
 
 
 def settle_line(connection: Connection, credit: str, amount: int, document: str | None) -> bool:
-    """Marks the line with the credit note `document` as settled, and returns whether there is such a line.
-    Raises Conflict for any other settlement of a credit that is in an open batch. The reversal of a whole
-    credit note cancels its line, and returns False."""
+    """Updates the batches for a settlement of `credit`. Returns whether the settlement matches a line's
+    credit note (`document`) and amount, and marks that line as settled. Raises Conflict if the credit has an
+    open line that does not match. A settlement that reverses a whole credit note cancels the line, and
+    returns False."""
     if _mark_reversed(connection, credit, amount, document):
         return False
     line = find_open_line(connection, credit)
@@ -61,8 +61,8 @@ def _mark_reversed(connection: Connection, credit: str, amount: int, document: s
 
 
 def restore_line(connection: Connection, event: BillingEvent) -> None:
-    """Applies an `event` that a restore has recovered to the lines of its batch. This does not wait until the
-    ledger has the credit again, so that the credit is never offered for a second batch."""
+    """Applies an `event` that a restore has recovered to the lines of its batch. This happens at once, even
+    if the ledger still lacks the credit. Otherwise the credit could be offered for a second batch."""
     if isinstance(event, CreditSettled):
         _mark_settled(connection, event.credit, event.amount, event.document)
         _mark_reversed(connection, event.credit, event.amount, event.document)

@@ -99,7 +99,7 @@ def publish_all_approved(
 
 
 def name_author(author: str | None) -> str | None:
-    """Returns the author for an event: "customer" for a contact, because events can never be erased."""
+    """Returns the author's name for an event. Events are never erased, so a contact is only "customer"."""
     return "customer" if author and author.startswith(CONTACT_PREFIX) else author or None
 
 

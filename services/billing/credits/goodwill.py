@@ -41,13 +41,13 @@ GIVEN = select(ledger_entries).where(text(IS_GOODWILL), _entry.revision == 1)
 
 
 def read_given_together(connection: Connection, name: str) -> Sequence[Row[Any]]:
-    """Returns the ledger entries of one request for goodwill. The ids of its credits all end in `name`."""
+    """Returns the ledger entries that one goodwill request booked. Their credit ids all end in `name`."""
     return sorted(connection.execute(GIVEN.where(_entry.credit.endswith(f"/{name}", autoescape=True))))
 
 
 def sum_recent(connection: Connection, at: int | None, now: int) -> Counter[str]:
-    """Sums by subscription the goodwill given in the last 30 days, or since `at` (ms) if that is earlier.
-    Staff see it in a preview, so that two colleagues do not both pay for one outage."""
+    """Sums each subscription's goodwill of the last 30 days. An earlier `at` (ms) extends that period back to
+    `at`. Staff see the sums in a preview, so that two colleagues do not both pay for one outage."""
     since, sums = format_instant(min(at or now, now - 30 * DAY)), Counter[str]()
     query = select(_entry.subscription, _entry.amount).where(text(IS_GOODWILL), _entry.kind == "credit")
     for subscription, amount in connection.execute(query.where(_entry.period >= since)):
@@ -88,8 +88,8 @@ def _compute_amount(
     connection: Connection, subscription: Subscription, request: GiveGoodwill, day: date
 ) -> Amount:
     """Returns a subscription's goodwill: the requested amount, or the requested percentage of the monthly
-    fee. That fee is the price per month on the day of service nearest to `day`, plus the usage fee of that
-    month."""
+    fee. The fee is the price per month on `day`, plus that month's usage fee. If the subscription did not run
+    on `day`, its first or last day is used instead."""
     unit = 1 if has_minor_unit(subscription.started.currency) else 100
     if request.percent is not None:
         last_day = (subscription.ends_on or date.max) - timedelta(days=1)
@@ -118,8 +118,8 @@ def plan_withdrawal(connection: Connection, credit: str, decision: CreditDecisio
 
 
 def restore_goodwill(engine: Engine, event: CreditApproved, by: CreditDecision, limits: CreditLimits) -> None:
-    """Books the revision that an event of billing.credits records, unless the ledger has it. A credit that
-    the event did not approve is held again, even if the limits have been raised since."""
+    """Books the goodwill revision in a recovered `event`, unless the ledger has it. If the event approved
+    nothing, the credit was on hold. It is then held again, even if the limits have been raised since."""
     with write_transaction(engine) as connection:
         lock_bookings(connection, [event.subscription])
         if by.amount:

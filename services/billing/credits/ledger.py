@@ -218,8 +218,9 @@ def read_unreleased_entries(
 
 class ReceivedCredit(Struct, frozen=True):
     """A credit revision to book. `record` is the raw Kafka record that it was decoded from, and `origin` is
-    the record's position in Kafka. `renewal` is the renewed claim deadline from the record's header. Goodwill
-    has a `decision` instead of a Kafka record, and `was_held` means that a limit held it before a restore.
+    the record's position in Kafka. `renewal` is the renewed claim deadline that the record's header offers.
+    Goodwill has a `decision` instead of a Kafka record. `was_held` means that a limit held the goodwill
+    before a restore.
 
     `is_backdated` means that a restore books the revision at its original time. Recovered events with a later
     time then keep waiting, and the caller must book them.

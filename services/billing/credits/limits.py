@@ -33,7 +33,7 @@ class CreditLimits(Struct, frozen=True):
     zone: str
     per_account_in: dict[str, Amount | None] = {}
     all_accounts_in: dict[str, Amount | None] = {}
-    """`per_account_in` and `all_accounts_in` override the two general limits for single currencies."""
+    """The limit for all accounts in single currencies. `per_account_in` has the same for one account."""
     review_claims: bool = False
 
     def for_currency(self, currency: str) -> CreditLimits:

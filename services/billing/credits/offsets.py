@@ -1,5 +1,6 @@
-"""Plans, books and undoes offsets, in which a subscription's open credits cover a credit that was lowered
-after its deduction. A caller that books must hold the subscription's lock."""
+"""Plans, books and undoes offsets. If a credit is lowered after its deduction, the customer owes the
+difference. An offset pays that debt from the subscription's other open credits. A caller that books must hold
+the subscription's lock."""
 
 from __future__ import annotations
 
@@ -34,7 +35,7 @@ def list_offsets(balances: Iterable[CreditBalance]) -> list[tuple[CreditBalance,
 
 
 def _match_balances(balances: Sequence[CreditBalance]) -> list[tuple[CreditBalance, int]]:
-    """Returns the amount to settle of each credit so that the positive balances cover the negative ones."""
+    """Nets positive balances against negative ones, and returns how much of each credit that settles."""
     above = sum(max(one.open, 0) for one in balances)
     below = -sum(min(one.open, 0) for one in balances)
     left = {1: min(above, below), -1: min(above, below)}
@@ -71,8 +72,9 @@ def sum_offsets(entries: Iterable[LedgerEntry]) -> Counter[str]:
 def list_overruled(entries: Sequence[LedgerEntry], credit: str) -> list[tuple[CreditBalance, int]]:
     """Returns the amounts that undo the offsets of `credit`, for `book_offsets`.
 
-    An offset is undone as far as another system's document has deducted or taken back the same money.
-    Otherwise that money would stay open on the wrong credit, where its hold or decline does not apply.
+    Another billing system may deduct or take back money that an offset has already moved to a different
+    credit. The offset is then undone by that amount. Otherwise the money would stay open on the wrong credit,
+    where a hold or decline of the original credit does not apply.
     """
     balances, offset = {one.credit: one for one in compute_balances(entries)}, sum_offsets(entries)
     own, sign = balances[credit], 1 if offset[credit] > 0 else -1

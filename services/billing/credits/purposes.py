@@ -1,6 +1,6 @@
 """The purposes of settlements in the ledger, such as a payment or a write-off.
 
-An entry stores this in `purpose`. Its `note` is only for people, and its key only prevents duplicates.
+An entry has its purpose in the field `purpose`. Its `note` is for people, and its key only prevents repeats.
 """
 
 from __future__ import annotations

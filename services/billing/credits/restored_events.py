@@ -103,8 +103,8 @@ def book_restored_events(
 
 
 def restore_decline(connection: Connection, event: CreditApproved | CreditSettled, sequence: int) -> None:
-    """Books the decline in a recovered `event`, if it has one and the ledger has any revision of its credit.
-    The credit counts as incomplete until the declined revision is booked, so it is not paid meanwhile."""
+    """Books the decline in a recovered `event`, if any, once the ledger has some revision of the credit. If
+    the declined revision is still missing, the credit counts as incomplete, so nothing pays it meanwhile."""
     if isinstance(event, CreditApproved) and event.decision and event.decision.kind == DECLINE:
         last = select(func.max(ledger_entries.c.revision)).filter_by(credit=event.credit)
         if revision := connection.scalar(last):
@@ -171,8 +171,9 @@ def _release(
 def _find_unclaimed(
     connection: Connection, event: CreditApproved, is_waiting: bool = False
 ) -> Row[Any] | None:
-    """Returns a row with `claim_until` if the revision in `event` needs a claim that the database lacks, and
-    otherwise None. With `is_waiting`, the event proves that there was a claim, even if none was needed."""
+    """Checks whether the database has lost the claim for the revision in `event`. If so, returns a row with
+    the deadline `claim_until`, and otherwise None. A claim is expected if the revision needs one, or if
+    `is_waiting` says that the event records a claim awaiting approval."""
     c, claim = ledger_entries.c, claims.c
     is_approval = (c.total == event.total) | (event.amount > 0)  # a declined part is not in the event's total
     accepted = select(claim.sequence).filter_by(subscription=event.subscription, credit=event.credit)
@@ -189,12 +190,13 @@ def _claim(
     author: str | None,
     waiting: CreditDecision | None = None,
 ) -> None:
-    """Recreates a claim that the restored database has lost. If the revision that `event` approved needs a
-    claim, the customer must have made one. The claim's date is known only if it was `waiting` for approval.
+    """Recreates a claim that the restored database has lost. If `event` approved a revision that needs a
+    claim, the customer must have made one.
 
-    If staff caused the approval, the claim gets the date of the booking. Otherwise the time on hold would
-    count as the customer's delay, which can make the credit lapse. A claim can be recorded after its deadline
-    although it was made in time, so an unknown date is never later than the deadline.
+    Only a claim that was `waiting` for approval has a known date. Other claims get the date of the approval.
+    But if staff caused the approval, the claim gets the date on which the credit was booked. Otherwise the
+    time on hold would count as the customer's delay, which can make the credit lapse. Such an estimated date
+    is never later than the deadline, because a timely claim may have been recorded late.
     """
     if (unclaimed := _find_unclaimed(connection, event, waiting is not None)) is None:
         return

@@ -151,7 +151,8 @@ HELD_CREDITS = (
 """A subquery for the credits that are on hold (see `CreditBalance.held`).
 
 Its columns are `subscription`, `credit`, the open `amount`, the reason for a `review`, and `entry`. `entry`
-is the last ledger entry that exceeded a daily limit or, if there is none, the entry under review.
+is the ledger entry that caused the hold: the last one that exceeded a daily limit, or the one that waits for
+a review or approval. If there are several causes, the earliest entry counts.
 """
 
 

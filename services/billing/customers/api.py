@@ -38,9 +38,9 @@ from shared.web.paging import PAGED, CutPage
 
 
 def _keep_address(connection: Connection, account: str, body: PutCustomer) -> PutCustomer:
-    """Returns `body` with the stored address's `state`, which older clients omit, unless the customer has
-    moved. Raises InvalidRequest if `body` omits a stored town or postal code, so that a request that only
-    renames the customer cannot erase the address."""
+    """Returns `body` with the stored address's `state` filled in, because older clients omit that field. The
+    state is not copied if the customer has moved. Raises InvalidRequest if `body` omits a stored town or
+    postal code, so that a request that only renames the customer cannot erase the address."""
     with suppress(NotFound, ValidationError):
         stored = read_customer(connection, account)
         for name in ("town", "postal_code"):
@@ -92,8 +92,8 @@ def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
     @routes.put("/customers/{account}", dependencies=[Depends(fill_country)])
     def put(account: Annotated[Id, Path()], body: Annotated[PutCustomer, Body()]) -> StoredCustomer:
         """Stores an account's billing details: the name, the address and the other data for its invoices. If
-        your settings have a country, a request without one gives a new customer your country, and leaves an
-        existing customer's country unchanged."""
+        your settings name your country, the request may omit `country`. A new customer then gets your
+        country, and an existing customer keeps theirs."""
         with write_transaction(engine) as connection:
             body = _keep_address(connection, account, body)
             put_customer(connection, account, body, clock)

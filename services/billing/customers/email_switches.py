@@ -20,7 +20,7 @@ from shared.database import lock_name, upsert
 EmailKind = Literal["statements", "credits"]
 
 STATEMENTS_CHECKED = "statements.checked"
-"""The name of the counter with the last change log row for which sent statements were queued for a check."""
+"""The counter of how far billing has searched `change_log` for changes that may outdate sent statements."""
 _QUEUES = {"statements": statement_queue, "credits": credit_queue}
 _SWITCHES = select(email_switches)
 
@@ -40,7 +40,8 @@ def lock_switches(connection: Connection) -> None:
 
 
 def set_switch(connection: Connection, kind: EmailKind, is_on: bool, now: int) -> None:
-    """Switches one kind of email on or off. A change drops the queued emails of that kind."""
+    """Switches one kind of email on or off. That drops the queued emails of the kind. If the switch is in
+    that position already, nothing happens."""
     lock_switches(connection)
     if is_on != (find_switched_on(connection, kind) is not None):
         changed = {"is_on": is_on, "changed_at": now, "author": current_author(), "done_until": now}
@@ -49,8 +50,8 @@ def set_switch(connection: Connection, kind: EmailKind, is_on: bool, now: int) -
 
 
 def skip_after_restore(connection: Connection, now: int) -> None:
-    """Skips the statement emails of all months that have ended. They may have been sent since the database
-    dump, and support's database may have lost that record too. Call this before storing the lost events."""
+    """Skips the statement emails of all ended months. They may have been sent since the backup was made, and
+    support may have lost its record of them too. A restore must call this before storing the lost events."""
     lock_switches(connection)
     if connection.execute(select(subscriptions).limit(1)).first() is None:
         # The database only looks new, and nobody knows whether the emails were on in the lost one.

@@ -43,8 +43,9 @@ def rates_for(seller: Seller, customer: Party | None) -> tuple[VatRate, ...]:
 
 
 def _is_exempt_but_reverse_charged(seller: Seller, customer: Party) -> bool:
-    """Whether a seller who charges no tax must still invoice this customer with reverse charge. An exemption
-    in the EU holds only at home: a business in another member state still owes its VAT."""
+    """Whether a tax-exempt seller must still invoice this customer with reverse charge. In the EU, an
+    exemption applies only in the seller's own country. A business customer in another member state still owes
+    VAT."""
     home, there = iso_country(seller.country), iso_country(customer.country)
     is_exempt = seller.charges_no_tax and home in EU_VAT_AREA and not _is_domestic(seller, customer)
     return is_exempt and is_reverse_charged(home, there, customer.vat_number)
@@ -128,7 +129,8 @@ class InvoicingRules(Struct, frozen=True):
     quiet_minutes: int = 0
     """How long billing waits after a change before an irreversible step (see `credits/quiet_period.py`)."""
     credits_unchanged_since: int | None = None
-    """If set, an invoice leaves the credits that changed after this instant (ms) for the next invoice."""
+    """If set, a credit that changed after this instant (ms) is left for the next invoice. The exception is a
+    credit that would be forfeited because no invoice follows."""
     clock_jump_hours: int = 24
     """Billing pauses if the clock jumps this many hours ahead; 0 is off (see `runtime/clock_jumps.py`)."""
     review_claims: bool = False

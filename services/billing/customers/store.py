@@ -72,7 +72,7 @@ def read_customer(connection: Connection, account: str) -> Customer:
 
 
 def delete_customer(connection: Connection, account: str) -> None:
-    """Deletes an account's billing details. Invoices, which must be kept ten years, keep the address."""
+    """Deletes an account's billing details. Invoices must be kept ten years, so the address stays on them."""
     connection.execute(delete(customers).where(customers.c.account == account))
 
 
@@ -100,8 +100,6 @@ def has_name(account: ColumnElement[str], text: str) -> ColumnElement[bool]:
 
 
 class Parties(NamedTuple):
-    """Who sends an invoice, and who gets it."""
-
     seller: Seller
     customer: Customer
 

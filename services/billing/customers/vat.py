@@ -50,12 +50,13 @@ class TaxedLine(Protocol):
 
 
 def is_reverse_charged(seller_country: str, customer_country: str, customer_vat_number: str) -> bool:
-    """Whether the customer owes the VAT (reverse charge), as an EU business that buys from abroad does."""
+    """Whether the customer owes the VAT (reverse charge). True for an EU business that buys from abroad."""
     return bool(customer_vat_number) and customer_country in EU_VAT_AREA - {seller_country}
 
 
 def rate_on(rates: Sequence[VatRate], day: date) -> str | None:
-    """Returns the VAT percentage on `day`, or None without `rates`. Earlier days get the first rate."""
+    """Returns the VAT percentage on `day`, or None without `rates`. A day before the first rate began gets
+    that first rate."""
     begun = [rate for rate in rates if rate.since <= day]
     return begun[-1].percent if begun else rates[0].percent if rates else None
 

@@ -181,8 +181,9 @@ def _plan_change(row: ImportRow, result: RowResult, current: Subscription, today
 
 
 def _plan_from_start(plan: RowPlan) -> None:
-    """Backdates a subscription's first targets, or a correction of its first price, to its start if the row
-    asks for that. Otherwise warns that they apply from today. Values with a history are skipped."""
+    """Handles a row that gives a subscription its first targets, or corrects its first price. The change is
+    backdated to the subscription's start if the row asks for that, and otherwise a warning says that it
+    applies from today. Targets or prices that have changed before are never backdated."""
     row, started, changes = plan.row, plan.subscription.started, plan.subscription.changes
     backdated = dict[str, Any]()
     if row.targets and not started.targets and not any(one.targets for one in changes):
@@ -288,8 +289,9 @@ def _warn_of_quota(plan: RowPlan, today: date, versions: TermsVersions) -> None:
 
 
 def _warn(plan: RowPlan, column: str, kind: str, message: str, /, **values: object) -> None:
-    """Adds a warning to the row's result. Every `kind` uses the code "invalid", because released clients fail
-    on a code that they do not know."""
+    """Adds a warning to the row's result. The warning always has the code "invalid", and `kind` tells
+    warnings apart. A new code is not possible, because released clients fail on a code that they do not
+    know."""
     plan.result.warnings.append(
         finding("invalid", column, kind=kind, reason=message.format(**values), **values)
     )
@@ -320,8 +322,8 @@ def _check_country(plan: RowPlan) -> None:
 
 
 def _plan_customer(plans: list[RowPlan], stored: dict[str, str], home: str) -> Customer | None:
-    """Merges the billing details in an account's rows into the `stored` details. Returns the result, or None
-    if it is unchanged, invalid or without a name. `home` is the vendor's country."""
+    """Merges the billing details in an account's rows into the `stored` details. Returns the merged details,
+    or None if they are unchanged, invalid or without a name. `home` is the vendor's country."""
     given = {name: value for plan in plans for name, value in plan.row.customer.items() if value}
     with_address = [plan for plan in plans if any(plan.row.customer.values())]
     assumed = {} if stored or "country" in given or home in ("", "CH") else {"country": home}
@@ -369,8 +371,8 @@ def _plan_customer(plans: list[RowPlan], stored: dict[str, str], home: str) -> C
 
 
 def _check_postal_code(plan: RowPlan, given: dict[str, str], before: dict[str, str]) -> dict[str, str]:
-    """Warns if the postal code does not fit the country, and returns the corrected fields, if any: the
-    country inferred from the code, or the code with the leading zero that a spreadsheet dropped."""
+    """Warns if the postal code does not fit the country, and returns any corrected fields. A correction
+    either infers the country from the code, or restores a leading zero that a spreadsheet dropped."""
     code, country = given["postal_code"], given.get("country") or before.get("country", "CH")
     if fits_country(code, country):
         return {}

@@ -88,7 +88,7 @@ def _list_documents(
 
 
 class _Forecast(Struct):
-    """Forecasts one subscription's documents. It needs no query if there are no invoices or credits yet."""
+    """Forecasts one subscription's documents. Drafts need no query if it has no invoices or credits yet."""
 
     connection: Connection
     subscription: Subscription
@@ -99,7 +99,7 @@ class _Forecast(Struct):
     has_history: bool
 
     def list_documents(self, terms: Iterator[Term], hold: ImportHold | None) -> Iterator[PlannedInvoice]:
-        """Yields the documents for the uninvoiced billing periods `terms`, up to the first future period."""
+        """Yields the documents for the uninvoiced billing periods `terms`, including the first future one."""
         if hold is not None and (waiting := hold.waiting_terms(self.subscription)):
             yield self._sum_up(waiting, "waiting")
         begun = []

@@ -1,5 +1,5 @@
-"""Stores the rows of an import in the caller's transaction. So the invoice run never sees a subscription
-without its address, its `invoice_from` or its hold."""
+"""Stores the rows of an import in the caller's transaction. The invoice run therefore sees a new subscription
+only together with its address, its `invoice_from` date and any hold on its past billing periods."""
 
 from __future__ import annotations
 

@@ -205,8 +205,8 @@ def final_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
 
     @routes.post("/subscriptions/{subscription}/final-invoice", response_model=InvoiceResponse)
     def issue_final(subscription: AnyId) -> Invoice:
-        """Issues the subscription's final invoice now. It skips the days in which staff could waive the
-        invoice, and does not wait until the last month is closed."""
+        """Issues the subscription's final invoice now. Billing does not wait for the days in which staff
+        could waive the invoice, nor for the last month to be closed."""
         _check_invoiced_here(rules)
         number = issue_final_invoice(engine, subscription, rules, clock)
         metrics.INVOICES.inc()
@@ -259,7 +259,6 @@ def document_routes(engine: Engine) -> APIRouter:
 
 
 def invoice_email_routes(engine: Engine, clock: Clock) -> APIRouter:
-    """Builds the routes that list and resend the invoices and credit notes whose email did not arrive."""
     routes = APIRouter(tags=["invoices"])
 
     @routes.get("/undelivered-invoices", responses=PAGED, response_model=list[UndeliveredResponse])

@@ -147,7 +147,6 @@ def _issue_for_ended(engine: Engine, id: str, rules: InvoicingRules, clock: Cloc
 
 
 def _settle(connection: Connection, now: Instant, number: str, key: str, credit: UnsettledCredit) -> None:
-    """Books that the credit note `number` has settled `credit`."""
     entry = {"kind": "settlement", "purpose": "credit-note", "credit_note": number, "settlement_key": key}
     record_use(connection, now, number, credit, -credit.amount, note=CREDIT_NOTE + number, **entry)
 
@@ -183,11 +182,8 @@ def _credit_lines(
 
 def _read_changes(connection: Connection, subscription: Subscription) -> dict[str, PriceChange]:
     """Returns the subscription's open price changes, keyed by the first date of their billing period, like
-    "2026-11-01".
-
-    A credit that represents a price change (see `price_credit`) has the same date as its `period`, so the
-    caller can look up the price change for such a credit.
-    """
+    "2026-11-01". That key is also the `period` of the credit that `price_credit` makes from a price
+    change."""
     changes = read_price_changes(connection, subscription, read_entries(connection, subscription.id))
     return {one.term_start.isoformat(): one for one in changes}
 

@@ -48,8 +48,8 @@ class PriceChange(Struct, frozen=True):
 
     The changed price applies from `first_day` to `end` (exclusive). `is_void` means that the billing period's
     invoice was voided; `amount` then reverses what was charged or refunded for earlier price changes in that
-    period. `by_rate` has pairs of (VAT rate, weight), by which `amount` is divided among the rates that the
-    period's days were charged at. It is empty if the invoices do not show those rates.
+    period. The period's days may have been charged at different VAT rates. `by_rate` has pairs of (rate,
+    weight) for dividing `amount` among those rates. It is empty if the invoices do not show the rates.
     """
 
     term_start: date

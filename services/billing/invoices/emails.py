@@ -154,9 +154,9 @@ def cancel_emails(connection: Connection, account: str) -> None:
 
 
 def queue_email(connection: Connection, number: str, recipient: str, now: Instant, account: str = "") -> None:
-    """Queues the email for the invoice or credit note `number`. If `recipient` is empty, records the problem
-    "no-address" and sends nothing. But if the `account` got its last document by email, its address has been
-    erased or lost since: then the document counts as not delivered, so that staff notice it."""
+    """Queues the email for the invoice or credit note `number`. If `recipient` is empty, nothing is sent, and
+    the problem is "no-address". But if the `account` had an address for its last document, that address has
+    been erased or lost. The document then counts as not delivered, so that staff notice it."""
     c, to = invoice_emails.c, {"recipient": recipient}
     if not recipient:
         latest = select(c.problem).where(_is_of(account)).order_by(c.queued_at.desc(), c.number.desc())

@@ -17,8 +17,8 @@ IS_WAITING = ~exists().where(invoice_starts.c.subscription == import_holds.c.sub
 """The SQL condition that staff have not yet decided whether to invoice the billing periods from before a
 subscription's import.
 
-The decision adds a row to `invoice_starts`. A restore that suspends the subscription's invoicing also adds
-such a row, so the restore's hold replaces the import's hold.
+The decision adds a row to `invoice_starts`. A restore also adds such a row when it suspends the
+subscription's invoicing. This condition is then false, and the restore's suspension applies instead.
 """
 _hold, _issued = import_holds.c, invoices.c
 _LAST_INVOICED = select(func.max(_issued.term_start)).where(

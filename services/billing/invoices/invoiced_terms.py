@@ -97,9 +97,8 @@ def read_charged_rates(
 
 
 def with_vat_number(connection: Connection, seller: Seller, draft: InvoiceDraft) -> Seller:
-    """Returns the seller to print on the document for `draft`. If the seller is no longer registered for VAT
-    but the draft refunds VAT, the result has the VAT number from the subscription's earlier invoices, which
-    the document must show."""
+    """Returns the seller to print on the document for `draft`. A document that refunds VAT must show a VAT
+    number. If the seller no longer has one, the number is taken from the subscription's earlier invoices."""
     if seller.vat_number or not draft.vat:
         return seller
     c = invoices.c

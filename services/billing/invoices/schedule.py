@@ -58,7 +58,7 @@ from shared.calendar import day_start, local_date, next_month
 
 MAX_TERMS_AT_ONCE = 2
 HELD = "a restore may have lost its invoices; set a date with `garant subscription invoice-from`"
-"""The message that tells staff why a held subscription gets no invoice (see `find_held_subscriptions`)."""
+"""The message for staff when a subscription's invoicing is suspended after a restore."""
 
 _cancelled_terms = (
     select(invoices.c.subscription, invoices.c.term_start)
@@ -113,11 +113,11 @@ class PendingInvoice(Struct, frozen=True):
 
     @property
     def quiet_until(self) -> Instant | None:
-        """Until when the invoice is delayed because its subscription or credits changed recently (the quiet
-        period). None if there is no quiet period.
+        """Until when the quiet period after a recent change delays the invoice. None if there is no quiet
+        period.
 
-        A regular invoice is normally delayed until `issue_at` at the latest. It waits for the whole quiet
-        period only if that began after `issue_at`: the invoice is late anyway, and can then deduct the
+        A regular invoice is normally not delayed beyond `issue_at`. But if the quiet period began after
+        `issue_at`, the invoice is late anyway. It then waits for the whole period, so that it can deduct the
         changed credits. A final invoice always waits for the whole quiet period.
         """
         if (quiet := self.quiet_period) is None:
@@ -138,7 +138,6 @@ class PendingInvoice(Struct, frozen=True):
         return is_too_many or (self.final is not None and self.final.was_voided)
 
     def is_due(self, now: Instant) -> bool:
-        """Whether the invoice is to be issued now."""
         if any(one is not None and now < one for one in (self.not_before, self.quiet_until)):
             return False
         is_ready = self.waits_for_month is None or now >= self.issue_at
@@ -301,8 +300,8 @@ def _read_maybe_uninvoiced(
     """Returns, in batches, the subscriptions that may need an invoice by `through`. With `among` or
     `account`, it returns those subscriptions without further filtering.
 
-    The SQL filter here must never miss a subscription. If you make `_uninvoiced_terms` yield a billing period
-    before the last invoiced period in a new case, add a query for that case here.
+    The SQL filter must never miss a subscription. It has a query for each case in which `_uninvoiced_terms`
+    yields a billing period older than the last invoiced one. If you add such a case, add a query here.
     """
     if among is not None:
         return read_subscription_pages(connection, among)

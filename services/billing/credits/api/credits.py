@@ -40,8 +40,6 @@ CreditPath = Annotated[AnyId, Path(description="The credit's id, like S-1/uptime
 
 
 def credit_routes(engine: Engine, clock: Clock, zone: str = "UTC", quiet_minutes: int = 0) -> APIRouter:
-    """Builds the routes that list and show credits, and that create and revoke the links to their
-    explanations."""
     routes = APIRouter(tags=["credits"])
 
     @routes.get("/credits", responses=PAGED, response_model=list[BookedCreditResponse])

@@ -23,7 +23,6 @@ from shared.requests.billing.credits import NewConditions, ProposedRevisions, Re
 
 
 def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> APIRouter:
-    """Builds the route that previews which proposed credits the daily limits would hold."""
     routes = APIRouter(tags=["credits"])
 
     @routes.post("/credit-limits/preview")

@@ -49,9 +49,9 @@ def paid_before_routes(engine: Engine, clock: Clock, connector: Connector | None
 
     @routes.post("/paid-before")
     def mark(body: MarkAsPaid) -> MarkedAsPaid:
-        """Marks credits as paid before Garant was used. They are settled without being released or claimed,
-        so no invoice can deduct them in between. A credit is skipped if its unpaid amount has changed, or if
-        it cannot be settled."""
+        """Marks credits as paid before Garant was used. A held or unclaimed credit is settled directly,
+        because a release or claim would let an invoice deduct it first. A credit is skipped if its unpaid
+        amount differs from the request's, or if it cannot be settled."""
         marked, skipped = [], {}
         for credit, seen in body.credits.items():
             key = f"paid-before/{body.settlement}/{sha256(credit.encode()).hexdigest()[:16]}"
@@ -69,6 +69,7 @@ def paid_before_routes(engine: Engine, clock: Clock, connector: Connector | None
 
 
 def _last_day(period: str, zone: str) -> date:
-    """The last day of a credit's month, quarter or year, or else the day of its outage or deadline."""
+    """Returns the last day of a credit's month, quarter or year, or the day of its outage or missed
+    deadline."""
     dates = period_dates(period)
     return dates[1] - timedelta(days=1) if dates else credit_day(period, zone) or date.max

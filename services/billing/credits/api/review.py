@@ -28,7 +28,6 @@ QuarantineId = Annotated[int, Path(ge=1, lt=2**63)]
 def review_routes(
     engine: Engine, clock: Clock, *, credits_only: bool = False, review_claims: bool = False
 ) -> APIRouter:
-    """Builds the routes with which staff list and resolve held, unsettled and quarantined credits."""
     routes = APIRouter(tags=["review"])
     last_held = ChangeCache[tuple[list[HeldCredit], int]]()  # the console's start page requests these
 

@@ -1,9 +1,9 @@
 """Extends a credit's claim deadline beyond the date in its calculation, when the customer is owed more time.
 
 The SLA service derives the deadline from the end of the period or outage. A correction or an exclusion must
-not shorten it, even if it moves an outage's start and so creates a credit with a new id. If such a decision
-makes a credit claimable for the first time, the customer gets the full time, which the SLA service offers as
-a renewed deadline. Billing decides, because only its ledger has the customer's earlier deadlines.
+not shorten the deadline, even if it moves an outage's start and so creates a credit with a new id. It may
+also make a credit claimable for the first time. The customer then gets the full time to claim, which the SLA
+service offers as a renewed deadline. Billing decides, because only its ledger knows the earlier deadlines.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ def read_renewal(headers: Mapping[str, str]) -> date | None:
 
 
 def read_deadlines(connection: Connection, credits: Sequence[Credit]) -> defaultdict[str, Deadlines]:
-    """Returns the booked revisions by subscription, for subscriptions whose new `credits` need a claim."""
+    """Returns the booked revisions of each subscription for which one of `credits` needs a claim."""
     found, c = defaultdict[str, Deadlines](list), ledger_entries.c
     if ids := {one.subscription for one in credits if "claim" in one.calculation}:
         zone = accepted_terms(connection).zone
@@ -83,8 +83,9 @@ def keep_deadline(
 
 
 def _had_chance(new: Credit, earlier: BookedRevision, booked: Deadlines) -> bool:
-    """Whether the customer had the full time to claim the revision `earlier`. They did not if another
-    revision replaced it by its last day. A replacement that arrives together with `new` does not count."""
+    """Whether the customer had the full time to claim the revision `earlier`. False if `earlier` had no
+    deadline, or if the next revision was booked by that deadline. A next revision that arrives together with
+    `new` is ignored."""
     following = earlier.credit.credit, earlier.credit.revision + 1
     return earlier.until is not None and not any(
         (one.credit.credit, one.credit.revision) == following

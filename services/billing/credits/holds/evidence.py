@@ -1,4 +1,5 @@
-"""Finds a customer's held and released credits, which decide whether uptime figures are under review."""
+"""Finds the held and released credits that determine which of a customer's uptime figures are under
+review."""
 
 from __future__ import annotations
 
@@ -11,7 +12,7 @@ from services.billing.credits.sums import UNCLAIMED_CREDITS, UNDER_REVIEW, is_ex
 from services.billing.tables import ledger_entries, releases, subscriptions, unconfirmed_credits
 
 _MAX_REVIEWS = 200
-"""The most credit ids in each list. Both lists must fit into the URL of a request to the status service."""
+"""The size limit of `CreditReviews.held` and `.released`. Both go into one URL for the status service."""
 
 
 def read_credit_reviews(connection: Connection, account: str, today: date) -> CreditReviews:

@@ -1,9 +1,9 @@
 """Marks credit revisions for review if they depend on outages that only an untrusted monitor has reported.
 The status service decides which revisions depend on such outages.
 
-Billing asks the status service before it books a revision, so a credit is never approved too early. Billing
-removes a mark only on a response that it requested after reading the mark, so an outdated response cannot
-lift a hold.
+Billing asks the status service before it books a revision, so a credit is never approved too early. To remove
+a mark, billing first reads the mark and only then asks again. An outdated response therefore cannot lift a
+hold.
 """
 
 from __future__ import annotations
@@ -73,9 +73,9 @@ class OutageCheck:
                 await asyncio.to_thread(self._write, lambda connection: mark_unchecked(connection, doubtful))
 
     async def mark_restated(self, months: Sequence[MonthClosed]) -> None:
-        """Like `mark`, for the booked credits of periods that were closed again after a correction.
-        Correcting other downtime can leave a credit's amount unchanged, and yet make it depend on an
-        unconfirmed outage."""
+        """Like `mark`, for the booked credits of periods that were closed again after a correction. The
+        correction may remove confirmed downtime, so that an unchanged credit now depends on an unconfirmed
+        outage."""
         missed = (month for month in months if month.revision > 1 and (month.longer or month).met is False)
         positions = {credit_of_period(month): month.journal for month in missed}
 
@@ -104,8 +104,8 @@ class OutageCheck:
             await asyncio.sleep(min(_CHECK_EVERY_S + 5 * (time.monotonic() - began), _LONGEST_PAUSE_S))
 
     async def ask(self, credits: Sequence[Credit] = ()) -> tuple[list[Credit], str]:
-        """Returns the revisions that depend on no unconfirmed outage, and an empty string. If the status
-        service gives no usable response, returns an empty list and an error message.
+        """Asks the status service about `credits`. Returns the revisions that depend on no unconfirmed
+        outage, and an error message or "". After an error, the list is empty.
 
         If the status service reports untrusted monitors, that fact is stored in the database.
         """

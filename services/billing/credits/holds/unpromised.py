@@ -27,9 +27,9 @@ def rest_on_built_in_terms(
     """Returns for each revision whether it is payable only because of built-in terms that the vendor never
     promised.
 
-    This includes a credit that the built-in terms granted first, if the vendor's own backdated terms grant
-    the credit only with a condition, such as a claim. The ledger keeps the better conditions of a credit's
-    first revision, so it would otherwise pay such a credit without the claim.
+    One such case: the built-in terms granted a credit, and the vendor then backdated its own terms, which add
+    a condition such as a claim. The ledger keeps the better conditions of the credit's first revision, so it
+    would pay the credit without the claim.
     """
     if terms.is_promised(BUILT_IN_VERSION):
         return [False] * len(credits)

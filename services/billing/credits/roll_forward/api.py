@@ -44,7 +44,7 @@ def roll_forward_routes(engine: Engine, status: SupportClient, clock: Clock) -> 
         ] = False,
     ) -> dict[str, Any]:
         """Shows how the balance of all credits changed from the day `from` through the day `to`, in each
-        currency. Without both days, it covers the last month that has ended."""
+        currency. If both days are omitted, it covers the previous month."""
         with read_transaction(engine) as connection:
             # Unlike billing's own setting, the zone of the terms is fixed.
             now, zone = clock(), accepted_terms(connection).zone

@@ -60,8 +60,9 @@ class CreditHistory(Struct):
     times, but may be out of order."""
 
     def count_days(self) -> list[date]:
-        """Returns the day on which each entry counts: its booking date, or an earlier entry's date if that is
-        later because a clock was ahead. A `rebuilt` entry neither delays other entries nor is delayed."""
+        """Returns the day on which each entry counts, normally its booking date. If a clock was ahead, a
+        preceding entry may have a later date, and that date is then used. `rebuilt` entries neither cause nor
+        get such a delay."""
         days, latest = [], self.booked_on[0]
         for entry, booked_on in zip(self.entries, self.booked_on, strict=True):
             is_rebuilt = entry.sequence in self.rebuilt
@@ -98,10 +99,11 @@ def list_rows(history: CreditHistory, first: date, last: date) -> Iterator[RollF
 
 
 def reconcile_documents(history: CreditHistory, first: date, last: date) -> Iterator[RollForwardRow]:
-    """Yields the rows that reconcile a credit's booked deductions with the dates on their documents.
+    """Yields the rows that reconcile a credit's deductions by booking date with its deductions by document
+    date.
 
-    These are the deductions on documents dated from `first` through `last`, the rows that explain the
-    difference from the deductions booked on those days, and the rows that turn the closing balance into
+    The rows list the deductions on documents dated from `first` through `last`. They also list deductions for
+    which only one of the two dates is in that range, and adjust the closing balance to
     `closing_by_documents`. A document whose date is unknown counts on the day of its booking. An offset
     between credits is on no document, but the offsets of one day add up to 0.
     """
@@ -121,8 +123,8 @@ def reconcile_documents(history: CreditHistory, first: date, last: date) -> Iter
 
 
 def _list_movements(history: CreditHistory) -> Iterator[tuple[RollForwardRow, date]]:
-    """Yields a row for each ledger entry, with the day on which the entry was booked. The row's own day is
-    later if a clock was ahead."""
+    """Yields a row for each ledger entry, paired with the entry's booking date. The row's `day` is the day on
+    which the entry counts, which can be later (see `count_days`)."""
     entries, days = history.entries, history.booked_on
     dates = {one.document: one.document_date for one in entries if one.document_date}
     for entry, booked_on, day, figure in zip(
@@ -187,7 +189,6 @@ def _classify(entries: Sequence[LedgerEntry]) -> Iterator[RollForwardFigure]:
 
 
 def _name_document(entry: LedgerEntry) -> str | None:
-    """Returns the number of the invoice or credit note that an entry is on."""
     return entry.invoice or entry.document or entry.credit_note
 
 

@@ -49,8 +49,8 @@ _DATED = (
     .subquery()
     .c
 )
-"""The ledger entries of credits, with `at` as the time at which each entry counts. As in `list_rows`, an
-entry never counts before the credit's previous entry, unless a restore has rebuilt one of the two."""
+"""The ledger entries of credits, with the time `at` when each counts. That is the booking time, or the time
+of a preceding entry of the credit if that is later. Entries that a restore has rebuilt are exempt."""
 
 
 def compute_roll_forward(
@@ -149,8 +149,9 @@ def count_undated(connection: Connection, first: date, last: date, zone: str) ->
 def _read_booked_later(
     connection: Connection, first: date, last: date, zone: str, today: date
 ) -> Iterator[RollForwardRow]:
-    """Yields the revisions that were booked after `last` for credits that were earned in the range. As in the
-    report, an uptime credit is earned on the last day of its period on which the subscription ran."""
+    """Yields the revisions that were booked after `last` for credits that were earned in the range. As in
+    reports, an uptime credit is earned on its period's last day, or on the subscription's last day if
+    earlier."""
     later = select(*_DATED).where(_DATED.at >= day_start(last + _DAY, zone))
     touches = cache(lambda period: touches_range(period, first, last, zone))
     found = connection.execute(later.where(_DATED.kind == "credit", _DATED.cause != GOODWILL)).all()

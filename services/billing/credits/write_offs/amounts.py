@@ -32,12 +32,13 @@ def add_owed(
     invoices: Iterable[InvoiceRoom],
     transferred: Iterable[tuple[str, int]] = (),
 ) -> list[CreditBalance]:
-    """Returns one subscription's balances with `owed` filled in. `owed` is the unpaid part of a forfeitable
-    credit that the invoices would have deducted if the credit had been usable from `due_at` (ms) on.
+    """Returns one subscription's balances with `owed` filled in. A credit that reached the customer late must
+    not be forfeited, whatever caused the delay. So `owed` is the unpaid amount that the `invoices` would have
+    deducted if the credit had been usable from `due_at` (ms) on.
 
-    The reason for the delay does not matter. Credits that are never forfeited use none of an invoice's room,
-    because an invoice deducts them last. The amounts that were `transferred` to another billing system, by
-    credit, get room first, because that system may have paid them without having reported it yet.
+    An invoice has room for only so much credit. Credits that are never forfeited take none of that room,
+    because an invoice deducts them last. `transferred` has the amounts handed to another billing system. They
+    get room first, because that system may have paid them without having reported it yet.
     """
     rooms = sorted(invoices)
 

@@ -1,7 +1,7 @@
 """Books how much of a credit is declined.
 
-Each change is a write-off whose note is the reason, and is published, so that a restore can repeat it. A
-change without a reason takes the decline back. A change without an author is billing's own adjustment.
+Each change is booked as a write-off with the reason as its note. It is also published, so that a restore can
+repeat it. A change without a reason takes the decline back. A change without an author is billing's own.
 """
 
 from __future__ import annotations
@@ -85,8 +85,8 @@ def find_replacements(
 
 
 def _list_recovered_declines(connection: Connection, credits: Sequence[Credit]) -> list[str]:
-    """Returns the ids of the credits whose decline a restore has yet to book. All of these declines count,
-    because nothing records whether a held credit was first booked before or after them."""
+    """Returns the ids of the credits whose decline a restore has yet to book. Nothing records when a held
+    credit was first booked, so each of these declines is assumed to have come before the new `credits`."""
     waiting = select(credit_events.c.event).join(unbooked_events)
     waiting = waiting.where(unbooked_events.c.subscription.in_({one.subscription for one in credits}))
     events = (decode_billing_event(text.encode()) for text in connection.scalars(waiting))
@@ -124,7 +124,7 @@ def end_increase_hold(connection: Connection, credit: str) -> None:
 
 
 def lower_decline(connection: Connection, balance: CreditBalance, by: int, now: Instant) -> CreditBalance:
-    """Lowers the declined amount by up to `by` hundredths, publishes the change, and returns the balance."""
+    """Lowers the declined amount by up to `by` hundredths, publishes that, and returns the new balance."""
     if balance.declined and by > 0:
         balance = replace(balance, declined=Amount(max(balance.declined - by, 0)))
         decision = CreditDecision(DECLINE, balance.declined, balance.decline_reason or "", "", now)
@@ -134,9 +134,9 @@ def lower_decline(connection: Connection, balance: CreditBalance, by: int, now: 
 
 
 def adjust_declines(connection: Connection, entries: Sequence[LedgerEntry], now: Instant) -> None:
-    """Adjusts the declines among `entries`, so that they cost the customer no more than was declined. A
-    decline shrinks with its credit. A credit that was in the declined state on its claim deadline counts as
-    claimed."""
+    """Adjusts the declines among `entries`, so that they cost the customer no more than was declined. If a
+    credit is lowered, its decline shrinks too. If a credit was still declined on its claim deadline, the
+    customer could not claim it, so it counts as claimed."""
     for balance in (one for one in compute_balances(entries) if one.declined_revision):
         unbooked = select(unbooked_events).filter_by(subscription=balance.subscription, credit=balance.credit)
         if balance.incomplete or connection.execute(unbooked).first():

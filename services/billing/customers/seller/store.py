@@ -22,7 +22,7 @@ LATEST = select(sellers).order_by(sellers.c.sequence.desc()).limit(1)
 
 
 def with_chosen_issuer(connection: Connection, rules: InvoicingRules) -> InvoicingRules:
-    """Returns `rules` with `credits_only` set by the stored choice of invoice issuer, unless it is fixed."""
+    """Returns `rules` with the stored choice of who issues the invoices, unless `is_issuer_fixed` is set."""
     last = select(issuers.c.invoiced_here).order_by(issuers.c.sequence.desc()).limit(1)
     chosen = None if rules.is_issuer_fixed else connection.scalar(last)
     return rules if chosen is None else structs.replace(rules, credits_only=not chosen)
@@ -59,7 +59,8 @@ def current_seller(connection: Connection, rules: InvoicingRules) -> Seller | No
 
 
 class _SwissTaxedSeller(Seller):
-    """A foreign seller for whom an earlier release charged Swiss VAT, which applies until it sets rates."""
+    """A seller abroad whose invoices had Swiss VAT under an earlier release. That VAT continues to apply
+    until the seller enters its own rates."""
 
     @property
     def has_swiss_vat(self) -> bool:
