@@ -33,7 +33,7 @@ TIERS_MOST, TIERS_LIMIT = _TIERS.field.least_rows, _TIERS.field.max_length
 
 
 def list_used_options(fields: Mapping[str, str]) -> set[str]:
-    """Returns the names of the terms form's filled fields, plus "credits" if that section is used."""
+    """Returns the names of the filled fields in the terms form, plus "credits" if that section is used."""
     used = {name.partition("-")[0] for name, value in fields.items() if value.strip()}
     return used | {"credits"} if CONTROLS["credits"].is_used(fields) else used
 
@@ -75,8 +75,7 @@ def read_budgets(status: ServiceClient, shape: type[Shape], path: str, **query: 
 
 class ServiceHealth(Struct, frozen=True):
     """A service's health. `state` is ready, not-ready or away (unreachable). `problems` are those that the
-    service reports, and `certificates` has the name and expiry (ms) of each certificate that is due for
-    renewal."""
+    service reports. `certificates` has the name and expiry (ms) of each certificate due for renewal."""
 
     name: str
     state: str

@@ -29,4 +29,4 @@ LOCAL_PEOPLE = (
     Person("aude", "Aude", (Role.AUDITOR,)),
     Person("ida", "Ida", (Role.ADMIN,)),
 )
-"""The made-up staff as whom a user can sign in on their own machine, without a password."""
+"""Made-up staff accounts, for signing in without a password on your own machine."""

@@ -36,7 +36,7 @@ class ConsoleSettings(Settings):
     host: str = "127.0.0.1"
     port: int = Field(default=28085, ge=1, le=65_535)
     public_url: str = ""
-    """The console's URL for staff, such as https://console.example.com. If empty, `port` on this machine."""
+    """The console's URL for staff, such as https://console.example.com. If empty, http://127.0.0.1:`port`."""
     customer_url: str = ""
     """The base URL of the pages that explain credits to customers. If empty, the console's URL is used."""
     portal_url: str = ""
@@ -44,8 +44,8 @@ class ConsoleSettings(Settings):
     dashboards_url: str = ""
     """The URL of the Grafana dashboards, to which the console links."""
     other_programs: bool = True
-    """Whether the vendor's own programs may read Garant's events or APIs. If so, staff are warned before
-    they first use a feature that such a program must know."""
+    """Whether the vendor has programs of its own that may read Garant's events or APIs. If so, staff are
+    warned before they first use a feature that such a program would have to support."""
     zone: ZoneName = "Europe/Zurich"
     """The time zone in which times are shown. By default it is the terms' zone: see `ConsoleZone`."""
     session_key: SecretStr = SecretStr("")
@@ -71,8 +71,8 @@ class ConsoleSettings(Settings):
     auditor_addresses: str = ""
     admin_addresses: str = ""
     local_sign_in: bool = False
-    """Lets anyone who reaches the console sign in without a password. By default only this machine's users
-    can."""
+    """Lets anyone who reaches the console sign in as anybody, without a password. Otherwise, signing in
+    without a password works only from this machine."""
     tunnel_sign_in: bool = False
     """Lets a console without an identity provider listen on the network, as a pod must for its health checks.
     People still sign in only from this machine or through a tunnel."""
@@ -98,7 +98,7 @@ class ConsoleSettings(Settings):
 
     @property
     def groups(self) -> dict[str, Role]:
-        """Maps each configured identity provider group to its role, or to one of them if it gives several."""
+        """Maps each identity provider group to a role. If a group gives several roles, only one is kept."""
         return {self.group_of(role): role for role in Role if self.group_of(role)}
 
     def group_of(self, role: Role) -> str:
@@ -120,7 +120,7 @@ class ConsoleSettings(Settings):
 
     @property
     def local_people(self) -> tuple[Person, ...]:
-        """The people as whom a user can sign in without a password, if there is no identity provider."""
+        """The staff accounts that are offered without a password, if there is no identity provider."""
         names = dict.fromkeys(self.local_staff.replace(",", " ").split())
         roles = (Role.SUPPORT, Role.BILLING, Role.OPERATIONS, Role.ADMIN)
         return tuple(Person(name, name, roles) for name in names) or LOCAL_PEOPLE

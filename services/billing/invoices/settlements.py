@@ -35,8 +35,8 @@ from shared.database import Clock, lock_name, write_transaction
 
 _KEY_LENGTH = 600
 _UNREADABLE = ("kafka", "webhook", None)
-"""The kinds of external billing system that Garant cannot ask what they have invoiced. None stands for a
-restored transfer, which names no system at first."""
+"""The kinds of external billing system that Garant cannot ask what they have invoiced. None is included
+because a transfer that is recreated after a database restore has no `system` at first."""
 
 
 def settle_credit(
@@ -54,15 +54,16 @@ def settle_credit(
 ) -> bool:
     """Records that `amount` of a credit was settled without an invoice from Garant.
 
-    Without `document`, a positive amount was paid out, and a negative amount is a debt of the customer that
-    is waived. `document` is the number of another billing system's invoice or credit note. A positive amount
-    was then deducted on that document, and a negative amount reverses such a deduction.
-    `document_date` is the date on that document. A batch's credit note has its batch's date by default. The
-    amount 0 only corrects the date of a document that has settled this credit.
+    Without `document`, a positive amount is a payout, and a negative amount waives a debt of the customer.
+    `document` is the number of another billing system's invoice or credit note. With it, a positive amount
+    was deducted on that document, and a negative amount reverses such a deduction.
+    `document_date` is the date on that document. For a credit note of a credit batch, it defaults to the
+    batch's date. To correct only the date of a document that has settled this credit, pass the amount 0.
 
     A refund for a price reduction is settled like a credit. A price rise is settled like a negative credit,
     and `document` is then the invoice that charged it. A credit that was written off can still be settled.
-    A credit that `is_paid_before` Garant needs no claim, and `amount` must be all that is unpaid of it.
+    `is_paid_before` means that the vendor paid the credit before it began to use Garant. The credit then
+    needs no claim, and `amount` must equal its whole unpaid amount.
 
     `key` is an idempotency key: the function returns False if the same settlement was recorded before. Raises
     NotFound for an unknown credit. Raises Conflict if the key was used for a different request, or if the
@@ -194,11 +195,10 @@ def undo_settlement(engine: Engine, credit: str, entry: int, author: str, reason
 
 
 def _is_on_lost_invoice(connection: Connection, balance: CreditBalance, amount: Amount, key: str) -> bool:
-    """Whether the ledger already has this deduction because a restore recovered it from an invoice that the
-    database had lost. `key` names the invoice and its line, like "2026-000123/1".
+    """Whether a restore has already booked this deduction. `key` names an invoice line, like "2026-000123/1".
 
-    In release 0.1.0, staff had to settle the lines of lost invoices by hand. Without this check, staff who
-    still do so would book the deduction a second time.
+    A restore books the deductions of the invoices that the database has lost. In release 0.1.0, staff had to
+    do that by hand. Without this check, staff who still do so would book the deduction a second time.
     """
     c = ledger_entries.c
     same = c.subscription == balance.subscription, c.credit == balance.credit, c.amount == -amount
@@ -209,11 +209,11 @@ def _is_on_lost_invoice(connection: Connection, balance: CreditBalance, amount: 
 def _follows_approvals(
     connection: Connection, balance: CreditBalance, ledger: list[LedgerEntry], amount: Amount
 ) -> bool:
-    """Whether a settlement of `amount` matches the approved totals that were published on billing.credits.
+    """Whether a settlement of `amount` matches the credit's approved totals, as published on billing.credits.
 
-    It matches if it takes the amount that the customer has received from one published total to a later one,
-    or if it recovers money that was overpaid because the total fell. Offsets between credits are left out,
-    because a program that follows the totals does not see them.
+    With the totals 50 and then 80, a customer who has received 50 may get 30 more. A negative amount also
+    matches if it recovers money that was overpaid because the total fell. Offsets between credits are
+    ignored, because a program that reads only the published totals does not see them.
     """
     uses = [one for one in ledger if one.credit == balance.credit and one.kind not in ("credit", "write-off")]
     paid = [-one.amount for one in uses if not one.is_offset]
@@ -237,12 +237,12 @@ def _was_sent(connection: Connection, balance: CreditBalance, reference: str) ->
 def _is_deducted(
     connection: Connection, balance: CreditBalance, amount: Amount, key: str, document: str, is_approved: bool
 ) -> bool:
-    """Whether the ledger already records that the external invoice `document` deducted `amount`, under an
+    """Whether the ledger already has the deduction of `amount` on the external invoice `document`, under an
     idempotency key other than `key`. That happens if staff or a restore booked the deduction first.
 
-    Two deductions are distinct if each key is the reference of a different transfer to the external system,
-    because a document may deduct the same amount on two lines. Raises Conflict if the deduction is booked
-    already, and neither a transfer, a restore nor a further approval explains the different key.
+    A document may also deduct the same amount on two lines. So the result is False if both keys are
+    references of transfers to the external system, or if a further approval explains the second deduction.
+    Raises Conflict if neither a transfer, a restore nor an approval explains why the keys differ.
     """
     c = ledger_entries.c
     of_document = c.subscription == balance.subscription, c.credit == balance.credit, c.document == document
@@ -270,13 +270,13 @@ def _is_deducted(
 def _check_deducted(
     amount: Amount, balance: CreditBalance, ledger: list[LedgerEntry], document: str, was_sent: bool
 ) -> None:
-    """Raises InvalidRequest if another billing system's `document` cannot have deducted `amount` of the
-    credit.
+    """Raises InvalidRequest if the external `document` cannot have deducted `amount` of the credit.
 
     The amount may exceed what is open now, because the credit may have been lowered after the document was
-    issued. It must not exceed the highest open amount since the credit was last deducted or paid out, unless
-    its line `was_sent` and so may have been invoiced before that. A negative amount reverses a deduction, and
-    must not exceed what the document deducted. What a document took back can be reversed too.
+    issued. The limit is the highest open amount since the credit was last deducted or paid out. That limit is
+    lifted if the transfer `was_sent` to the external system, which may have invoiced it before that payment.
+    A negative amount reverses a deduction, and must not exceed what the document deducted. If the document
+    took money back from the customer, a positive amount may reverse that.
     """
     entries = [one for one in ledger if one.credit == balance.credit]
     deducted = -sum(one.amount for one in entries if one.document == document)

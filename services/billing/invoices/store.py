@@ -75,8 +75,8 @@ REPLACED_BY = (
 """A subquery for the number of the invoice that replaces a voided invoice. The outer query must join
 `invoices` with `voids`.
 
-The replacement is not always the next `edition`, because a final invoice and a billing period that begins on
-the same date share one series of editions.
+`edition` numbers a subscription's invoices that have the same start date. A final invoice can share its start
+date with a regular invoice, so the replacement is not always the next edition.
 """
 _LINES = (
     select(invoice_lines.c.number, *(invoice_lines.c[name] for name in InvoiceLine.__struct_fields__))
@@ -202,7 +202,6 @@ def list_invoices_after_end(
 
 
 def _read(connection: Connection, query: Select[Any]) -> list[Invoice]:
-    """The invoices that `query` selects, with their lines."""
     lines: dict[str, list[InvoiceLine]] = defaultdict(list)
     rows = connection.execute(query).all()
     for start in range(0, len(rows), MAX_IN_QUERY):

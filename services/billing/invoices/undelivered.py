@@ -59,11 +59,10 @@ async def follow_deliveries(engine: Engine, support: SupportClient, clock: Clock
 
 
 def _list_reported(engine: Engine) -> dict[tuple[str, int | None], str] | None:
-    """Returns the stored delivery problems that the support service has reported, by document number and
-    `resent_at`.
+    """Returns the stored delivery problems that came from support, keyed by (document number, `resent_at`).
 
-    Returns None if billing has never passed an email to support. The caller then does not contact support,
-    which some installations do not run.
+    Returns None if billing has never passed an email to the support service. The caller then does not contact
+    support, because some installations do not run that service.
     """
     with read_transaction(engine) as connection:
         if connection.execute(select(_email.number).where(_is_with_support).limit(1)).first() is None:

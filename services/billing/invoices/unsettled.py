@@ -75,8 +75,8 @@ def list_unsettled(
 def _find_candidates(
     connection: Connection, credits: Sequence[Row[str, str, str, bool]], credits_only: bool
 ) -> set[str]:
-    """Returns the ids of the subscriptions that may have unsettled credits or invoices. Every other
-    subscription is still running, and its next invoice can deduct all of its open `credits`."""
+    """Returns the ids of the subscriptions that may have unsettled credits or invoices. A subscription is
+    left out only if it is still running and its next invoice can deduct all of its open `credits`."""
     ids = {*connection.scalars(select_with_event(SubscriptionCancelled))}
     ids.update(connection.scalars(select(HELD_CREDITS.c.subscription)))
     if credits_only:

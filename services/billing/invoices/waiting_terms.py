@@ -1,8 +1,8 @@
 """Lists the billing periods that began before their subscription was imported, and records whether staff want
 Garant to invoice them.
 
-Both decisions set the subscription's `invoice_from`. "released" sets it to the subscription's start, and
-"invoiced-elsewhere" sets it to the day after the import.
+If staff choose "released", Garant invoices the subscription from its start. If they choose
+"invoiced-elsewhere", it invoices from the day after the import. That date is stored as `invoice_from`.
 """
 
 from __future__ import annotations

@@ -105,8 +105,9 @@ def _find_wrongly_lapsed(
 def _plan_keeping_old(
     balances: Sequence[CreditBalance], entries: Sequence[LedgerEntry], is_over: bool
 ) -> Iterator[WriteOff]:
-    """Like `plan_write_offs`, but keeps an earlier release's write-off even if the credit is owed. A reversal
-    would send a credit note to a customer who left long ago and may have been paid in another way."""
+    """Like `plan_write_offs`, but keeps the write-offs that an earlier release made of credits that are owed.
+    Reversing one would send a credit note to a customer who left long ago. The vendor may also have paid that
+    customer in another way."""
     old, total = Counter[str](), Counter[str]()
     for entry in (one for one in entries if one.kind == "write-off" and one.decline_reason is None):
         total[entry.credit] -= entry.amount

@@ -1,4 +1,4 @@
-"""Alembic's entry point. Runs the migrations in the connection and transaction from `database.migrate`."""
+"""Alembic's entry point. Runs the migrations inside the transaction that `database.migrate` has opened."""
 
 from __future__ import annotations
 

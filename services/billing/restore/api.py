@@ -21,7 +21,6 @@ from shared.requests.billing.invoices import EnterLostInvoice, EnterLostVoid, Re
 
 
 def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
-    """Builds the routes that enter lost invoices and voids, and that resume invoicing after a restore."""
     routes = APIRouter(tags=["restore"])
 
     def read(number: str) -> Invoice:

@@ -1,7 +1,8 @@
 """Brings a database that was restored from a dump up to date with Kafka, before billing uses it.
 
-Billing first stores its own lost events with their numbers, in one transaction. Then it books those events
-and the credits since the dump, in their original order. After a crash, the next start resumes the work.
+Billing first copies the events that it published after the dump back from Kafka, in one transaction and with
+their original numbers. Then it books those events, and the credits that arrived after the dump, in their
+original order. After a crash, the next start resumes the work.
 """
 
 from __future__ import annotations
@@ -95,10 +96,10 @@ _OUTBOXES = (EVENT_OUTBOX, CREDIT_OUTBOX)
 
 
 def restore_at_start(kafka: KafkaSettings, engine: Engine, settings: BillingSettings, clock: Clock) -> None:
-    """At startup, books any events that are in Kafka but not in the database. Other instances may start too.
+    """At startup, books any events that are in Kafka but not in the database.
 
-    Raises DatabaseOutOfSync if Kafka is older than the database, or if the database was used after it was
-    restored. Also raises the errors of `read_topic`.
+    Several instances may run this at once. Raises DatabaseOutOfSync if Kafka is older than the database, or
+    if the database was used after it was restored. Also raises the errors of `read_topic`.
     """
     try:
         for outbox in _OUTBOXES:
@@ -182,7 +183,7 @@ def _store_lost(
     now: Instant,
     dumped_at: int | None = None,
 ) -> tuple[int, int]:
-    """Begins a restore and stores the lost events. Returns the counts of subscription and credit events."""
+    """Begins a restore and stores the lost events. Returns (subscription event count, credit event count)."""
     begin_restore(connection, rules, now, dumped_at)
     count = restore_subscription_events(connection, of_subscriptions, rules)
     counts = count, restore_credit_events(connection, of_credits, rules)
@@ -195,8 +196,8 @@ def restore_subscription_events(
     connection: Connection, published: Sequence[PublishedEvent], rules: InvoicingRules
 ) -> int:
     """Stores billing's subscription events that are only in Kafka, and returns how many there are. If another
-    system issues the invoices, they are only counted here, and are read later in order with that system's
-    events. Raises NotAligned if an event does not fit the database."""
+    system issues the invoices, the events are only counted here. They are stored later, in order with that
+    system's own events. Raises NotAligned if an event does not fit the database."""
     lost = take_lost_events(connection, EVENT_OUTBOX, published)
     for one in () if rules.credits_only else lost:
         event = one.event
@@ -244,8 +245,8 @@ def _never_published(one: PublishedEvent) -> NotAligned:
 
 
 def _catch_up(kafka: KafkaSettings, engine: Engine, settings: BillingSettings, clock: Clock) -> None:
-    """Finishes a restore by booking the lost credits and transfers. It reads Kafka ahead of the consumer,
-    which later finds these records already stored."""
+    """Finishes a restore by booking the lost credits and transfers. It reads the unconsumed Kafka records
+    itself. Billing's regular consumer reads them again later, and finds them already stored."""
     if settings.rules.credits_only:
         store_published(engine, _read_unconsumed(kafka, engine, SUBSCRIPTION_EVENTS), clock)
     with read_transaction(engine) as connection:
@@ -277,9 +278,9 @@ def book_lost_credits(
     clock: Clock,
     rules: InvoicingRules | None = None,
 ) -> None:
-    """Books the restored events, and the `records` of sla.credits since the dump, in time order. The daily
-    limits then hold back the same credits as they did originally. With `rules`, it also books the lost
-    write-offs in between."""
+    """Books the restored events, together with the `records` that arrived on sla.credits after the dump.
+    Everything is booked in time order, so that the daily limits hold back the same credits as they did
+    originally. If `rules` is given, the lost write-offs are booked too, each at its place in that order."""
     with read_transaction(engine) as connection:
         events = _read_unbooked(connection)
     revised, approvals = set[str](), defaultdict[str, list[tuple[int, int]]](list)
@@ -332,8 +333,9 @@ def book_lost_credits(
 class _UnbookedEvent(NamedTuple):
     """A restored event that is still to be booked. Times are in milliseconds.
 
-    `due_at` places the event among the lost credits. It equals `recorded_at`, unless the clock was set back
-    afterwards. It is then the earliest time of the following events, so that none of them overtakes this one.
+    `due_at` is the time by which the event is sorted among the lost credits. It normally equals
+    `recorded_at`. If the clock was set back, later events have earlier times. `due_at` is then the earliest
+    of those times, so that the events keep their order.
     """
 
     event: BillingEvent

@@ -31,7 +31,7 @@ from shared.database.outbox_restore import open_stopped_database, read_counter
 from shared.restore.notes import note_restored, read_unreported
 
 UNFINISHED = "restore.unfinished"
-"""The name of a counter that exists from the detection of a restore until the lost credits are rebooked."""
+"""The name of a counter that marks a restore as unfinished, until the lost credits are booked again."""
 WAITING = "Invoicing waits for the last number sent: see Today, or `garant invoice resume`."
 """The message with which the restore commands report that invoicing is paused."""
 
@@ -39,8 +39,9 @@ WAITING = "Invoicing waits for the last number sent: see Today, or `garant invoi
 def begin_restore(
     connection: Connection, rules: InvoicingRules, now: Instant, dumped_at: int | None = None
 ) -> None:
-    """Records a restore, skips past statement emails and pauses invoicing. Call this before storing the lost
-    events. A second call for the same restore is harmless, but pauses invoicing again if it was resumed."""
+    """Records a restore, cancels the statement emails of past months, and pauses invoicing. Call this before
+    storing the lost events. A second call for the same restore is harmless, but pauses invoicing again if
+    staff have resumed it."""
     note_restore(connection, now, dumped_at)
     note_restored(connection, metadata, "billing", now)
     insert_missing(connection, counters, [{"name": UNFINISHED, "last": now}])

@@ -1,7 +1,7 @@
 """Protects against duplicates of the invoices and credit notes that a restored database has lost.
 
-Kafka has only the numbers of the documents that used a credit. So billing continues after the highest number
-that it finds, and waits for staff before it invoices anything that a lost invoice may have charged.
+Kafka knows a document only if it used a credit, and even then only its number. So billing continues after the
+highest number that it finds. Anything that a lost invoice may have charged waits for staff.
 """
 
 from __future__ import annotations
@@ -52,8 +52,9 @@ NUMBER = re.compile(r"(?P<prefix>.*?)(?P<year>\d{4})-(?P<number>\d{6,18})")
 def find_settled_by(
     connection: Connection, event: CreditSettled, at: Instant, rules: InvoicingRules
 ) -> SettledBy | None:
-    """Returns how the credit in `event` was settled, such as by "invoice". Events of release 0.1.0 do not
-    say, so this is inferred from the document's number. For those, None means a person or another system."""
+    """Returns what settled the credit in `event`, such as "invoice". Events of release 0.1.0 lack this field,
+    so it is inferred from the document's number. The result is then None if staff or another system settled
+    it."""
     if event.by is not None:
         return event.by
     if find_voided_deduction(connection, event) is not None:
@@ -72,8 +73,8 @@ def find_settled_by(
 def note_lost_document(
     connection: Connection, event: CreditSettled, by: SettledBy | None, at: Instant
 ) -> None:
-    """Ensures that the document number in `event` is not reused, and its billing period not invoiced twice.
-    If the event voids an invoice that the database still has, that invoice is marked as void."""
+    """If `event` names a lost document of Garant, keeps its number from being reused and its billing period
+    from being invoiced twice. If the event voids an invoice that the database still has, marks it as void."""
     if by not in ("invoice", "void", "credit-note") or not NUMBER.fullmatch(event.document):
         return
     skip_invoice_numbers(connection, event.document)
@@ -121,7 +122,7 @@ def end_needless_hold(connection: Connection, subscription: Subscription, today:
 
 
 def finish_voids(connection: Connection, subscription: str, now: Instant) -> None:
-    """Reverses the remaining deductions of voided invoices, because Kafka may have only part of a void."""
+    """Reverses what voided invoices still deduct. Kafka may have received only the first events of a void."""
     c = ledger_entries.c
     waiting = select(unbooked_events.c.credit).where(unbooked_events.c.subscription == subscription)
     is_void = c.invoice.in_(select(voids.c.number))
@@ -158,7 +159,7 @@ def ask_for_confirmation(
 ) -> bool:
     """Pauses all invoices and credit notes until staff resume them, because the database may have lost
     invoices, addresses and bank details. Returns False and does nothing if another system has issued all
-    invoices. If Garant has ever issued one, the pause is needed, because a void can issue a credit note."""
+    invoices. Even one old invoice of Garant needs the pause, as voiding it can issue a credit note."""
     if with_chosen_issuer(connection, rules).credits_only and not read_last_number(connection):
         return False
     insert_missing(connection, unconfirmed_restores, [{"restored_at": now}])
@@ -168,7 +169,7 @@ def ask_for_confirmation(
 
 
 def is_restore_unconfirmed(connection: Connection) -> bool:
-    """Whether invoicing is paused after a restore, because the next number may be on a lost document."""
+    """Whether invoicing is paused after a restore, because a lost invoice may have the next number."""
     return connection.execute(select(unconfirmed_restores).limit(1)).first() is not None
 
 

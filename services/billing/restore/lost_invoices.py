@@ -34,9 +34,12 @@ from shared.database import Clock, lock_name, wall_clock, write_transaction
 
 
 class LostInvoice(Struct, frozen=True):
-    """An invoice that the restored database lacks, as staff enter it. `fee` and `price_settlements` (by their
-    billing period's first date) are hundredths without VAT, and `total` is what the customer had to pay. A
-    final invoice has no fee, and its `term_start` is the subscription's end date."""
+    """An invoice that the restored database lacks, as staff enter it.
+
+    `fee` and `price_settlements` are in hundredths, without VAT. Each price settlement is keyed by the first
+    date of its billing period. `total` is what the customer had to pay. A final invoice has no fee, and its
+    `term_start` is the subscription's end date.
+    """
 
     number: str
     subscription: str
@@ -104,8 +107,8 @@ def record_lost_invoice(
 
 def record_lost_void(engine: Engine, number: str, at: Instant, reopen_at: Instant | None = None) -> None:
     """Records that an invoice was voided at `at`, unless it is already void. Credits that the invoice still
-    deducts are reopened at `reopen_at`. Raises InvalidRequest if there are such credits but no `reopen_at`,
-    and NotFound for an unknown invoice."""
+    deducts are reopened at `reopen_at`. Raises InvalidRequest if there are such credits but no `reopen_at`.
+    Raises NotFound for an unknown invoice."""
     with write_transaction(engine) as connection:
         lock_name(connection, read_invoice(connection, number).subscription)
         invoice = read_invoice(connection, number)
@@ -201,7 +204,7 @@ def _find_lines(
 def _settle_credits(
     connection: Connection, lost: LostInvoice, lines: Sequence[InvoiceLine], now: Instant
 ) -> None:
-    """Books the lost invoice's deductions that were not restored from Kafka, just like the restored ones."""
+    """Books the lost invoice's deductions that Kafka lacked, in the same form as restored deductions."""
     entries, number = read_entries(connection, lost.subscription), lost.number
     booked = {one.credit for one in list_booked_lines(entries, number)}
     balances = {one.credit: one for one in compute_balances(entries)}

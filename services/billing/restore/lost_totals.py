@@ -27,7 +27,7 @@ from services.billing.subscriptions.state import Subscription, Term
 
 
 def sum_charges(lines: Iterable[InvoiceLine]) -> dict[str | None, int]:
-    """Sums the charges across VAT rates. The fee's key is None, and a price settlement's is its period."""
+    """Sums the fee under the key None, and each price settlement under its period, across all VAT rates."""
     sums = Counter[str | None]()
     for line in lines:
         if line.kind in ("fee", "price-settlement"):
@@ -55,9 +55,9 @@ def draft_lost_invoice(
     charged: Sequence[InvoiceLine],
     rules: InvoicingRules,
 ) -> Iterator[InvoiceDraft]:
-    """Yields candidate drafts for the lost invoice `number` with the `charged` lines. The first deducts only
-    the credits that are booked under that number, and the next deducts the credits that are open now. The
-    rest go back in time, and deduct the credits that were open before each revision of a credit."""
+    """Yields guesses at the lost invoice `number`, as drafts with the `charged` lines. The first draft
+    deducts only the credits that are booked under that number. The second deducts the credits that are open
+    now. Each further draft goes back by one credit revision, and deducts the credits that were open then."""
     entries, charges = read_entries(connection, subscription.id), sum_charges(charged)
     parties = find_parties(connection, rules, [subscription.payer]).get(subscription.payer)
     rates: Sequence[VatRate] = ()

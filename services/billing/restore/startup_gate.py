@@ -44,7 +44,7 @@ class StartupGate:
         self._open.set()
 
     def is_open(self) -> bool:
-        """Whether the comparison with Kafka is done. `guard` ignores GETs, so one that writes must check."""
+        """Whether the gate is open. A GET route that writes must check this, as `guard` lets GETs in."""
         return self._open.is_set()
 
     async def wait(self, beat: Callable[[], None]) -> None:
@@ -53,7 +53,8 @@ class StartupGate:
             beat()
 
     def guard(self, app: ASGIApp) -> ASGIApp:
-        """Wraps `app`, so that requests that change something wait for the gate to open, or are refused."""
+        """Wraps `app`, so that requests that change something wait for the gate to open, or are refused.
+        While Kafka is unreachable, changes that move no money are let through."""
 
         async def application(scope: Scope, receive: Receive, send: Send) -> None:
             changes = scope["type"] == "http" and scope["method"] not in ("GET", "HEAD")

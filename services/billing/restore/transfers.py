@@ -1,8 +1,8 @@
 """Recreates the transfers of credits to another billing system that a restored database has lost.
 
-The other system knows a credit by the reference that its transfer got when it was planned. A transfer that is
-planned anew after a correction would get another reference, and so a second line. No event names an open
-transfer's reference, so this module infers from the credit's events what `credit_transfers` contained.
+Each transfer has a reference, by which the other system identifies its invoice line. If the credit was
+corrected meanwhile, a new transfer would get a different reference, and so create a second line. Events do
+not contain the references of open transfers, so this module infers them by replaying the credit's events.
 """
 
 from __future__ import annotations
@@ -43,8 +43,9 @@ class _Recorded(NamedTuple):
 def restore_transfers(
     engine: Engine, first_event: int, planned_every_ms: int, clock: Clock, upserts: bool = False
 ) -> None:
-    """Updates the transfers of the credits that have an event numbered `first_event` or higher. These events
-    must already be booked. If the other system `upserts` its lines, the references need not be inferred."""
+    """Recreates the transfers of the credits that have lost events, which are those numbered `first_event` or
+    higher. These events must already be booked. `upserts` means that the other system keeps one line for each
+    credit and overwrites it, so the references need not be inferred."""
     c = credit_transfers.c
     for (subscription, credit), events in _read_events(engine, first_event).items():
         with write_transaction(engine) as connection:
@@ -98,7 +99,7 @@ def _replay(
 def _store(
     connection: Connection, balance: CreditBalance, references: list[str], current: str | None, now: Instant
 ) -> None:
-    """Stores a transfer for each reference. Only `current` is open; the closed ones prevent their reuse."""
+    """Stores `current` as open, and the other references as closed transfers so that they are not reused."""
     c = credit_transfers.c
     names = {name: getattr(balance, name) for name in ("account", "subscription", "credit", "currency")}
     for reference in references:
@@ -117,7 +118,7 @@ def _store(
 
 
 def _read_events(engine: Engine, first_event: int) -> dict[tuple[str, str], list[_Recorded]]:
-    """Returns all events of each credit that has one from `first_event` on, by subscription and credit."""
+    """Returns the full history of each credit that has a lost event, keyed by (subscription, credit)."""
     c = credit_events.c
     events: dict[tuple[str, str], list[_Recorded]] = defaultdict(list)
     changed = select(c.subscription).where(c.sequence >= first_event)

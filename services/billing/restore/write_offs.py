@@ -33,8 +33,9 @@ _CHANGED_AT = (
 
 
 def restore_write_offs(engine: Engine, rules: InvoicingRules, until: int, among: Among = None) -> None:
-    """Books the lost write-offs that became due by `until` (ms), and no later than the subscription's next
-    unbooked event. A write-off becomes due at the subscription's end, or at its latest change if later."""
+    """Books the lost write-offs that became due by `until` (ms). A write-off becomes due when the
+    subscription ends or last changes, whichever is later. It waits until the subscription's earlier events
+    are booked."""
     due, wait = {}, timedelta(days=rules.final_invoice_after_days if rules.credits_only else 0)
     with read_transaction(engine) as connection:
         for id in list_to_write_off(connection, rules, local_date(until, rules.zone), among):

@@ -44,8 +44,8 @@ V = TypeVar("V")
 
 _LOGGED = (subscription_events, invoice_starts, invoices, voids, ledger_entries, releases, claims)
 COUNTED = (*_LOGGED, subscriptions, invoice_lines, limit_checks, credit_conditions, write_offs, claim_holds)
-"""The append-only tables whose new rows invalidate the cache. A table without a logging trigger gets rows
-only in the same transaction as a table that has one."""
+"""The append-only tables whose new rows invalidate the cache. Some have no trigger that writes to
+`change_log`. They need none, because they get rows only together with a table that has such a trigger."""
 MUTABLE = (import_holds, credit_reviews, customers, credit_transfers, usage_fees)
 """The updatable tables whose changes invalidate the cache. For a transfer, only its amount and whether it is
 open count."""
@@ -68,8 +68,8 @@ _TRIGGER_VERSIONS = {
     .where(text("tgenabled IN ('O', 'A') AND pg_table_is_visible(tgrelid)"))
     .order_by(column("oid")),
 }
-"""By SQL dialect, a query with one row for each enabled trigger that the cache relies on. Its result changes
-if a trigger was disabled in between, or if its table was restored."""
+"""For each SQL dialect, a query that lists the enabled triggers that the cache relies on. The result changes
+if someone has disabled a trigger, even briefly, or has restored the trigger's table."""
 
 _log = change_log.c
 _STATE = (
@@ -82,7 +82,8 @@ _STATE = (
     .order_by(_log.sequence.desc())
     .limit(1)
 )
-"""The query for the change log's last row, the nonce of the row `seen`, and a checksum of the terms."""
+"""Selects the change log's last row and a checksum of the terms. It also selects the random `nonce` of the
+log's row number `seen`, which shows whether that row is still the one that was read earlier."""
 _CHANGED = select(_log.subscription).where(_log.sequence > bindparam("seen")).distinct()
 _known, _sibling = subscriptions.c, subscriptions.alias().c
 _SIBLINGS = select(_sibling.subscription).where(
@@ -105,8 +106,8 @@ class ChangeCache(Generic[T]):
     """A thread-safe cache for the result of one `reading` function, which database changes invalidate.
 
     The function may depend only on the tables in `COUNTED` and `MUTABLE`, on the terms, and on its key. It
-    must use the given `connection`, which must be a `read_transaction`. A transaction that has already read
-    something may be older than the cache, and then has to read everything again.
+    must use the given `connection`, which must be a `read_transaction`. Prefer a fresh transaction: one that
+    has already read something may see older data than the cache, and must then recompute everything.
     """
 
     def __init__(self) -> None:
@@ -163,9 +164,9 @@ class ChangeCache(Generic[T]):
 
 def read_changes(connection: Connection, seen: int | None) -> tuple[int | None, Select[str] | None]:
     """Returns the number of the change log's last row, and a query for the subscriptions that have changed
-    after the row `seen`. The query is None if that row is not in the log, so that changes may be missing.
+    after the row `seen`. The query is None if the log lacks that row, because the changes are then unknown.
 
-    It is for work that keeps its position in the database, and so needs no `ChangeCache`.
+    Use this in place of a `ChangeCache` for work that stores its position in the database.
     """
     last, _, seen_nonce, _ = connection.execute(_STATE, {"seen": seen}).one_or_none() or (None,) * 4
     return last, None if seen_nonce is None else _CHANGED.params(seen=seen)
@@ -202,8 +203,8 @@ def _update_values(
 
 
 def _find_predecessors(connection: Connection, seen: int) -> set[str]:
-    """Returns the cancelled subscriptions with a forfeitable credit whose successor may have changed after
-    the change log's row `seen`."""
+    """Returns the cancelled subscriptions that have a forfeitable credit, and whose account has a change
+    after the change log's row `seen`. Such a change may have given the subscription a different successor."""
     entry, event = ledger_entries.c, subscription_events.c
     owners = select(entry.subscription).join(credit_conditions).where(credit_conditions.c.forfeits).distinct()
     if ids := set(connection.scalars(owners.where(entry.subscription.in_(_SIBLINGS)), {"seen": seen})):

@@ -17,7 +17,7 @@ class _RoundStopped(Exception):
 
 async def run_round(work: Callable[..., object], beat: Callable[[], None]) -> None:
     """Runs `work(beat=...)` in a thread. `work` must call `beat` before each step, outside of any write
-    transaction, because that call raises once this task is cancelled."""
+    transaction. Once this task is cancelled, `beat` raises an exception and so stops `work`."""
     stopped = threading.Event()
 
     def beat_or_stop() -> None:

@@ -36,7 +36,8 @@ class WorkPoller:
         self, key: ColumnElement[Any], *conditions: ColumnElement[bool]
     ) -> Callable[[], Awaitable[None]]:
         """Returns a function that waits until a row meets the `conditions`, or this process writes anything.
-        It may wake spuriously. An index must find the lowest matching `key`. Call `watch` before `run`."""
+        The function may also return early. Each poll selects `min(key)` of the matching rows, so an index
+        must cover that query. Call `watch` before `run`."""
         # For EXISTS PostgreSQL would read the whole table, in the hope of an early match.
         self._questions.append(select(func.min(key)).where(*conditions).scalar_subquery().is_not(None))
         self._watches.append(WriteWatch(self._engine))

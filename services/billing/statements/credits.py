@@ -23,7 +23,7 @@ def is_under_review(balance: CreditBalance) -> bool:
 def list_credits(
     entries: Sequence[LedgerEntry], month: date, today: date, zone: str
 ) -> list[StatementCredit]:
-    """Returns a statement's credits: first those for `month`, then others booked or revised in it."""
+    """Lists the credits for `month`, then those for other months that were booked or revised in `month`."""
     by_credit = defaultdict[str, list[LedgerEntry]](list)
     for entry in entries:
         by_credit[entry.credit].append(entry)
@@ -86,7 +86,8 @@ def _used_parts(entries: Sequence[LedgerEntry]) -> Iterator[CreditPart]:
 
 
 def _name_settlement(entry: LedgerEntry) -> str:
-    """Returns a settlement's kind, like "payout". Its undo entry gets the same kind, so they cancel out."""
+    """Returns a settlement's kind, like "payout". An entry that undoes a settlement gets that settlement's
+    kind, so that the two amounts cancel out."""
     if entry.purpose in ("offset", "credit-note"):
         return entry.purpose
     return "payout" if (entry.amount < 0) != entry.is_undo else "waiver"

@@ -19,8 +19,8 @@ from shared.terms.versions import TermsVersions
 
 
 class AccountMonths(Struct, frozen=True):
-    """An account's subscriptions and closed months. `revisions` has each closed month's revision by
-    (subscription, month), and `booked` has the keys of the months whose credits are in the ledger."""
+    """An account's subscriptions and closed months. `revisions` maps each closed (subscription, month) to its
+    revision number. `booked` holds those pairs whose credits are in the ledger."""
 
     subscriptions: list[Subscription]
     versions: TermsVersions
@@ -41,7 +41,7 @@ class AccountMonths(Struct, frozen=True):
         return months[::-1]
 
     def is_final(self, month: date, today: date) -> bool:
-        """Whether the month is over and, if uptime was promised, is closed with its credits booked."""
+        """Whether the month is over. If uptime was promised, it must be closed, with its credits booked."""
         return next_month(month) <= today and not any(
             (one.id, month) not in self.booked and is_ever_closed(one, month, self.versions)
             for one in self.in_service(month)

@@ -23,7 +23,7 @@ from shared.locales.locale import Language, Locale
 from shared.locales.postal_address import format_address, paper_size, window_side
 
 MOST_ROWS = 400
-"""The most table rows in a statement's PDF. Typst lays it out in memory, and billing has little memory."""
+"""The most table rows in a statement's PDF. More rows would need too much of billing's memory in Typst."""
 
 
 def render_statement(statement: Statement, language: Language) -> bytes:
@@ -41,8 +41,6 @@ def render_statement(statement: Statement, language: Language) -> bytes:
 
 
 def _page(statement: Statement, locale: Locale) -> dict[str, Any]:
-    """Returns the data for the template `templates/statement.typ`."""
-
     def write_address(address: Address) -> list[str]:
         if address.country == statement.country:
             return [*map(transliterate, format_address(structs.asdict(address)))]

@@ -21,7 +21,7 @@ _TICKETS_AT_ONCE = 50
 
 
 class StatusAway(Unavailable):
-    """Raised if the status service currently cannot supply the figures for any account."""
+    """Raised if the status service cannot supply figures at all, no matter which account is asked for."""
 
     def __init__(self, reason: str) -> None:
         super().__init__(f"A statement needs the figures of the status service, which {reason}.")

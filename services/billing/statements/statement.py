@@ -75,7 +75,7 @@ async def gather_statement(
     engine: Engine, rules: InvoicingRules, sources: Sources, account: str, month: date, clock: Clock
 ) -> Statement:
     """Assembles the account's statement for the month that begins on `month`. Raises NotFound if the account
-    had no subscription then, and Unavailable while the status service is unreachable or disagrees."""
+    had no subscription then. Raises Unavailable while status is unreachable, or disagrees with billing."""
     await asyncio.to_thread(_check_in_service, engine, account, month, clock())
     reviews = await asyncio.to_thread(_read_reviews, engine, account, local_date(clock(), rules.zone))
     figures = await sources.fetch_figures(account, month, reviews)

@@ -17,7 +17,7 @@ _NO_VAT = ("BR", "GU", "HK", "JP", "MO", "MY", "PR", "US")
 
 
 def find_usable_seller(connection: Connection, rules: InvoicingRules) -> Seller | None:
-    """Returns the seller, or None if it is missing or invalid. Unlike an invoice, a statement needs none."""
+    """Returns the seller, or None if its details are missing or invalid. A statement can do without them."""
     try:
         return current_seller(connection, rules)
     except InvoiceBlocked:

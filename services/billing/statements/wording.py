@@ -15,7 +15,7 @@ from shared.terms.credit_periods import split_credit_id
 
 @cache
 def statement_locale(language: Language) -> Locale:
-    """Returns the locale for statements. It includes the invoice texts, so a credit has one name on both."""
+    """Returns the statements' locale. It includes the invoice texts, so credits are named as on invoices."""
     own = read_translations("services.billing.statements", "locales", language)
     return Locale(language, invoice_locale(language).translations | own)
 

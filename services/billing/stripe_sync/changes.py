@@ -49,8 +49,8 @@ def plan_changes(
     """Plans the events that make the subscription `before` agree with its `history` at Stripe.
 
     Returns a report for the user, the resulting subscription (None if it never had an SLA) and the events.
-    Dates before `since` are not changed. From the date of a problem on, only a cancellation is applied.
-    `others` are the account's subscriptions that this subscription may replace.
+    Dates before `since` are not changed. If a problem blocks one date, later changes are not applied either,
+    except a cancellation. `others` are the account's subscriptions that this subscription may replace.
     """
     plan = _Plan(history, before, rules, others)
     if history.is_missing:
@@ -138,7 +138,8 @@ class _Plan:
             unmapped.clear()
 
     def _continues_paid_time(self, day: date, predecessors: Sequence[Subscription]) -> bool:
-        """Whether `day` is in a trial that follows paid time or began in a predecessor's billing period."""
+        """Whether `day` is in a trial that continues paid time. Either this subscription was paid before the
+        trial, or it began before a predecessor's last billing period ran out."""
         return phase_on(self._phases, day).is_trial and (
             any(start < day and not one.is_free for start, one in self._phases.items())
             or any(end >= min(self._phases) for one in predecessors for _, end in one.terms())
@@ -179,8 +180,9 @@ class _Plan:
             self._add(start(history.account, history.id, starts_on=day, targets=targets, **values))
 
     def _is_covered_already(self, day: date, twins: Sequence[Subscription]) -> bool:
-        """Whether `twins`, the customer's similar subscriptions, cover `day`, so that credits would be
-        granted twice. Raises Unmapped if one of them has no end, or if the handover date is ambiguous."""
+        """Whether one of the `twins` still covers `day`. Twins are the customer's other subscriptions for the
+        same targets, so an overlap would grant credits twice. Raises Unmapped if a twin has no end date, or
+        if the twins' end dates give no single date on which to take over."""
         ends = {one.ends_on or date.max: one.id for one in twins}
         if date.max in ends or sum(end > self._first_read_on for end in ends) > 1:
             raise Unmapped("duplicate", ends[max(ends)])

@@ -24,7 +24,7 @@ Unpriced = Literal["usage", "interval", "tax", "discount", "unreadable"]
 NEVER = int(datetime(LAST_YEAR, 1, 1, tzinfo=UTC).timestamp())
 """A time that stands for "never" (Unix seconds). Garant's events cannot hold much later dates."""
 _SAME_REQUEST_S = 60
-"""How long after a billing period's start Stripe may date a discount that began together with it."""
+"""Stripe may date a discount slightly after the billing period that it came with. This is the tolerance."""
 
 
 class Item(Struct, frozen=True, omit_defaults=True):
@@ -41,9 +41,11 @@ class Item(Struct, frozen=True, omit_defaults=True):
 
 class Version(Struct, frozen=True, omit_defaults=True):
     """The state of a Stripe subscription between two changes. Billing periods are counted from `anchor`.
-    `is_free` means that it is not invoiced, and `is_waived` that new invoices need not be paid until
-    `resumes_at`. A trial is free too, but keeps its price, as Stripe also uses trials to move a billing
-    date."""
+
+    `is_free` means that Stripe issues no invoices. `is_waived` means that the customer need not pay new
+    invoices, until `resumes_at`. A trial counts as free, but Garant keeps its price, because Stripe also uses
+    trials to move a paying customer's billing date.
+    """
 
     items: tuple[Item, ...]
     anchor: int
@@ -72,7 +74,7 @@ class Discount(Struct, frozen=True, omit_defaults=True):
 
 
 class Invoiced(Struct, frozen=True):
-    """A billing period of `months` until `end`, with the ids of the discounts on its first invoice."""
+    """A billing period that Stripe has invoiced. `discounts` has the discount ids on its first invoice."""
 
     end: int
     months: int
@@ -155,7 +157,8 @@ def find_first_change(before: Phases, after: Phases) -> date | None:
 
 
 def _period_at(history: History, at: int, item: Item) -> tuple[int, int]:
-    """When the item's billing period begins and ends. A trial does not cut short the period that was paid."""
+    """Returns the start and end of the item's billing period at `at`. If a trial begins in the middle of a
+    paid period, that period keeps its original end."""
     if not item.months:
         return at, at
     billed_at = max(

@@ -19,7 +19,7 @@ from services.billing.transfers.connectors.stripe.invoices import has_stripe_tax
 
 _COUPON_FIELDS = ("applies_to", "currency_options")
 _SAME_CHANGE_S = 300
-"""How close to a billing period's start its first invoice is created. A later invoice is a proration."""
+"""An invoice created this soon after a period's start opens the period. A later one is a proration."""
 _INVOICING_S = 3_600
 """The time from the start of a billing period until Stripe finalizes its invoice."""
 
@@ -148,7 +148,7 @@ def _list_attached(subscription: Json) -> Iterator[tuple[Json, str]]:
 
 
 def _read_discount(account: Account, discount: Json, path: str, currency: str, deducted: int) -> Discount:
-    """Reads a discount. If its coupon cannot be found, its amount is taken to be `deducted`, unless 0."""
+    """Reads a discount. If its coupon is not found, uses the amount that the invoice `deducted`, if any."""
     coupon = _read_coupon(account, discount, path) or {"currency": currency, "amount_off": deducted or None}
     options = coupon.get("currency_options") or {}
     in_currency = coupon if coupon.get("currency") == currency else options.get(currency, {})

@@ -95,8 +95,8 @@ def _read_metadata(subscription: Json) -> dict[str, str]:
 def _read_events(
     read: Callable[[Json], Version], found: Json, events: Sequence[Json], present: Version
 ) -> Iterator[tuple[int, Version]]:
-    """Yields each version that the events show, with its time. Events use the Stripe account's own API
-    version, so they may be unreadable. If the last event is unreadable, its time is given to `present`."""
+    """Yields (time, version) for the subscription's events. An event may be unreadable, because it uses the
+    API version of the Stripe account. An unreadable last event yields `present` instead."""
     own = [one for one in events if one["data"]["object"]["object"] == "subscription"]
     for at, together in groupby(own, lambda one: one["created"]):
         shown = []
@@ -124,7 +124,8 @@ def _revise_past(known: History, found: Json, present: Version) -> dict[int, Ver
 
 
 def mark_trials(known: History, found: Json) -> History:
-    """Marks the trials that follow paid time. Release 0.3.0 stored them as pauses with a later anchor."""
+    """Sets `is_trial` on the trials that follow paid time. Release 0.3.0 stored such a trial like a pause, so
+    it is recognised by its `anchor`, which lies after its start."""
     paid_at = min((at for at, one in known.versions.items() if not one.is_free), default=NEVER)
     trials = {
         at: replace(one, is_trial=True)

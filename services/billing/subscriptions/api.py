@@ -227,7 +227,7 @@ def subscription_routes(
 
     @routes.post("/customers/search")
     def search_customers(body: CustomerSearch) -> CustomerPage:
-        """Shows a page of customers, sorted by name, plan or price, and then by name. "-" reverses."""
+        """Shows a page of customers, sorted by name, plan or price. "-price" reverses. Ties go by name."""
         with read_transaction(engine) as connection:
             kept, c = read_summaries(connection, rules, clock()), customers.c
             others = {account: account for account in set(body.accounts).difference(kept.names)}
@@ -238,7 +238,7 @@ def subscription_routes(
     def names(
         search: Text = "", subscription: Annotated[list[AnyId] | None, Query(max_length=100)] = None
     ) -> list[SubscriptionName]:
-        """Lists up to 100 subscriptions' names, by id or by a `search` in customer, product and id."""
+        """Lists up to 100 subscriptions' names. `search` matches the customer, the product or the id."""
         with read_transaction(engine) as connection:
             return find_names(connection, search, subscription or [], today())
 
@@ -295,7 +295,7 @@ def subscription_routes(
 
 
 def taken_id_routes(engine: Engine) -> APIRouter:
-    """Returns the route that checks whether an id is taken. It ignores case, to prevent confusable ids."""
+    """Builds the route that checks if an id is taken. People confuse "S-1" and "s-1", so it ignores case."""
     routes = APIRouter(tags=["subscriptions"])
 
     @routes.get("/taken-ids")

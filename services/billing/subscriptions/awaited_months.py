@@ -61,8 +61,9 @@ def _last_month_before(subscription: Subscription, before: date, versions: Terms
 
 
 def _ends_longer_period(subscription: Subscription, month: date, versions: TermsVersions) -> bool:
-    """Whether `month` is the subscription's last in a quarter or year that earns one credit as a whole. After
-    a backdated cancellation, the month may already have been closed without that credit."""
+    """Whether the credit for a whole quarter or year is granted when `month` closes. That is so for the
+    subscription's last month in that period. After a backdated cancellation, the month may already have been
+    closed once without that credit."""
     months = period_of_month(subscription, month, versions).months
     return len(months) > 1 and not any(_has_targets(subscription, one) for one in months if one > month)
 

@@ -105,9 +105,9 @@ def list_months(connection: Connection, account: str, since: date) -> Sequence[R
 def describe_months(connection: Connection, months: Sequence[Row[Any]]) -> list[dict[str, Any]]:
     """Adds to the rows of `list_months` their total measured time and the figures of their quarter or year.
 
-    Whether excluded time counts as up is looked up here, because the event does not say, and may be stored
-    before billing has read its subscription or terms. Months under built-in terms that the vendor never
-    offered are left out.
+    The terms decide whether excluded time counts as up. That is looked up here and not when a month is
+    stored, because billing may not have the subscription or its terms by then. A month is left out if it was
+    judged by built-in terms that the vendor never offered.
     """
     versions = accepted_terms(connection)
     subscriptions = read_subscriptions(connection, list({one.subscription for one in months}))

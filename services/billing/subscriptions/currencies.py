@@ -33,8 +33,8 @@ def read_sold_currencies(connection: Connection) -> set[str]:
 
 
 def choose_currency(of_subscriptions: Collection[str], of_accounts: Sequence[str]) -> str | None:
-    """Returns the installation's currency, or None unless subscriptions and bank accounts agree on one. Once
-    there are subscriptions, only the first bank account is considered."""
+    """Returns the one currency that the subscriptions and the bank accounts share, or None if there are
+    several or none. Once there are subscriptions, bank accounts after the first are ignored."""
     candidates = {*of_subscriptions, *(of_accounts[:1] if of_subscriptions else of_accounts)}
     return candidates.pop() if len(candidates) == 1 else None
 

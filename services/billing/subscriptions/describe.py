@@ -72,7 +72,6 @@ def _describe_plan(subscription: Subscription, day: date, versions: TermsVersion
 
 
 def _state_on(subscription: Subscription, day: date) -> dict[str, Any]:
-    """Returns the subscription's deployment, targets, price and plan on `day`."""
     return {
         "deployment": subscription.deployment_on(day),
         "targets": list(subscription.targets_on(day)),

@@ -14,8 +14,8 @@ from shared.database.text_search import contains_text
 
 
 def find_names(connection: Connection, search: str, ids: list[str], today: date) -> list[SubscriptionName]:
-    """Returns up to 100 subscriptions that match every word of `search`, limited to `ids` if any are given. A
-    matching id comes first, then the shortest names, so that the limit cuts off no exact match."""
+    """Returns up to 100 subscriptions that match every word of `search`, limited to `ids` if any are given.
+    The subscription whose id is `search` comes first, then short names, so the limit drops no exact match."""
     c, other = subscriptions.c, subscriptions.alias().c
     name = func.coalesce(customers.c.name, c.account).label("customer")
     product = func.coalesce(product_names.c.product, "").label("product")

@@ -57,7 +57,7 @@ def match_plan(typed: str, plans: Collection[str]) -> str | None:
 
 
 def assigns_plan(before: Subscription | None, event: SubscriptionEvent) -> bool:
-    """Whether `event` may give the subscription a plan. If not, `check_plan` and its terms are not needed."""
+    """Whether `event` may give the subscription a plan. If not, the caller can skip `check_plan`."""
     if isinstance(event, SubscriptionStarted | SubscriptionChanged):
         return isinstance(event.plan, str)
     return before is not None and before.ends_on is not None and before.has_plans
@@ -82,8 +82,8 @@ def check_plan(
 
 
 def _check_from(first: date, subscription: Subscription, versions: TermsVersions) -> None:
-    """Raises PlanMissing if the terms lack the plan that the subscription has on `first`, on any day that it
-    keeps this plan."""
+    """Takes the subscription's plan on the date `first`. Raises PlanMissing if the terms lack that plan on
+    any day until the subscription ends or changes its plan."""
     plan = subscription.plan_on(first)
     end = min((day for day in subscription.plan_days if day > first), default=date.max)
     later = (one.effective_on for one in versions.since(first)[1:])
@@ -112,10 +112,11 @@ def uptime_promise(subscription: Subscription, month: date, versions: TermsVersi
 
 def find_promise_delays(after: Subscription, day: date, versions: TermsVersions) -> dict[str, date]:
     """Returns the dates on which a change of plan on `day` takes full effect, if they are later than `day`.
+    `after` is the subscription with the change applied.
 
-    `promise_from` is the end of the current period, if that keeps another uptime promise.
-    `whole_periods_from` is the start of the plan's first whole quarter or year, if earlier months are judged
-    one by one. `after` is the subscription with the change applied.
+    If the current period keeps its old uptime promise, `promise_from` is the end of that period. If the new
+    plan is judged by quarter or year but begins in the middle of one, those first months are judged one by
+    one. `whole_periods_from` is then the start of the first whole quarter or year.
     """
     promise, month = terms_on(after, day, versions).terms.uptime, month_of(day)
     delays = {}
@@ -127,6 +128,6 @@ def find_promise_delays(after: Subscription, day: date, versions: TermsVersions)
 
 
 def needs_monitoring(subscription: Subscription, day: date, versions: TermsVersions) -> bool:
-    """Whether downtime on `day` counts, because the plan on that day or for its period promises uptime."""
+    """Whether downtime on `day` counts. It does if uptime is promised for that day or for its month."""
     of_month = uptime_promise(subscription, month_of(day), versions)
     return of_month is not None or terms_on(subscription, day, versions).terms.uptime is not None

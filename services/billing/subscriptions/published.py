@@ -125,8 +125,9 @@ def _store_each(
 
 
 def _read_from_start(kafka: KafkaSettings, early: Mapping[str, list[_Published]]) -> dict[str, list[Record]]:
-    """Rereads the records of each subscription whose start is in another partition than its `early` events.
-    They span the start and the early events, so that no older event is stored after a newer one."""
+    """Handles the `early` events, whose subscription's start event is unknown. If the start is in another
+    partition, returns the subscription's records from the start through those events. The records in between
+    are included, because storing them later would undo the newer events."""
     until = {id: max(record.timestamp_ms for record, _ in waiting) for id, waiting in early.items()}
     found, started_at = defaultdict[str, list[Record]](list), dict[str, int]()
     for record, event in read_earlier_events(kafka, until):

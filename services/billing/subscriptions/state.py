@@ -87,7 +87,6 @@ class Subscription(Struct, frozen=True):
         return sorted(in_effect, key=lambda change: change.effective_on)
 
     def runs_on(self, day: date) -> bool:
-        """Whether the subscription runs on `day`."""
         return self.started.starts_on <= day and (self.ends_on is None or day < self.ends_on)
 
     def runs_in(self, month: date) -> bool:

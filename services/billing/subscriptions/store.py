@@ -55,8 +55,7 @@ def record_event(
     caller has seen. `is_published` means that the event is already on Kafka, so its plan is not checked.
 
     Raises Conflict if the key or id was used with other values, or an event is newer than `last_event`.
-    Raises NotFound if the subscription was never started, and InvalidRequest like `apply_event` and
-    `check_plan`.
+    Raises NotFound if the subscription was never started, and the errors of `apply_event` and `check_plan`.
     """
     with write_transaction(engine) as connection:
         lock_name(connection, event.subscription)
@@ -229,7 +228,7 @@ def find_successor(connection: Connection, subscription: Subscription) -> Subscr
 
 
 def select_with_event(kind: type[SubscriptionEvent]) -> Select[str]:
-    """Selects the ids of subscriptions with an event of this kind. The text search may match others too."""
+    """Selects the subscriptions with an event of this kind, and any whose events merely mention its name."""
     c = subscription_events.c
     return select(c.subscription).where(c.event.contains(kind.__name__))
 
@@ -289,9 +288,8 @@ def read_invoice_from(connection: Connection, subscription: str) -> date | None:
 
 
 def find_held_subscriptions(connection: Connection, subscription: str | None = None) -> set[str]:
-    """Returns the ids of the subscriptions that are not invoiced until someone sets their `invoice_from`
-    date. They may have invoices that a restore lost or another system issued. Pass `subscription` to check
-    only one."""
+    """Returns the ids of the subscriptions that are not invoiced until staff set their `invoice_from`. They
+    may have invoices that a restore lost or another system issued. Pass `subscription` to check only one."""
     rows = _STARTS_OF_HELD if subscription is None else _STARTS.where(_start.subscription == subscription)
     last = {row.subscription: row.invoice_from for row in connection.execute(rows)}
     return {id for id, invoice_from in last.items() if invoice_from is None}
@@ -300,9 +298,9 @@ def find_held_subscriptions(connection: Connection, subscription: str | None = N
 def hold_entered_again(
     connection: Connection, entered: Iterable[tuple[Subscription, date | None]], now: Instant
 ) -> None:
-    """Holds the invoicing of each new subscription whose first billing period to invoice began by the day of
-    the last restore, as its invoice may have been lost. `entered` pairs subscriptions with their
-    `invoice_from`."""
+    """Holds the invoicing of new subscriptions that staff may be entering a second time after a restore. One
+    is held if its first period to invoice had begun by the day of the last restore, because the customer may
+    already have that invoice. `entered` pairs each subscription with its `invoice_from`."""
     at = restores.c.restored_at
     if restored_at := connection.scalar(select(func.max(at)).where(at <= now)):
         day, holds = local_date(restored_at, accepted_terms(connection).zone), []

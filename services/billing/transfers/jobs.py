@@ -99,7 +99,7 @@ def plan_transfers(
 
 
 def _find_unplanned(connection: Connection, among: Among) -> dict[str, bool]:
-    """Returns, as keys, the subscriptions whose transfers are out of date or that have an offset due."""
+    """Returns {id: True} for each subscription whose transfers are out of date, or that needs an offset."""
     c, transfer = ledger_entries.c, credit_transfers.c
     amounts = union_all(
         select(c.subscription, c.credit, func.sum(c.amount).label("amount"))
@@ -259,8 +259,8 @@ def transfer_credits(
 def _remove_settled(
     engine: Engine, connector: Upserting, zone: str, clock: Clock, beat: Callable[[], None]
 ) -> None:
-    """Sends the amount 0 for each settled transfer. A line that is already invoiced ignores this, but a line
-    that staff have settled must be removed, and a new consumer of the topic must not deduct it again."""
+    """Sends the amount 0 for each settled transfer, to remove its line. Otherwise the external system, or a
+    new consumer of the topic, could deduct the credit again. An already invoiced line ignores the 0."""
     for transfer in list_to_remove(engine, connector.name, clock()):
         beat()
         line, told = credit_line(engine, transfer, zone, clock())[0], {}
@@ -278,9 +278,9 @@ def _remove_settled(
 
 
 def _lowers_line(transfer: Row[Any], is_ended: bool) -> bool:
-    """Whether the external system may have a higher amount than planned, which must be corrected even in a
-    quiet period, since an invoice could be issued meanwhile. False if the subscription has ended and an
-    amount is left, because that amount would become a credit note."""
+    """Whether the transfer lowers an amount that the external system may already have. Such a correction must
+    not wait for a quiet period, because an invoice could be issued meanwhile. If the subscription has ended,
+    only a drop to 0 counts, because any remaining amount would become a credit note."""
     may_have_more = transfer.amount < (transfer.written or 0) or (transfer.unanswered and not transfer.amount)
     return bool(may_have_more) and not (is_ended and transfer.amount)
 
@@ -289,8 +289,8 @@ def ask_before_payout(
     engine: Engine, connector: Connector, credit: str, key: str, zone: str, clock: Clock
 ) -> None:
     """Checks with the external system that a credit is still open, before a manual payout is recorded under
-    `key`. Only a system with rationed reads is asked, because the ledger may be days behind it. Raises
-    InvalidRequest if the system already gives the customer the money, or cannot be asked."""
+    `key`. Only a system that limits reads is asked: billing polls it rarely, so the ledger may be days
+    behind. Raises InvalidRequest if the system already gives the customer the money, or cannot be asked."""
     if not isinstance(connector, RationsReads):
         return
     c, entry = credit_transfers.c, ledger_entries.c
@@ -310,8 +310,8 @@ def ask_before_payout(
 
 
 def _each_locked(engine: Engine, transfers: Iterable[Row[Any]], clock: Clock) -> Iterator[Row[Any]]:
-    """Yields each transfer that is still due, read again and locked until the next iteration. The lock keeps
-    a leader that was replaced during a round from looking up a credit while the new leader writes it."""
+    """Yields each transfer that is still due, freshly read, and locked until the next iteration. Leadership
+    can pass to another instance in mid-round, and the lock keeps the two from handling one credit at once."""
     for listed in transfers:
         with engine.connect() as lock:
             allow_long_transaction(lock)
@@ -327,8 +327,8 @@ def _transfer_credit(
     engine: Engine, connector: Connector, line: CreditLine, system: str | None, is_ended: bool, clock: Clock
 ) -> tuple[str | None, Literal["invoice", "payout", "write-off"] | None]:
     """Takes the next step of a credit's transfer, and returns (problem, awaited). `problem` says what a
-    person must do. `awaited` is what the credit waits for if the external system needed no change. `system`
-    is the system that is recorded as having the credit."""
+    person must do. `awaited` says what the transfer waits for, and is None if this step changed something.
+    `system` is the name of the billing system that is currently recorded for the transfer."""
     # No invoice follows, and a credit note would pay the forfeited credit out. An existing line may still be
     # deducted.
     is_forfeited = is_ended and _forfeits(engine, line)
@@ -364,14 +364,14 @@ def _transfer_credit(
 
 
 def _forfeits(engine: Engine, line: CreditLine) -> bool:
-    """Whether a part of the line's amount lapses. The rest gets a credit note after that part's write-off."""
+    """Whether part of the line is forfeited. The rest gets a credit note once that part is written off."""
     with read_transaction(engine) as connection:
         balance, _ = read_credit(connection, line.credit)
         return balance.forfeits and line.amount > read_owed(connection, balance)
 
 
 def _note_system(engine: Engine, connector: Connector, line: CreditLine) -> None:
-    """Records which system has or is about to get the credit, to compare with after a switch of systems."""
+    """Records which system gets the credit, so that audits check the right one after a change of systems."""
     c, name = credit_transfers.c, getattr(connector, "name", None)
     update_transfers(engine, c.reference == line.reference, c.system.is_distinct_from(name), system=name)
 

@@ -24,7 +24,8 @@ from services.billing.transfers.connectors.connector import (
 from shared.database import read_transaction
 
 _CLOCK_SKEW_MS = MINUTE
-"""The allowance for another system's clock, as a credit note for the rest may follow a payout in seconds."""
+"""How far another system's clock may be off when a document's time is compared with a payout's. A payout of a
+part can lead to a credit note for the rest within seconds."""
 
 
 def sum_paid_by_hand(subscription: object, credit: object) -> Select[Any]:

@@ -33,8 +33,9 @@ _LONGEST_WAIT_MS = 7 * DAY
 
 
 def wait_for_invoice(due_at: Instant | None, now: Instant) -> int:
-    """Returns how long to wait (ms) for an invoice that is due at `due_at`. The first wait lasts until then.
-    A late invoice is awaited for as long as it is already late, so each wait doubles."""
+    """Returns how long to wait (ms) for an invoice that is due at `due_at`: until then, if that is ahead. If
+    the invoice is two hours late, the wait is two more hours, so each wait doubles. A wait lasts at least an
+    hour, and at most seven days."""
     return DAY if due_at is None else min(max(abs(due_at - now), HOUR), _LONGEST_WAIT_MS)
 
 
@@ -71,7 +72,7 @@ def wake_transfers(engine: Engine, connector: Connector, now: Instant) -> None:
 
 
 def retry_transfers(engine: Engine, now: Instant, credit: str | None = None) -> int:
-    """Makes the open transfer of `credit` due, or all with a problem if it is None. Returns their count."""
+    """Makes `credit`'s open transfer due, or by default all transfers with a problem. Returns how many."""
     c = credit_transfers.c
     chosen = c.problem.is_not(None) if credit is None else c.credit == credit
     return update_transfers(engine, chosen, next_attempt_at=now)

@@ -67,9 +67,8 @@ def list_handed_over(connection: Connection) -> Sequence[Row[Any]]:
 
 
 def count_untraced(connection: Connection) -> int:
-    """Counts the deductions by other systems' documents that match no transfer. These were settled under an
-    id other than the transfer's reference, or rebooked after a restore for an invoice that nobody
-    recorded."""
+    """Counts the deductions by other systems' documents that match no transfer. Either they were not settled
+    under the transfer's reference, or a restore rebooked them for an invoice that nobody entered."""
     c, entry = credit_transfers.c, ledger_entries.c
     same = entry.subscription == c.subscription, entry.credit == c.credit, entry.document == c.document
     recorded = invoices.c.number == entry.document, invoices.c.subscription == entry.subscription

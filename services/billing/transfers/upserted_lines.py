@@ -15,14 +15,15 @@ from services.billing.transfers.schedule import CHECK_EVERY_MS
 from shared.database import read_transaction
 
 _REMOVE_WITHIN_MS = 31 * DAY
-"""How long after closing a transfer's line is still removed, so a webhook gets no calls about past years."""
+"""Billing removes a line only if its transfer was closed within this time. Otherwise, a webhook that is
+switched to upserting would get a call for every line of past years."""
 _transfer = credit_transfers.c
 
 
 def open_line(connection: Connection, balance: CreditBalance, now: Instant, **values: object) -> None:
     """Makes the credit's single unsettled transfer due, and sets the columns in `values`.
 
-    It reuses the latest transfer under whose reference nothing was settled. Otherwise it creates one with the
+    It reuses the latest transfer whose reference has no settlement. If there is none, it creates one with the
     first unused reference of `CREDIT#1`, `CREDIT#1.2` and so on. This way a credit never gets a second line
     after a hold, a drop to zero or a restore.
     """

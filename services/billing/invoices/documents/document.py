@@ -98,8 +98,8 @@ class InvoiceDocument(Struct, frozen=True):
     version: int = 1
     has_minor_unit: bool = True
     is_reverse_charge: bool = False
-    """Whether reverse charge applies: the customer, not the seller, owes the tax office the VAT on the lines
-    that charge no VAT."""
+    """Whether reverse charge applies: the seller charges no VAT on some lines, and the customer must pay that
+    VAT to the tax office."""
     has_swiss_vat: bool = True
     legal_notice: str = ""
     brand_version: int = 0
@@ -135,7 +135,6 @@ def encode_document(document: InvoiceDocument) -> str:
 
 
 def decode_document(text: str) -> InvoiceDocument:
-    """Parses a document from the JSON that `encode_document` wrote."""
     return json.decode(text, type=InvoiceDocument)
 
 
@@ -232,9 +231,8 @@ def write_invoice(
 def _find_settled_days(draft: InvoiceDraft, zone: str) -> tuple[date, date]:
     """Returns the period of supply for a draft that has no billing period, such as a final invoice.
 
-    The result is the first date that the draft's lines refer to, and the date after the last such date. The
-    period is cut off at the subscription's end. If all the dates lie after that end, the period is only the
-    first date.
+    The period spans the dates that the draft's lines refer to, and its end is exclusive. It is cut off at the
+    subscription's end, but is always at least one day long.
     """
     spans = []
     for line in draft.lines:
@@ -263,8 +261,8 @@ def _vat_notes(
 
 
 def credit_what_is_left(invoice: InvoiceDocument) -> InvoiceDocument:
-    """Builds the credit note for the credit that is left when a subscription has ended. `invoice` is an
-    unissued invoice that deducts this credit, and the credit note gets its lines with the signs reversed."""
+    """Builds the credit note that refunds a customer's unused credit after the subscription has ended.
+    `invoice` deducts that credit, but is never issued. The note copies its lines with the signs reversed."""
     lines = tuple(structs.replace(line, amount=-line.amount) for line in invoice.lines)
     note = _credit_note(invoice, invoice.issued_on, "note_credit_left")
     return _with_lines(note, lines)

@@ -288,7 +288,7 @@ def address_lines(address: Address, *, as_first_issued: bool = False) -> list[st
     """Returns the lines of an address, in letters that the font has. An address outside Switzerland and
     Liechtenstein includes its country.
 
-    With `as_first_issued`, an address without a state has the Swiss layout whatever its country (see
+    `as_first_issued` selects the Swiss layout for any country, unless the address has a state (see
     `format_address`). A QR-bill prescribes that layout, and older documents were issued with it.
     """
     lines, country = _domestic_lines(address, as_first_issued), address.country

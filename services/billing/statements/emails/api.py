@@ -29,7 +29,8 @@ def customer_email_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.put("")
     def switch_customer_emails(body: SwitchCustomerEmails) -> CustomerEmailsResponse:
-        """Switches statement and credit emails on or off. Months that ended before switching on get none."""
+        """Switches statement and credit emails on or off. No email is sent for a month that ended before the
+        emails were switched on."""
         with write_transaction(engine) as connection:
             if body.statements is not None:
                 set_switch(connection, "statements", body.statements, clock())

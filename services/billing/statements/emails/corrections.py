@@ -74,8 +74,9 @@ def _take_next(engine: Engine, quiet_minutes: int, now: Instant) -> tuple[Row[An
 
 
 async def _adopt_from_outbox(engine: Engine, support: SupportClient, account: str) -> None:
-    """Records the statements in support's outbox that billing does not know: those sent before an upgrade or
-    after a restored backup. Their content is unknown, so the first check assumes the present figures."""
+    """Records the statements that support has sent but billing does not know, because they were sent before
+    an upgrade or lost in a restore. Their content is unknown, so the first check treats them as up to
+    date."""
     emails = await support.call(LIST_SENT_EMAILS, account=account, limit=1_000)
     sent_at = {
         date.fromisoformat(f"{email.id.split('/')[1]}-01"): email.created_at
@@ -92,8 +93,8 @@ async def _adopt_from_outbox(engine: Engine, support: SupportClient, account: st
 
 
 def _read_bases(engine: Engine, account: str, zone: str) -> list[tuple[Row[Any], str]]:
-    """Returns each sent statement with a hash of billing's data up to its month. An invoice or a later month
-    does not change the hash, so neither causes a request to the status service."""
+    """Returns each sent statement with a hash of billing's data up to that month. A new hash triggers a check
+    with the status service. New invoices and later months leave the hash unchanged."""
     with read_transaction(engine) as connection:
         statements = connection.execute(select(sent_statements).filter_by(account=account)).all()
         known = read_account_months(connection, account)
@@ -140,8 +141,9 @@ async def _check_statement(
 def _recheck_at(statement: Statement, sent_at: int, now: int) -> int | None:
     """Returns when to compare the statement again (ms), or None if no further comparison is needed.
 
-    Unless a credit changes, billing does not learn when a review ends or a ticket's result changes. So it
-    checks a review hourly (daily if a credit is held), and tickets each time the email's age doubles.
+    Unless a credit changes, billing is not told when a review ends or a ticket's result changes. So a
+    statement with a result under review is checked hourly, or daily if a credit is under review. A statement
+    with tickets is checked at growing intervals: 1, 2, 4, 8 and so on days after it was sent.
     """
     if any(result.under_review_after for result in find_changes("[]", summarize(statement))):
         return now + (DAY if any(credit.is_under_review for credit in statement.credits) else HOUR)

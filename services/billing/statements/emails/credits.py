@@ -83,9 +83,9 @@ def _take_next(engine: Engine, now: int) -> Sequence[Row[Any]]:
 
 
 def _put_off_for_usage(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int) -> list[Row[Any]]:
-    """Postpones the credits that await a usage fee, and returns the other rows. A credit waits for up to ten
-    days from its grant, and only if its period ends by then, because the fee cannot be known earlier. Only
-    approved amounts wait: a request to claim, the receipt of a claim and a decline are sent at once."""
+    """Postpones the credits that await a usage fee, and returns the other rows. A credit waits until at most
+    ten days after its grant. It does not wait if its period ends later, as the fee cannot be known in time.
+    Only news of an approved amount waits: requests to claim, receipts of claims and declines do not."""
     credits, retries = {one.credit for one in rows}, dict[str, int]()
     ids = {credit_subscription(one) for one in credits}
     with read_transaction(engine) as connection:
@@ -176,9 +176,9 @@ def _is_on_statement(connection: Connection, balance: CreditBalance, zone: str) 
 
 
 def _without_history(connection: Connection, subscriptions: Sequence[str], zone: str) -> list[CreditBalance]:
-    """Returns the credits that are recent enough to email. It omits credits for time before the subscription
-    was entered, and for months that ended before credit emails were switched on. A credit with a renewed
-    claim deadline is always included, because it expires unless the customer hears of it."""
+    """Returns the credits that are recent enough to email. A credit is too old if it is for a time before the
+    subscription was entered, or for a month that ended before credit emails were switched on. A renewed claim
+    deadline overrides this, because the credit expires unless the customer hears of it."""
     switch = find_switched_on(connection, "credits")
     if switch is None:
         return []
@@ -198,9 +198,9 @@ def _without_history(connection: Connection, subscriptions: Sequence[str], zone:
 
 
 def _is_worth_telling(balance: CreditBalance, today: date) -> bool:
-    """Whether to email the credit. An incomplete, held, expired or written-off credit is skipped, unless its
-    claim awaits approval. An unclaimed credit is emailed even before its release, as its deadline runs
-    anyway."""
+    """Whether to email the credit. A claim that awaits approval is emailed. Otherwise, a credit is skipped if
+    it is incomplete, held, expired or fully written off. A credit that must still be claimed is emailed even
+    before staff release it, because its claim deadline is already running."""
     is_lost = balance.status_on(today) == "expired" or 0 < balance.granted == balance.written_off
     return balance.awaits_approval or not (balance.incomplete or balance.held or is_lost)
 

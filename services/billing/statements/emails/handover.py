@@ -36,7 +36,7 @@ async def hand_over(support: SupportClient, path: str, account: str, email: Base
 
 
 def read_entered_at(connection: Connection, subscriptions: Collection[str]) -> dict[str, int]:
-    """Returns when each subscription was entered or imported (ms). No email is sent about earlier times."""
+    """Returns when each subscription was entered or imported (ms). Earlier times normally cause no email."""
     c = subscription_events.c
     first = select(c.subscription, func.min(c.recorded_at)).group_by(c.subscription)
     return dict(connection.execute(first.where(c.subscription.in_(subscriptions))).all())

@@ -1,8 +1,8 @@
 """Emails each account its statement, once a month.
 
-All accounts are queued when a month has ended, and only then, so a month that is restated or read again is
-not sent again unasked. Each waits in the queue until its month is closed and its credits are booked, and
-for up to ten more days if those credits await a usage fee.
+All accounts are queued once, when the month ends. So restating a month, or reading it from Kafka again, sends
+no second statement by itself. A statement waits in the queue until its month is closed and its credits are
+booked. If those credits await a usage fee, it waits for up to ten more days.
 """
 
 from __future__ import annotations
@@ -49,7 +49,8 @@ from shared.web.support_client import Refusal, SupportClient
 log = structlog.get_logger()
 
 _AFTER_END_MS = HOUR
-"""The wait for a month's last tickets. A month without an uptime promise has no closing to wait for."""
+"""How long a statement waits after the month's end for the last tickets to arrive. This matters if no uptime
+is promised, because the statement then does not wait for the month to be closed."""
 _GIVE_UP_MS = 45 * DAY
 _LONGEST_PAUSE_MS = 6 * HOUR
 _c = statement_queue.c
@@ -164,8 +165,8 @@ def _take_next(engine: Engine, quiet_minutes: int, now: Instant) -> tuple[str, d
 
 
 def _asks_for_claim(connection: Connection, ids: list[str], today: date) -> bool:
-    """Whether only the statement will ask the customer to claim a credit. This is so if credit emails are off
-    and one of the subscriptions `ids` has a claimable credit."""
+    """Whether the statement is the only message that will ask the customer to claim a credit. This is so if
+    credit emails are off and one of the subscriptions `ids` has a claimable credit."""
     if find_switched_on(connection, "credits") is not None:
         return False
     return any(
@@ -174,8 +175,8 @@ def _asks_for_claim(connection: Connection, ids: list[str], today: date) -> bool
 
 
 def _was_customer(connection: Connection, known: AccountMonths, month: date) -> bool:
-    """Whether any subscription that ran in `month` was entered in Garant before the month ended. If it was
-    migrated from another system, it must have been entered by the month's first day or by its own start."""
+    """Whether any subscription that ran in `month` was entered in Garant before the month ended. A migrated
+    subscription must have been entered by the month's first day, or by its start date if that is later."""
     in_service, zone = known.in_service(month), known.versions.zone
     ids = [one.id for one in in_service]
     entered_at = read_entered_at(connection, ids)

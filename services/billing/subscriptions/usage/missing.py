@@ -28,7 +28,7 @@ from shared.terms.versions import TermsVersions
 MAX_USAGE_WAIT_MS = 10 * DAY
 """How long an email waits for a usage fee."""
 _MAX_REVISION_WAIT_MS = HOUR
-"""How long to wait for a new usage fee to revise a credit. The SLA service is silent if it revises none."""
+"""How long to wait for a credit's revision after a usage fee. If none is needed, no event says so."""
 
 CreditPeriod = tuple[str, CalendarPeriod]
 """A subscription, and a period whose usage fees count for some of its credits."""
@@ -54,8 +54,8 @@ _CREDITED = (
 
 
 class _NeededFee(NamedTuple):
-    """A month whose usage fee counts for the credits of `period`, which were last revised at `revised_at`
-    (ms; 0 if there are none). `fee` is its row of `usage_fees`, if it has one."""
+    """A month whose usage fee counts for the credits of `period`. `revised_at` is when those credits were
+    last revised (ms), or 0 if there are none. `fee` is the month's row of `usage_fees`, if any."""
 
     subscription: Subscription
     period: CalendarPeriod
@@ -91,7 +91,7 @@ def find_awaited_usage(connection: Connection, ids: Collection[str], now: int) -
 
 
 def usage_period(subscription: str, cause: str, period: str, zone: str) -> CreditPeriod | None:
-    """Returns the subscription and period whose usage fees count for a credit. It is None for goodwill."""
+    """Returns the subscription and period whose usage fees count for a credit. None count for goodwill."""
     if cause == "goodwill" or (day := credit_day(period, zone)) is None:
         return None
     return subscription, CalendarPeriod(month_of(day), period_length(period))
@@ -131,8 +131,8 @@ def _is_free(subscription: Subscription, month: date) -> bool:
 def _find_earning_periods(
     closed: Any, subscription: Subscription, versions: TermsVersions
 ) -> Iterator[CalendarPeriod]:
-    """Yields the periods that may earn a credit, judging by a closed month. A credit of 0 is not in the
-    ledger, so at a price of 0 a month also counts if it has enough downtime for an outage credit."""
+    """Yields the periods that may earn a credit, judging by the `closed` month's figures. At a price of 0, an
+    outage credit is 0 too and so is not in the ledger. The month's downtime then shows if one may be due."""
     month = CalendarPeriod(closed.month, "month")
     period, figures = read_longer_period(closed) or (month, closed)
     terms = terms_on(subscription, closed.month, versions).terms

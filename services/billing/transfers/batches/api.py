@@ -96,8 +96,8 @@ def credit_batch_routes(
 
     @routes.get("/next", response_model=CreditsToBatch)
     def list_credits(query: Annotated[BatchQuery, Query()]) -> dict[str, Any]:
-        """Lists the credits for the next batch, after bringing them up to date. The totals cover all credits
-        that are not in a batch yet, even if they do not fit into one."""
+        """Lists the credits for the next batch, after bringing them up to date. The totals cover all matching
+        credits that are not in a batch yet, even if one batch cannot hold them all."""
         with read_transaction(engine) as connection:
             available = is_available(connection)
             has_jumped = read_clock_jump(connection, clock(), rules.clock_jump_hours)
@@ -139,7 +139,7 @@ def credit_batch_routes(
 
     @routes.post("", status_code=201, response_model=BatchDetails)
     def make(body: MakeBatch, response: Response) -> dict[str, Any]:
-        """Makes a batch that freezes the credits' amounts. If an amount has changed, it fails (409)."""
+        """Makes a batch that freezes the credits' amounts. Fails with 409 if an amount has changed."""
         with read_transaction(engine) as connection:
             if not is_available(connection):
                 raise Conflict("batches need another system that issues the invoices, and no connector")

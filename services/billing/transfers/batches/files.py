@@ -61,8 +61,8 @@ def write_file(
     taxes: Mapping[str, str] | None = None,
 ) -> tuple[str, bytes]:
     """Returns the file's name and content. A batch that is too long for one import becomes a ZIP of several
-    files. `names` and `taxes` map accounts to customer names and tax rates, which default to `options.tax`.
-    Raises InvalidRequest if the format needs an option or a name that is missing."""
+    files. `names` has the customers' names by account, and `taxes` has their tax rates (default
+    `options.tax`). Raises InvalidRequest if the format needs an option or a name that is missing."""
     taxes = taxes or {one.account: options.tax for one in lines}
     given = options.model_dump() | {"tax": all(taxes.values())}
     if missing := [name for name in _REQUIRED[options.format] if not given[name]]:

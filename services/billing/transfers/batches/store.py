@@ -1,6 +1,5 @@
 """Makes, settles and cancels batches. Each line freezes a credit's amount, and the ledger changes only when
-the line is settled. If the credit has changed by then, the difference is transferred like any later
-revision."""
+the line is settled. If the credit has changed by then, the difference is transferred like a revision."""
 
 from __future__ import annotations
 
@@ -28,7 +27,7 @@ from shared.calendar import local_date
 from shared.database import Clock, lock_names, read_transaction, write_transaction
 
 _MAX_TEXT = 900
-"""The maximum length of a line's text, which must fit into an event's `reason` with the line's number."""
+"""The maximum length of a line's text. The line's number and text must fit into an event's `reason`."""
 _line, _transfer, _entry = batch_lines.c, credit_transfers.c, ledger_entries.c
 
 
@@ -61,8 +60,8 @@ def refuse_open_batches(connection: Connection, advice: str) -> None:
 def make_batch(
     engine: Engine, credits: Mapping[str, Amount], key: str, zone: str, clock: Clock
 ) -> tuple[str, bool]:
-    """Makes a batch of the `credits`. Returns its id and whether it is new, which it is not for a repeated
-    `key`. Raises Conflict if an amount in `credits` (hundredths) differs from the credit's open amount."""
+    """Makes a batch of the `credits`, and returns (id, is_new). A repeated `key` returns the earlier batch.
+    Raises Conflict if an amount in `credits` (hundredths) differs from the credit's open amount."""
     plan_transfers(engine, clock)
     chosen = select(credit_transfers).where(IS_TO_DEDUCT, _transfer.credit.in_(credits))
     with read_transaction(engine) as connection:

@@ -21,13 +21,13 @@ Call = Literal["deduct", "credit-note"]
 
 
 class CreditLine(Struct, frozen=True):
-    """A credit as the other system should have it, net of VAT. `amount` (hundredths) is never negative, and 0
-    removes the line.
+    """A credit as the other system should have it.
 
-    `account` and `subscription` are the other system's ids. `service_date` decides the VAT rate, and `price`
-    is what a billing period cost on that date. `revision` is the credit's latest revision, and
-    `waiting_since` is when the credit got this amount. `written` is the amount that the other system last
-    accepted, if any. `unanswered` is a later call that may or may not have arrived.
+    `amount` is in hundredths, net of VAT, and never negative. An amount of 0 removes the line. `account` and
+    `subscription` are the other system's ids. `service_date` decides the VAT rate, and `price` is what a
+    billing period cost on that date. `revision` is the credit's latest revision, and `waiting_since` is when
+    the credit got this amount. `written` is the amount that the other system last accepted, if any.
+    `unanswered` is a later call that may or may not have arrived.
     """
 
     reference: str
@@ -44,11 +44,11 @@ class CreditLine(Struct, frozen=True):
     waiting_since: Instant | None = None
     price: Amount | None = None
     granted_text: str = ""
-    """A version of `text` with the last revision's figures and without the product's name, so that no later
-    correction or renaming changes it."""
+    """A stable version of `text`, which stays the same until the credit's next revision. It quotes the
+    figures of the last revision, and omits the product's name, which staff can change."""
     decisions: int = 0
-    """How often a decline or an undone settlement has changed the credit. Unlike other changes, these can
-    bring back an earlier amount within one revision."""
+    """How many declines and undone settlements the credit has had. These can bring back an earlier amount
+    without a new revision, so the count tells the new call from the earlier one."""
     needs_credit_note: bool = False
     """Whether there is an amount that no invoice will deduct, because the subscription has ended."""
     call_id: str = ""
@@ -141,7 +141,7 @@ class RationsReads(Protocol):
         CreditWaits if the invoice is long overdue."""
 
     def cached(self, accounts: int) -> Connector:
-        """Returns a connector that caches its reads, for looking up the credits of this many accounts."""
+        """Returns a connector that caches its reads. `accounts` is how many accounts will be looked up."""
 
 
 @runtime_checkable
@@ -149,5 +149,5 @@ class PaysOut(Protocol):
     """A system in which an issued document may leave the customer with a balance instead of the money."""
 
     def is_paid_out(self, credit: CreditLine, placed: PlacedCredit, *, is_ended: bool) -> bool:
-        """Whether the customer has received the money that `placed` owes them. `is_ended` says whether the
-        subscription has ended. Raises PayoutNeeded if a person must pay the money out."""
+        """Whether the customer has received the money that `placed` owes them. False while it is under way.
+        `is_ended` means that the subscription has ended. Raises PayoutNeeded if a person must pay it out."""

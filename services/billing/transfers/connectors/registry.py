@@ -32,7 +32,8 @@ class ConnectorEntry(NamedTuple):
     is_readable: bool
     """Whether a credit can be looked up in the system."""
     if_missing: str
-    """A harmless reason why the system may lack a deduction, such as a deleted row, or else ""."""
+    """A text that explains why a missing deduction is no error. It is set only for a system that people may
+    tidy up."""
 
 
 CONNECTORS: dict[str, ConnectorEntry] = {}

@@ -1,7 +1,7 @@
-"""Supports billing systems that cannot be queried and that upsert lines. Such a system overwrites the line
-with a given reference until it is invoiced. Then it freezes the line and settles its amount.
+"""Supports billing systems that cannot be queried and that upsert lines. Each call overwrites the line with
+the same reference. Once the line is invoiced, the system freezes it, and reports its amount as settled.
 
-The settlement may come long after the invoice. A credit therefore keeps its reference until it is settled, so
+That report may come long after the invoice. A credit therefore keeps its reference until it is settled, so
 that the system never has two lines for the same money.
 """
 

@@ -37,7 +37,7 @@ _DATE = "document_date"
 
 _CREDIT_NOTE = "credit note"
 _WITHDRAWN = "withdrawn: do not deduct"
-"""The `kind` of a withdrawn credit's row, which is kept only because staff have added to it."""
+"""The `kind` of a withdrawn credit's row. Such a row is deleted, unless staff have added something to it."""
 _NO_NUMBER = re.compile(r"\W+|#[A-Z/]+0?[!?]?|n/?a|null|none|nan|false|0|\d([.,]\d+)?E\+\d+", re.IGNORECASE)
 """Matches cells that are not an invoice number: placeholders like "n/a", and rounded numbers like 1.2E+15."""
 _LONGEST_DOCUMENT = 200

@@ -63,9 +63,9 @@ def post_once(
     even if two instances post it at the same time. The key for a new item or credit note leaves out the
     amount, because the instances may disagree on it.
 
-    For a day, Stripe replays its first response to a key, even if the item has since been deleted or the
-    cause of a refusal fixed. Such a key is used up, and every instance moves on to the same next key. After
-    an internal error at Stripe the key is kept, because the call may still take effect.
+    For a day, Stripe replays its first response to a key, even if that response is outdated: the item may
+    have been deleted, or the cause of a refusal fixed. Every instance then moves on to the same next key.
+    After an internal error at Stripe the key is kept, because the call may still take effect.
     """
     digest = sha256(f"{credit.account}\n{credit.reference}\n{change}".encode()).hexdigest()
 

@@ -117,8 +117,8 @@ def _preview(client: stripe.StripeClient, params: Any) -> Json:
 def _divide_payout(
     client: stripe.StripeClient, settings: StripeSettings, invoice: Json, paid_already: int
 ) -> dict[str, int]:
-    """Splits the already paid part of a credit note into a refund and customer balance. It is refunded only
-    if the settings allow that, and only as far as the payment went through Stripe."""
+    """Decides how to return `paid_already`, the part of a credit note that the customer has already paid. If
+    the settings allow refunds, what was paid through Stripe is refunded. The rest becomes a balance."""
     refund = 0
     if settings.refunds and paid_already:
         paid = client.v1.invoices.retrieve(invoice["id"], {"expand": ["amount_paid_off_stripe"]}).to_dict()

@@ -35,9 +35,9 @@ def noon_of(day: date) -> int:
 
 
 def read_invoices(client: stripe.StripeClient, credit: CreditLine) -> list[Json]:
-    """Returns the customer's invoices, newest first. For a Stripe subscription it returns only that
-    subscription's. Raises CreditWaits if the credit may have been sent to a Stripe account other than the
-    key's."""
+    """Returns the customer's invoices, newest first, or only the subscription's if it has a Stripe id. Raises
+    CreditWaits if the credit was already sent but Stripe does not know the subscription. The vendor may then
+    have moved to another Stripe account."""
     query: Any = {"customer": credit.account, "limit": 100}
     if is_stripes(credit.subscription):
         query["subscription"] = credit.subscription
@@ -55,7 +55,6 @@ def read_invoices(client: stripe.StripeClient, credit: CreditLine) -> list[Json]
 
 
 def in_currency(invoices: Sequence[Json], credit: CreditLine) -> list[Json]:
-    """The invoices in the credit's currency."""
     return [one for one in invoices if one["currency"] == credit.currency.lower()]
 
 

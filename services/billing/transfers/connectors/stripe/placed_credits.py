@@ -27,8 +27,8 @@ WRITTEN = "garant_written"
 
 
 class Payout(PlacedCredit, frozen=True):
-    """A document that added `to_balance` (in Stripe's unit, with tax) to the customer's balance, or made
-    `refunds`."""
+    """A document that owes the customer money. `to_balance` is what it added to the customer's balance, in
+    Stripe's unit and with tax. `refunds` has the ids of its refunds."""
 
     to_balance: int = 0
     refunds: tuple[str, ...] = ()
@@ -121,8 +121,9 @@ def read_customer(client: stripe.StripeClient, account: str) -> Json:
 
 
 def is_balance_used(customer: Json, credit: CreditLine, payout: Payout, *, is_ended: bool) -> bool:
-    """Whether the customer's balance is gone, used by later invoices or cleared by a person. Any balance left
-    counts as this credit's, as its source is unknown. Raises PayoutNeeded if no invoice will use it."""
+    """Whether the customer's balance is gone, because invoices have used it or a person has cleared it. A
+    balance does not show where it came from, so any remainder is taken to be this credit's. Raises
+    PayoutNeeded if no invoice will use that remainder."""
     if customer.get("deleted"):
         raise PayoutNeeded(
             f"{credit.account} was deleted at Stripe with the balance of {payout.document}; {PAY_OUT}"

@@ -37,8 +37,8 @@ class Tax(Struct, frozen=True):
 def read_tax(
     client: stripe.StripeClient, settings: StripeSettings, credit: CreditLine, invoices: Sequence[Json]
 ) -> Tax:
-    """Returns the tax for a credit on a document like the first of `invoices`. Pass the customer's invoices,
-    newest first. Raises CreditWaits and Stripe's errors."""
+    """Returns a credit's tax. `invoices` are the customer's, newest first, and the newest one decides whether
+    Stripe Tax applies. Raises CreditWaits and Stripe's errors."""
     if invoices and has_stripe_tax(invoices[0]):
         return Tax(code=_read_tax_code(client, invoices[0]))  # Stripe Tax allows no tax rates beside it
     manual = [one for one in invoices if not has_stripe_tax(one)]
@@ -69,7 +69,7 @@ def read_tax(
 
 
 def gross_up(rates: Iterable[Json]) -> Fraction:
-    """Returns the factor that adds the inclusive ones among `rates` to a net amount."""
+    """Returns the factor from a net amount to one with the inclusive `rates`, such as 1.081 for 8.1 %."""
     return 1 + sum((Fraction(str(one["percentage"])) / 100 for one in rates if one["inclusive"]), Fraction(0))
 
 

@@ -102,7 +102,7 @@ def _sort_nearest(invoices: Sequence[Record], day: date) -> list[Record]:
 def _recognise(
     lines: list[Record], credit: CreditLine, invoices: dict[int, Record], products: Collection[str]
 ) -> tuple[list[Record], bool]:
-    """Returns the lines that may charge the subscription, and whether its id or price identified them."""
+    """Returns the lines that may be the subscription's fee, and True if its id or price identified them."""
     if noted := _list_named(lines, "note", credit.subscription):
         return _add_alike(noted, lines), True
     if products:
@@ -118,7 +118,7 @@ def _recognise(
 
 
 def _has_price(line: Record, credit: CreditLine) -> bool:
-    """Whether the line has the subscription's price. 0 never matches, as a free line may be anything."""
+    """Whether the line has the subscription's price. 0 never matches: a free line may be taxed otherwise."""
     return bool(credit.price) and credit.price in (line_amount(line), decode_amount(line["unit_price"]))
 
 

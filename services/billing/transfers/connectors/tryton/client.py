@@ -79,7 +79,6 @@ class TrytonClient:
         self._endpoint = self._url + path
 
     def log_out(self) -> None:
-        """Ends the session."""
         self._post(self._endpoint, "common.db.logout")
         self._endpoint = ""
 

@@ -41,7 +41,6 @@ class TrytonSettings(Settings):
     """The codes of the products with which subscriptions are charged, with commas between them."""
 
     def product_codes(self) -> list[str]:
-        """`products` as a list."""
         return [code.strip() for code in self.products.split(",") if code.strip()]
 
 
@@ -124,8 +123,8 @@ class TrytonConnector:
         self._create_credit_note(charge.invoice, _new_line(credit, charge, credit.amount))
 
     def _change_line(self, credit: CreditLine, placed: PlacedCredit) -> None:
-        """Sets the line to the new amount, but no more than its invoice charges. An amount of 0 removes the
-        line. A credit note at a subscription's end has no such limit."""
+        """Sets the line to the new amount, or removes it if that is 0. The amount is capped at what the
+        invoice charges, except on the credit note at a subscription's end, which charges nothing."""
         line_id = int(placed.id)
         lines = self._client.search(LINE, [["id", "=", line_id]], ["invoice", "origin", "description"])
         if not lines:
@@ -157,7 +156,7 @@ class TrytonConnector:
             self._write_lines(invoice, ["delete", [line_id]])
 
     def _find_party(self, account: str) -> Record:
-        """Returns the Tryton party whose code is `account`, or its replacement if it has one."""
+        """Returns the party with the code `account`, or its replacement, which now has its invoices."""
         fields = ["code", "active", "replaced_by"]
         found = self._client.search("party.party", [["code", "=", account]], fields)
         if not found:
@@ -183,7 +182,7 @@ class TrytonConnector:
         return self._client.search(INVOICE, domain, _INVOICE_FIELDS, [["invoice_date", "ASC"], ["id", "ASC"]])
 
     def _list_posted_since(self, credit: CreditLine, invoices: list[Record]) -> list[Record]:
-        """Returns the `invoices` posted while the credit waited. Posting creates their account move."""
+        """Returns the `invoices` posted while the credit waited, judged by when their `move` was created."""
         if credit.waiting_since is None:
             return []
         issued = [one["id"] for one in invoices if one["state"] in _ISSUED]
@@ -191,7 +190,7 @@ class TrytonConnector:
         return self._client.search(INVOICE, domain, ["id"], [["id", "ASC"]])
 
     def _read_missed(self, line: Record) -> Record | None:
-        """For a credit note's line, returns the invoice that was posted without the credit, or else None."""
+        """If `line` is on a credit note, returns the invoice that was posted without the credit, if any."""
         model, _, origin = (line["origin"] or "").partition(",")
         if model != LINE:
             return None
@@ -209,8 +208,7 @@ class TrytonConnector:
 
     def _write_lines(self, invoice: Record, change: list[Any]) -> None:
         """Changes a draft's lines through the invoice, so that Tryton recomputes its taxes. The timestamp
-        makes Tryton refuse the change if somebody has changed, validated or posted the draft since it was
-        read."""
+        makes Tryton refuse if somebody has changed, validated or posted the draft since it was read."""
         self._client.call(
             f"model.{INVOICE}.write",
             [invoice["id"]],

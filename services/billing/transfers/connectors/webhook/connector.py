@@ -43,8 +43,7 @@ class WebhookConnector:
         self._paused_until_s = 0.0
 
     def find(self, credit: CreditLine) -> list[PlacedCredit]:
-        """Returns the amount that the system last accepted, as it cannot be queried and settles credits
-        itself.
+        """Returns the amount that the system last accepted. It cannot be queried, and settles credits itself.
 
         A call that got no response may have arrived. It is therefore repeated unchanged, even if the
         subscription has since ended, because a different call could give the customer the credit twice.
