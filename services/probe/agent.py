@@ -1,4 +1,5 @@
-"""The agent's loop: at each slot it starts the checks that are due, and publishes their results in order.
+"""The agent's loop: it starts each check at its scheduled time (its slot), and publishes the results in
+order.
 
 Results are published together as soon as no check is in flight. While slow checks are still running, the
 finished results are published once a second.
@@ -42,12 +43,12 @@ _SMALL_BURST_S = 0.012
 _MAX_EARLY_S = 0.018
 _EARLY_SHARE = 0.8
 _MEASURED_BURST = 50
-"""A burst needs at least this many connects to update the estimate of how long starting one takes."""
+"""The agent times how long it takes to start a connect only when it starts at least this many together."""
 _MAX_SLEEP_S = 1.0
 """The loop wakes at least this often, to follow the wall clock and to show that it is alive."""
 _PUBLISH_AT_MS = 900
-"""The millisecond of each second at which results are published even if checks are in flight. It comes just
-before the next slot needs the processor."""
+"""At this millisecond of each second, finished results are published even if other checks still run. The time
+is chosen so that publishing happens just before the next slot needs the processor."""
 _STALL_S = 0.05
 _STOP_WITHIN_S = 6.0
 """The checks in flight have this long to end when the agent stops."""
@@ -56,8 +57,6 @@ _BURST = 1_000
 
 
 class Run(NamedTuple):
-    """One run of a check, for one slot."""
-
     probe: Probe
     slot_ms: int
 
@@ -135,7 +134,6 @@ class Agent:
 
     @property
     def running(self) -> int:
-        """How many checks are in flight."""
         return self._running
 
     @property
@@ -169,7 +167,6 @@ class Agent:
 
     @property
     def has_probes(self) -> bool:
-        """Whether anything is probed from this location."""
         return bool(self._probes)
 
     def publish_presence(self) -> None:
@@ -391,7 +388,7 @@ class Agent:
         return lost > timeout_s / 2
 
     def _watch_stalls(self) -> None:
-        """Measures stalls of the event loop while checks are in flight. At other times they do no harm."""
+        """Measures stalls of the event loop while checks are in flight. Other stalls are harmless."""
         if self._running and not self._is_watching:
             self._is_watching = True
             asyncio.get_running_loop().call_later(_STALL_S, self._note_stall, time.monotonic() + _STALL_S)
@@ -421,5 +418,6 @@ class Agent:
 
 
 def _outcome_of(target: str, check: str, result: CheckResult) -> CheckOutcome:
-    """Converts a result for publishing. An up result's warning goes in `error`, which no projection reads."""
+    """Converts a result for publishing. If the check is up but has a warning, the warning is sent in the
+    `error` field. No projection reads that field of an up result."""
     return CheckOutcome(target, check, result.outcome, result.rtt_us, result.error or result.warning)

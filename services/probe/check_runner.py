@@ -79,20 +79,18 @@ class CheckRunner:
         return result
 
     async def check_slot(self, probe: Probe, slot_ms: int) -> CheckResult:
-        """Runs `probe` for its next slot."""
+        """Runs `probe` for the slot `slot_ms`. Call it in slot order: Prometheus checks keep state."""
         if probe.prometheus is None:
             return await self.check(probe)
         return await self.prometheus.vote(probe.key, probe.prometheus, slot_ms, probe.timeout_s)
 
     def close(self) -> None:
-        """Closes every socket."""
         self._probers.close()
         self.resolver.close()
         self.prometheus.close()
 
 
 def probes_of(configuration: Configuration, location: str) -> list[Probe]:
-    """Returns every check that the agent at `location` runs."""
     allow, source = frozenset(configuration.allow), configuration.prometheus_at(location)
     return [
         _probe(target, config, allow) if source is None else _prometheus_probe(target, config, source)
@@ -103,7 +101,8 @@ def probes_of(configuration: Configuration, location: str) -> list[Probe]:
 
 
 async def check_once(configuration: Configuration, location: str | None) -> list[tuple[Probe, CheckResult]]:
-    """Runs each check of `location` (of all locations if None) and each reference once, 200 at a time.
+    """Runs each check of `location` once, 200 at a time. A `location` of None means all locations. The
+    reference endpoints are probed too, unless every location reads from Prometheus.
 
     A check that several locations share is probed only once, but is read from each location's Prometheus.
     """

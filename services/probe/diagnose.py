@@ -20,9 +20,10 @@ _LOOKUP_S = 5.0
 
 
 def diagnose(configuration: Configuration, location: str | None = None) -> list[Diagnosis]:
-    """Tests the prerequisites of this machine's agent at `location`, or of all agents. No target is probed.
+    """Tests the prerequisites of the agent at `location`, which must run on this machine. Probes no target.
 
-    Without a location, this machine may not run an agent, so anything missing on it is only a warning.
+    Without a `location`, tests for all agents. This machine then might not run any agent, so whatever is
+    missing on it is only a warning.
     """
     if location is not None and location not in configuration.locations:
         known = ", ".join(configuration.locations)

@@ -24,7 +24,7 @@ _SILENT = ("unreachable", "no response in time")
 async def diagnose_prometheus(
     source: PrometheusLocation, probes: Sequence[Probe], *, is_agent: bool
 ) -> list[Diagnosis]:
-    """Tests a Prometheus location with the first ten queries of `probes`, or else with its `selector`.
+    """Runs the first ten queries of `probes` on a Prometheus, or its `selector` if there are no queries.
     Missing credentials are an error on the agent's own machine (`is_agent`), and a warning elsewhere."""
     where = f"Prometheus of {source.location}"
     try:
@@ -74,8 +74,8 @@ async def diagnose_prometheus(
 async def diagnose_requests(
     source: PrometheusLocation, queries: RequestQueries, in_file: Collection[str]
 ) -> list[Diagnosis]:
-    """Tests the request count queries on the last interval, without publishing. Warns of counted targets that
-    are not among `in_file`, the targets of the agents' file."""
+    """Tries the queries that count requests, for the last interval, and publishes nothing. `in_file` has the
+    target ids in the agents' file. Counts for any other target cause a warning."""
     where = f"Requests at {source.location}"
     end = queries.last_end(time.time_ns() // 1_000_000 - source.delay_ms)
     ends, timeout_s = range(end, end + 1, queries.interval_s * 1_000), min(source.timeout_s, _WITHIN_S / 2)

@@ -81,6 +81,5 @@ class Metrics:
         )
 
     def observe_query(self, has_succeeded: bool, took_s: float) -> None:
-        """Counts a query to the location's Prometheus."""
         self.prometheus_queries.labels("succeeded" if has_succeeded else "failed").inc()
         self.prometheus_query_time.observe(took_s)

@@ -122,7 +122,7 @@ class AgentProcess(ABC):
         log.info("configuration.changed", targets=len(self._agent.configuration.targets))
 
     def _start_trial(self, name: str, target: Target | None) -> None:
-        """Starts a single test run of `target`, reported under `name`, if the target has this location."""
+        """Starts one test run of `target`, reported under `name`. Ignores a target of other locations."""
         if target is not None and self._location in (target.locations or ()):
             trial = asyncio.create_task(self._agent.try_target(name, target))
             self._trials.add(trial)
@@ -152,7 +152,7 @@ def listen(host: str, port: int) -> socket.socket:
 @contextmanager
 def lock_home(location: str) -> Iterator[Path]:
     """Locks and yields the folder of the agent at `location`. Raises AgentRefused if another agent uses the
-    folder, or if it holds results in format 1."""
+    folder, or if it holds results in the first release's data format."""
     home = HomeSettings().home / "probe" / location
     make_private_folder(home)
     with os.fdopen(os.open(home / "lock", os.O_RDWR | os.O_CREAT, 0o600)) as lock:

@@ -32,7 +32,7 @@ log = structlog.get_logger()
 _CHECK_IN_EVERY_S = 2.0
 _CONDITIONS_EVERY_S = 60.0
 _MOST_CASES = 100
-"""How many cases of one condition are sent, the worst first."""
+"""The most occurrences of one operational problem that are sent to the receiver, the worst first."""
 
 
 async def serve_remote(receiver: ReceiverClient, path: Path | None, allow: Sequence[str], port: int) -> None:
@@ -98,7 +98,7 @@ class _RemoteAgent(AgentProcess):
 
 
 async def _list_cases(watch: ConditionWatch) -> tuple[AgentCondition, ...]:
-    """Returns the cases of the agent's conditions that need an operator, leaving out pending cases."""
+    """Returns the agent's operational problems, without those that are not yet a reason to alert staff."""
     return tuple(
         AgentCondition(condition.name, case.subject[:200], case.value, case.stage)
         for condition in await watch.read()

@@ -13,10 +13,11 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 MAX_SETBACK_MS = 600_000
-"""The SLA service ignores slots that are further ahead of the broker's clock than this."""
+"""If the wall clock is set back by more than this, slots go back with it. The reason is that the SLA service
+ignores slots that are more than this far ahead of the Kafka broker's clock."""
 _TOLERANCE_MS = 5.0
 _SLOW_PACE = 0.9
-"""The slot clock's speed while the wall clock is behind it: slots continue, a tenth slower."""
+"""The speed of `SlotClock` while it is ahead of the wall clock: slots continue, but a tenth slower."""
 
 
 class SlotClock:
@@ -32,7 +33,6 @@ class SlotClock:
         self._pace = 1.0
 
     def now_ms(self) -> float:
-        """The time by which slots are chosen."""
         return self._anchor_ms + (self._monotonic() - self._anchor) * 1_000 * self._pace
 
     def until(self, slot_ms: float) -> float:
@@ -54,8 +54,8 @@ class SlotClock:
 
 
 class Due(NamedTuple):
-    """A slot that is due for the checks with `interval_ms`. `missed` counts the slots skipped before it.
-    `in_time` is False if it is too late to start this slot as well."""
+    """A slot that is due for all checks with the interval `interval_ms`. `missed` counts the slots that were
+    skipped before it. `in_time` is False if this slot itself is too late to start."""
 
     slot_ms: int
     interval_ms: int

@@ -32,7 +32,6 @@ _LANGUAGE_MS = 365 * DAY
 
 
 def sign_in_routes(console: Console) -> APIRouter:
-    """Builds the routes for signing in, signing out and choosing a language."""
     routes, settings, sessions = APIRouter(include_in_schema=False), console.settings, console.sessions
 
     @cache
@@ -42,7 +41,6 @@ def sign_in_routes(console: Console) -> APIRouter:
         return IdentityProvider(settings, settings.callback_url)
 
     def answer(request: Request, problem: str = "", status: int = 200, after: str = "/") -> Response:
-        """Renders the sign-in page, with the error message `problem` if there is one."""
         context = RequestContext(request, console, None)
         values = {"problem": problem, "after": after, "issuer": settings.oidc_issuer}
         people = () if settings.oidc_issuer else settings.local_people

@@ -15,9 +15,9 @@ _T = TypeVar("_T")
 
 
 class Task(Struct, frozen=True):
-    """A task on the Today page. `at` (ms) is its due time, or when the problem began. `id` distinguishes
-    tasks that link to the same page. A ticket can have a second deadline, `resolve_by` (ms). A condition has
-    `advice`, with commands between backticks, and may have a `runbook`."""
+    """A task on the Today page. `icon` is its topic. `at` (ms) is its due time, or when the problem began.
+    `id` distinguishes tasks that link to the same page. A ticket can have a second deadline, `resolve_by`
+    (ms). A system problem has `advice`, with commands between backticks, and may have a `runbook`."""
 
     icon: str
     title: str

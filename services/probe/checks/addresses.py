@@ -29,8 +29,8 @@ from shared.security.ip_addresses import address_kind
 Allowance = Literal["loopback", "private"]
 
 _MAX_PATIENCE_S = 1.0
-"""The name servers are asked directly after this wait for the system's lookup, or after a quarter of the
-check's timeout if that is shorter."""
+"""How long to wait for the system's lookup before also asking the name servers directly. The wait is cut to a
+quarter of the check's timeout if that is shorter."""
 _DIRECT_LOOKUPS_AT_ONCE = 32
 _TOO_MANY_LOOKUPS = "agent: too many lookups"
 
@@ -181,8 +181,8 @@ class Resolver:
 
 
 def _allowed(found: list[str], port: int, allow: frozenset[str]) -> list[Address]:
-    """Drops the forbidden addresses and returns the rest, which a browser would also use. Raises
-    AddressRefused if all are forbidden."""
+    """Returns the addresses in `found` that may be probed. A forbidden address is simply skipped, as a
+    browser would move on to the others too. Raises AddressRefused if all are forbidden."""
     allowed, refused = [], None
     for text in found:
         try:

@@ -72,7 +72,7 @@ TIMEOUT = CheckResult("down", error="timeout")
 NO_SUCH_NAME, NO_DNS_ANSWER = "dns: no such name", "dns: no answer"
 DNS_UNAVAILABLE = "agent: dns unavailable"
 OUT_OF_TIME = (TIMEOUT.error, NO_DNS_ANSWER, "body stalled")
-"""The timeout reasons. They count against the target only if it was given enough time to answer."""
+"""The errors that mean a timeout. They count against the target only if it had enough time to answer."""
 
 
 def failure(number: int | None, local: bool = False) -> CheckResult:

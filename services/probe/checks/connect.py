@@ -25,11 +25,12 @@ _NOT_FROM_HERE = (NO_IPV6, NO_ROUTE, errno.EACCES, errno.EPERM)
 async def connect_first(
     addresses: Iterable[Address], within_s: float = math.inf
 ) -> tuple[socket.socket, Address]:
-    """Returns a non-blocking socket, which the caller closes, and the first address that answered.
+    """Connects to the first address that answers. Returns a non-blocking socket, and that address.
 
-    The next address is tried when an attempt fails or stays silent for a moment; earlier attempts go on. The
-    caller enforces the timeout, and passes it as `within_s` so that every address gets its turn. If all fail,
-    raises the most informative OSError, whose errno `check_result.failure` can interpret.
+    The caller closes the socket. The next address is tried when an attempt fails or stays silent for a
+    moment; earlier attempts go on. The caller enforces the timeout, and passes it as `within_s` so that every
+    address gets its turn. Raises the most informative OSError if all addresses fail, or at once if this
+    machine is out of resources. `check_result.failure` can interpret the errno.
     """
     loop = asyncio.get_running_loop()
     untried = deque(interleave_families(addresses))
@@ -91,7 +92,7 @@ def _start_connect(address: Address) -> socket.socket:
 
 
 def interleave_families(addresses: Iterable[Address]) -> list[Address]:
-    """Returns the addresses with IPv6 and IPv4 alternating, so that a broken family costs one attempt."""
+    """Alternates IPv6 and IPv4 addresses. If either protocol is broken, the next attempt uses the other."""
     families: dict[int, list[Address]] = {}
     for address in addresses:
         families.setdefault(address.family, []).append(address)
@@ -99,7 +100,8 @@ def interleave_families(addresses: Iterable[Address]) -> list[Address]:
 
 
 def attempt_delay_s(attempts: int, within_s: float) -> float:
-    """Returns the seconds between attempts. If possible, the last starts with half of `within_s` left."""
+    """Returns how many seconds to wait between attempts on different addresses. If possible, the delay is
+    short enough to leave the last attempt at least half of `within_s`."""
     return max(_MIN_ATTEMPT_DELAY_S, min(_ATTEMPT_DELAY_S, within_s / 2 / max(1, attempts - 1)))
 
 
@@ -116,8 +118,9 @@ def fault_at_start(number: int | None, family: int) -> int:
 
 
 def most_telling(faults: Iterable[int]) -> int:
-    """Returns the most informative errno after every address has failed. A local shortage of resources ranks
-    first, since the untried address may work. An address that this machine cannot reach ranks last."""
+    """Picks the errno to report after every address has failed. A shortage on this machine, such as too many
+    open files, ranks first: it kept an address from being tried, and that address may work. An error that
+    says that this machine cannot reach an address ranks last."""
     return min(
         faults,
         key=lambda number: (number not in _SHORTAGES, number in _NOT_FROM_HERE, number != errno.ECONNREFUSED),

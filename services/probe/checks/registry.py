@@ -1,6 +1,6 @@
-"""The kinds of check that an agent can probe; `shared.targets.kinds` says how their names are written.
+"""The kinds of check that an agent can probe. `shared.targets.kinds` says how their names are written.
 
-mypy reports a check model that lacks a member of the other models, or that has no case in `Probers.probe`.
+When you add a kind, mypy reports if its model lacks a member, or if `Probers.probe` has no case for it.
 """
 
 from __future__ import annotations
@@ -50,6 +50,5 @@ class Probers:
         assert_never(config)
 
     def close(self) -> None:
-        """Closes every socket."""
         self.tcp.close()
         self._pinger.close()

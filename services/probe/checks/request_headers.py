@@ -55,7 +55,8 @@ class HeaderConfig(StrictModel):
     @model_validator(mode="before")
     @classmethod
     def _known_keys(cls, values: Any) -> Any:
-        """Refuses unknown keys without naming them: YAML may have split such a key off a value at a comma."""
+        """Refuses unknown keys without naming them, because a key may be part of a secret. For example, YAML
+        reads `{value: abc,def}` as the value "abc" and a key "def"."""
         if not isinstance(values, dict) or not set(values) <= set(cls.model_fields):
             raise ValueError(f"write a header as {_FORM}; put a value with a comma in quotes")
         return values

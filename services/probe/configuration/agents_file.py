@@ -167,7 +167,6 @@ class Configuration(StrictModel):
         return self
 
     def locations_of(self, target: Target) -> tuple[str, ...]:
-        """The locations from which `target` is probed."""
         return target.locations or self.locations
 
     def prometheus_at(self, location: str) -> PrometheusLocation | None:

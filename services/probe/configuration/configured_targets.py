@@ -48,8 +48,8 @@ def merge_targets(configuration: Configuration, configured: Iterable[TargetConfi
 
 
 def read_target(event: TargetConfigured) -> Target | None:
-    """Converts a console target to the file's model. Returns None if only other monitors watch the target, or
-    if this version cannot probe it, which is logged."""
+    """Converts a target from the console to the model that the agents' file uses. Returns None if only
+    third-party monitors watch the target. If this version cannot probe it, logs an error and returns None."""
     if event.checks[0].check == MONITOR_CHECK:
         return None
     options = {one.check: one for one in event.options}

@@ -18,7 +18,8 @@ SELECTOR = re.compile(rf"([A-Za-z_:][\w:]*)\s*(?:\{{({MATCHERS})\}})?", re.ASCII
 _OWN_HEADERS = ("host", "content-type", "content-length", "transfer-encoding", "accept-encoding")
 _DEFAULT_SCRAPE_TIMEOUT_S = 10
 _MIN_SCRAPES = 4
-"""The fewest scrapes per interval. `increase` needs two samples, even if a scrape is late or fails."""
+"""An interval of request counts must span this many scrapes. PromQL's `increase` needs two samples, and must
+still get them if a scrape is late or fails."""
 
 
 class _Section(BaseModel):
@@ -112,7 +113,8 @@ class RequestQueries(_Section):
 
     @model_validator(mode="after")
     def _count_one_interval(self) -> RequestQueries:
-        """Refuses queries that do not count one interval: their numbers would be plausible but wrong."""
+        """Accepts only queries that count the requests of exactly one interval. Any other query would return
+        plausible but wrong numbers."""
         if self.total == self.failed:
             raise ValueError("`failed` is the same as `total`; select only the requests that failed")
         for name, query in ("total", self.total), ("failed", self.failed):
@@ -192,8 +194,8 @@ class PrometheusLocation(_Section):
 
     @property
     def delay_ms(self) -> int:
-        """How long before its slot a query is evaluated. A sample is dated at the start of its scrape, but
-        appears only when the scrape has ended, and a failing probe takes longest."""
+        """How far in the past a query is evaluated, to give running scrapes time to finish. A sample is dated
+        at the start of its scrape but appears only at the end, and failing probes take longest."""
         usual_s = min(_DEFAULT_SCRAPE_TIMEOUT_S, self.scrape_interval_s)
         return round((usual_s if self.delay_s is None else self.delay_s) * 1_000)
 

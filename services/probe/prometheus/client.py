@@ -25,7 +25,8 @@ _POINTS_AT_ONCE = 1_440
 """Steps per range query. Kept low, since in Prometheus 2.42 the cost of `timestamp()` grows superlinearly."""
 _MAX_RESPONSE_MB = 64
 _ANNOTATIONS = ("PromQL info:", "PromQL warning:")
-"""The prefixes of harmless warnings about the query. Any other may mean that a store did not answer."""
+"""Warnings with these prefixes are harmless remarks on the query. Any other warning may mean that one of the
+server's data stores did not answer."""
 _ADVICE = {
     401: "check the credentials",
     403: "check the credentials",

@@ -1,4 +1,4 @@
-"""Reads a target's past states from a Prometheus, as that location would have reported them."""
+"""Reads a target's past states from a Prometheus, as an agent would have reported them at the time."""
 
 from __future__ import annotations
 
@@ -40,8 +40,9 @@ class TargetHistory:
     async def read_states(self, slots: range) -> list[State]:
         """Returns the target's state in each slot, before any confirmation. Raises QueryFailed.
 
-        Checks without data are ignored. If they made a slot unmeasured unless another check is down, the time
-        before their first scrape would consist of outages alone, and its uptime would be zero.
+        Checks without data are ignored, and the other checks decide. Suppose that a check without data made a
+        slot unmeasured instead, unless another check is down. Then only outages would count in the time
+        before that check's first scrape, and the uptime of that time would be zero.
         """
         by_check = [await self._read_outcomes(name, check, slots) for name, check in self._checks.items()]
         return [

@@ -21,8 +21,9 @@ _EXPORTER_SERIES = re.compile(
 
 
 class CheckQuery(NamedTuple):
-    """How a check is read from `source`: the series of `query` whose label is one of `instances` (the usual
-    spelling first). If `instances` is empty, the query is the check's own, and all of its series count."""
+    """How a check is read from the Prometheus `source`. `query` may return the series of many checks. Only
+    those count whose label is one of `instances`, the spellings of the check's address (the usual one first).
+    If `instances` is empty, the check or its target has its own query, and all of the series count."""
 
     source: PrometheusLocation
     query: str
@@ -38,7 +39,8 @@ class CheckQuery(NamedTuple):
 
     @property
     def lookback_ms(self) -> int | None:
-        """The maximum sample age for an expression, which hides its samples' times. Otherwise None."""
+        """How old a sample may be for Prometheus to use it. This keeps stale samples out of an expression,
+        whose result does not show their age. None for a plain selector, whose result does."""
         return None if self.is_selector else self.source.max_age_ms
 
 
@@ -78,8 +80,8 @@ def _any_of(texts: Iterable[str]) -> str:
 
 
 def add_sample_times(query: str, *, with_durations: bool = False) -> str:
-    """Returns an expression with each series of `query` and the time of its sample, told apart by `PART`.
-    Prometheus repeats a sample for five minutes, and a plain result does not say how old it is."""
+    """Extends `query` to also return when each sample was taken. The label `PART` tells values from times.
+    This is needed because Prometheus repeats a sample for five minutes without saying how old it is."""
     # The line breaks end a comment in the query.
     parts = {"value": f"{query}\n", "time": f"timestamp({query}\n)"}
     match = SELECTOR.fullmatch(query)

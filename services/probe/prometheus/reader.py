@@ -38,7 +38,7 @@ class PrometheusReader:
         self._on_query = on_query
         self._limit = asyncio.Semaphore(_REQUESTS_AT_ONCE)
         self._latest: dict[tuple[str, str], tuple[int, asyncio.Task[_Fetched]]] = {}
-        """The last slot and its request, by location and query."""
+        """The latest (slot, request) by location and query, so that checks can share the request."""
         self._requests: set[asyncio.Task[_Fetched]] = set()
         self._failures: dict[str, str | None] = {}
         """For each query, the reason why its last run failed, or None if it succeeded."""
@@ -60,7 +60,7 @@ class PrometheusReader:
     async def vote(
         self, key: tuple[str, str], check: CheckQuery, slot_ms: int, within_s: float
     ) -> CheckResult:
-        """Returns the result of the check `key` in its next slot."""
+        """Reads the check `key` for a slot, and keeps one scrape from confirming a change of state."""
         reading = await self.read(check, slot_ms, within_s)
         return self._votes.setdefault(key, ScrapeVotes()).vote(check, reading)
 
@@ -106,6 +106,5 @@ class PrometheusReader:
         return fetched
 
     def close(self) -> None:
-        """Cancels the requests in flight."""
         for request in self._requests:
             request.cancel()

@@ -15,7 +15,8 @@ _MAX_ERROR = 200
 _DOWN = CheckResult("down", error="prometheus: probe failed")
 
 Samples = dict[str, Mapping[int, float]]
-"""One series' values, sample times and probe durations (s), keyed by `PART` and then evaluation time (ms)."""
+"""One series, as `samples[part][evaluation time in ms]`. The parts are "value", "time" (when the sample was
+taken) and "duration" (of the probe). The last two are in seconds."""
 
 
 class Reading(NamedTuple):
@@ -44,7 +45,6 @@ def group_series(result: Iterable[Series], label: str) -> dict[str, list[Samples
 
 
 def select_series(check: CheckQuery, grouped: Mapping[str, list[Samples]]) -> list[Samples]:
-    """Returns the series in `grouped` that belong to `check`."""
     return [series for instance in check.instances or grouped for series in grouped.get(instance, ())]
 
 

@@ -34,7 +34,8 @@ _MAX_PROBLEMS = 20
 
 
 class RequestFeed:
-    """Publishes request counts. `problems` are from the last attempt, or None if counting is off."""
+    """Publishes a location's request counts. `problems` lists what went wrong in the last attempt. It is None
+    while the location counts no requests."""
 
     def __init__(
         self,
@@ -67,10 +68,9 @@ class RequestFeed:
     async def catch_up(
         self, source: PrometheusLocation, queries: RequestQueries, targets: Container[str] | None
     ) -> None:
-        """Publishes the counts of the intervals that have ended. Does not publish while `targets` is None.
-
-        Intervals after the last usable one are read again next time: samples may be late or a query wrong.
-        """
+        """Publishes the counts of the intervals that have ended. `targets` is None while the targets are not
+        known yet, and then nothing is published. Intervals after the last one with usable counts are read
+        again next time, because their samples may be late or a query may be wrong."""
         last, step = queries.last_end(self._clock() - source.delay_ms), queries.interval_s * SECOND
         problems: dict[str, int] = {}
         position = last - step
@@ -97,8 +97,9 @@ class RequestFeed:
     async def _fetch_counts(
         self, source: PrometheusLocation, queries: RequestQueries, targets: Container[str], due: range
     ) -> tuple[Counts, range]:
-        """Returns one batch of counts for the first `due` intervals, and the intervals that are left. Raises
-        only if nothing could be read, so that a query that keeps failing holds back no earlier count."""
+        """Reads the `due` intervals in order until a batch is full. Returns the counts and the intervals
+        left. If a query fails, the counts read before it are still returned, so that a lasting failure does
+        not hold them back. The error is raised only if nothing was read."""
         found, left = Counts(), due
         while left and len(found.events) < _COUNTS_AT_ONCE:
             ends = left[:_INTERVALS_AT_ONCE]

@@ -1,8 +1,9 @@
 """Keeps a single scrape from confirming a change of state.
 
 If scrapes are rarer than slots, several slots read the same sample, and the SLA service would count each as a
-failure. So a sample that contradicts the state is reported only once. Later slots report the previous state
-until `confirm_down` or `confirm_up` scrapes agree. If each slot has a new sample, nothing is changed.
+failure. So a sample that contradicts the state is reported only once. Slots that read it again report the
+previous state, until `confirm_down` or `confirm_up` scrapes agree. If each slot has a new sample, nothing is
+changed.
 """
 
 from __future__ import annotations
@@ -25,10 +26,10 @@ class ScrapeVotes:
         self._state: Outcome = "unknown"
         self._counted: Reading | None = None
         self._scrapes = 0
-        """How many consecutive scrapes have had the outcome of `_counted`."""
+        """How many scrapes in a row have had the same outcome as the latest one."""
 
     def vote(self, check: CheckQuery, reading: Reading) -> CheckResult:
-        """Returns the result of the next slot."""
+        """Returns the result to report for the next slot, given that slot's `reading`."""
         outcome, counted = reading.result.outcome, self._counted
         if outcome == "unknown":
             self._state = outcome

@@ -23,8 +23,11 @@ _TRIAL_KEPT_MS = 2 * MINUTE
 
 
 class Assignments:
-    """The locations and their targets, as read from `probe.targets` so far. A location's version is the
-    offset after the last record that concerned it, so all instances of the receiver agree on it."""
+    """The locations and their targets, as read from `probe.targets` so far.
+
+    Each location has a version, by which its agent notices changes. The version is the offset after the last
+    record that concerned the location, so all instances of the receiver agree on it.
+    """
 
     def __init__(self) -> None:
         self.locations: dict[str, LocationConfigured] = {}
@@ -38,8 +41,8 @@ class Assignments:
         self._trials: deque[tuple[int, int, TargetConfigured]] = deque()
         """The offset, the time and the event of each recent trial."""
         self.undeclared: dict[str, TargetConfigured] = {}
-        """The targets whose declaration is still to be published. The receiver declares them itself, because
-        an agent that could declare a target could make itself its only voter."""
+        """The targets whose declaration is still to be published. Only the receiver declares them. Otherwise
+        an agent could declare itself a target's only location, and so decide the target's state alone."""
 
     def apply(self, offset: int, time_ms: int, key: bytes, value: bytes) -> None:
         """Applies the next record of `probe.targets`."""
@@ -96,8 +99,8 @@ class Assignments:
         return self._assigned[location]
 
     def answer_check_in(self, location: str, known_version: int | None, now: int) -> Assignment:
-        """Returns an agent's targets and trials, without their authors and their other locations. If
-        `known_version` is current, returns only the version."""
+        """Returns the targets and trials for the agent at `location`. It is not told who added a target, nor
+        who else probes it. If `known_version` is current, returns only the version."""
         version = self._versions.get(location, 0)
         if version == known_version:
             return Assignment(version)
@@ -116,8 +119,11 @@ class Assignments:
         ]
 
     def keep_own(self, location: str, sent: SentSlot, now: int) -> tuple[CheckOutcome, ...]:
-        """Returns only the results in `sent` that the agent was asked for. Drops results dated between slots
-        or before the assignment: no other location votes then, so they alone could start an outage."""
+        """Returns only the results in `sent` that the agent was asked for.
+
+        A result is also dropped if it is dated between two slots, or over a minute before the location got
+        the target. No other location votes at such a time, so that one result could start an outage.
+        """
         assigned = self._assigned[location]
         has_trials = any(one.target not in assigned for one in sent.results)
         trials = {one.target: one for one in self._list_trials(location, 0, now)} if has_trials else {}

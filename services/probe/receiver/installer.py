@@ -29,7 +29,6 @@ _LIBRARIES = (
 
 
 def install_routes() -> list[Route]:
-    """Returns the routes that serve the agent's install script and wheel."""
     release = f"{version('garant')}+agent"
     name, headers = f"garant-{release}-py3-none-any.whl", {"Cache-Control": "no-cache"}
     script = Path(__file__).with_name("install.sh").read_text(encoding="utf-8").replace("@WHEEL@", name)

@@ -1,4 +1,4 @@
-"""Publishes what agents and other monitors report, and votes for the monitors in each slot."""
+"""Publishes what agents and third-party monitors report. Turns monitors' alerts into a vote in each slot."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ class Intake:
         self.assignments, self.heard = Assignments(), HeardLocations(kafka, _CLIENT)
 
     def read_problem(self) -> str:
-        """Returns why the locations and their reports are not known, or "" if they are."""
+        """Returns why the locations and their reports cannot be read from Kafka now, or "" if they can."""
         starting = "" if self._is_read and self.heard.is_read else "it is still reading from Kafka"
         return self._reconnector.problem or self.heard.problem or starting
 
@@ -175,8 +175,9 @@ class Intake:
         self.heard.apply(heard)
 
     async def vote_for_monitors(self) -> None:
-        """Publishes each monitor's votes in every slot, until the task is cancelled. A slot that Kafka fails
-        to store is not retried: calls were refused during that time, so the votes might be wrong."""
+        """Publishes each monitor's up, down or unknown votes in every slot, until the task is cancelled. If
+        Kafka fails to store a slot, the slot is not retried. The monitors' calls were refused during that
+        failure too, so the votes might be wrong."""
         clock = SlotClock(lambda: self._clock() / SECOND)
         schedule = Schedule(set(), clock.now_ms())
         while True:
@@ -246,5 +247,4 @@ class Intake:
         self._write_problem = ""
 
     async def close(self) -> None:
-        """Closes the connection to Kafka."""
         await self._publisher.stop()

@@ -50,7 +50,6 @@ class RateLimit:
 
 
 def location_routes(intake: Intake) -> list[Route]:
-    """The routes for agents and for other monitors."""
     limit = RateLimit()
 
     def admit(request: Request, *, is_monitor: bool) -> LocationConfigured:

@@ -16,8 +16,11 @@ log = structlog.get_logger()
 
 
 def read_assigned_target(event: TargetConfigured, file: Configuration) -> Target | None:
-    """Returns the target to probe, or None if it cannot be probed. If the file has a target with this id, its
-    host and checks replace the console's, so the server cannot redirect a secret header to another host."""
+    """Returns the target to probe, or None if it cannot be probed.
+
+    If the agent's file has a target with the same id, the file's host and checks replace the console's. So
+    the server cannot make the agent send a secret header from the file to another host.
+    """
     assigned = read_target(event)
     own = next((one for one in file.targets if assigned and one.target == assigned.target), None)
     if assigned is None or own is None:
@@ -38,7 +41,7 @@ def read_assigned_target(event: TargetConfigured, file: Configuration) -> Target
 def read_trial(
     trial: TargetConfigured, assigned: Iterable[TargetConfigured], file: Configuration
 ) -> Target | None:
-    """Returns the target to probe for a trial. A trial with the host and checks of an assigned target gets
-    that target's secret headers, or it would fail although the target works."""
+    """Returns the target to probe for a trial. If an assigned target has the same host and checks, the trial
+    uses that target's secret headers. Without them, the trial would fail although the target works."""
     same = (one.target for one in assigned if (one.host, one.checks) == (trial.host, trial.checks))
     return read_assigned_target(replace(trial, target=next(same, trial.target)), file)

@@ -28,7 +28,7 @@ from shared.user_input.urls import read_url
 log = structlog.get_logger()
 T = TypeVar("T")
 _TIMEOUT_S = 15.0
-"""A call's timeout. It is longer than the receiver takes to answer that it cannot store the call."""
+"""A call's timeout. It is longer than the receiver's own wait for Kafka, so the receiver's error arrives."""
 
 
 class _Acknowledgement(msgspec.Struct):

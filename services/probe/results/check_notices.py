@@ -20,13 +20,14 @@ _PROMETHEUS_REASONS = {
     "prometheus: failure awaits": "prometheus: failure awaits the next scrape",
     "prometheus: ": "prometheus: query failed",
 }
-"""Metric labels by the prefix of a reason, because the full reasons contain numbers or server messages."""
+"""Maps the start of a reason to a fixed metric label. The full reasons contain numbers or server messages."""
 
 _Key = tuple[str, str]
 
 
 class CheckNotices:
-    """Tracks unknown results and warnings. A check has one series in each metric, only while it applies."""
+    """Shows in the metrics which checks are unknown or have a warning. A check has at most one series in each
+    metric, and the series is removed when the problem ends."""
 
     def __init__(self, metrics: Metrics) -> None:
         self._metrics = metrics

@@ -10,7 +10,6 @@ from services.probe.configuration.agents_file import Configuration, Target
 
 
 def declaration(configuration: Configuration, target: Target, at_ms: int) -> TargetDeclared:
-    """Returns the event that declares `target` as configured, at `at_ms`."""
     return TargetDeclared(
         target=target.target,
         name=target.name,
@@ -34,9 +33,10 @@ class Declarations:
         self._declared: dict[str, TargetDeclared] = {}
 
     def update(self, configuration: Configuration, location: str, at_ms: int) -> list[TargetDeclared]:
-        """Returns the new and changed declarations of the targets that `location` probes or once probed.
+        """Returns the declarations to publish now: those that are new or have changed since the last call.
 
-        A target that is moved away and back is thus declared by both locations, even if one of them is off.
+        They cover the targets that `location` probes, or has probed before. So when a target moves between
+        two locations, both agents declare the move, and it is published even if one agent is off.
         """
         events = []
         for target in configuration.targets:

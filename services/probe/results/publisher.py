@@ -85,8 +85,11 @@ class Publisher:
             raise
 
     async def send_counts(self, counts: Sequence[RequestsCounted]) -> None:
-        """Publishes request counts, and returns once they are acknowledged. Raises OperatorError. Looks up
-        the topic even if `counts` is empty, to reveal a missing permission before any request fails."""
+        """Publishes request counts, and returns once they are acknowledged. Raises OperatorError.
+
+        `counts` stays empty until a target has failed requests. The topic is looked up even then, so that a
+        missing permission shows early.
+        """
         topic = self._settings.topic(UPTIME_CHANGES)
         try:
             async with asyncio.timeout(_COUNTS_WITHIN_S):
@@ -117,8 +120,8 @@ class Publisher:
         return self._broker
 
     async def _check_connection(self) -> None:
-        """Raises OperatorError unless a broker accepts the connection, and logs a refusal once. It runs first
-        because a client that fails to start leaks resources."""
+        """Raises OperatorError unless a broker accepts a connection, and logs each refusal once. Call it
+        before starting the Kafka client, because a client that fails to start leaks resources."""
         try:
             await check_connection(self._settings)
         except OperatorError as error:

@@ -22,7 +22,6 @@ def encode_record(event: WaitingEvent) -> bytes:
 
 
 def decode_record(record: bytes) -> WaitingEvent:
-    """Decodes a record made by `encode_record`."""
     event: WaitingEvent = _decoder.decode(zlib.decompress(a2b_base64(record.partition(b" ")[2])))
     return event
 

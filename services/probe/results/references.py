@@ -1,8 +1,8 @@
 """Decides whether a failed check is the fault of the target or of the agent's own network.
 
-External reference endpoints are probed in rounds. A failure is held until a round that began after it has
-ended. If any round since the check began found the network down, the result becomes `unknown`. A result that
-is up never changes.
+External reference endpoints are probed in rounds. A failure is held back until a whole new round has run. If
+any round since the check began found the network down, the result becomes `unknown`. A result that is up
+never changes.
 """
 
 from __future__ import annotations

@@ -31,7 +31,6 @@ _POSITION = "position"
 
 
 def count_results(record: bytes) -> int:
-    """How many results a record holds."""
     return int(record[: record.index(b" ")])
 
 
@@ -49,20 +48,19 @@ class RecordQueue:
         return iter(self._records)
 
     def extend(self, records: Iterable[bytes]) -> None:
-        """Adds `records` at the end."""
         for record in records:
             self._records.append(record)
             self._results += count_results(record)
 
     def popleft(self) -> bytes:
-        """Removes the first record, and returns it."""
         record = self._records.popleft()
         self._results -= count_results(record)
         return record
 
 
 def first_records(records: Iterable[bytes], results: int) -> list[bytes]:
-    """Returns the first `records`, up to a total of `results` results. An oversized one is returned alone."""
+    """Returns as many of the first `records` as together hold at most `results` results. If the very first
+    record holds more, it is returned alone."""
     first: list[bytes] = []
     for record in records:
         results -= count_results(record)
@@ -118,7 +116,6 @@ class Spool:
 
     @property
     def bytes_on_disk(self) -> int:
-        """The size of all files together."""
         return sum(self._sizes.values())
 
     def append(self, records: Iterable[bytes]) -> None:
@@ -234,7 +231,7 @@ class Spool:
         self._drop_beyond_limit()
 
     def _extend_head(self, record: bytes) -> None:
-        """Adds a new record to the in-memory copy of the oldest file, if that file is still being written."""
+        """Adds a just-written record to the in-memory copy of the oldest file, which is also the newest."""
         last = self._head[-1][1] if self._head else self._offset
         self._head.append((record, last + 10 + len(record)))
 

@@ -1,4 +1,4 @@
-"""Tests whether a name server works at all, with control queries for names that are not the vendor's."""
+"""Control queries test whether a name server works at all, by looking up names unrelated to the vendor."""
 
 from __future__ import annotations
 
@@ -10,15 +10,15 @@ from services.probe.checks.name_servers import query
 from services.probe.checks.name_servers.query import Server
 
 KNOWN_NAME = "a.root-servers.net."
-"""A name that always exists. Without it, a server that denies every name would pass the control query."""
+"""A name that always exists. Looking it up exposes a server that answers "no such name" to everything."""
 CONTROL_ZONE = "com."
-"""The zone in which a random name is queried, which no cache can hold. Unlike in the root zone, a server
-cannot deduce the answer from cached DNSSEC records (RFC 8198), because this zone's proofs omit unsigned
-names."""
+"""The control query looks up a random name in this zone, so that the answer cannot come from a cache. The
+root zone would not do: there, a server can deduce the answer from cached DNSSEC records (RFC 8198). That is
+impossible in this zone, because its DNSSEC proofs leave out unsigned names."""
 _WITHIN_S = 3.0
 _SHARED_S = 0.25
 _RECOVERY_S = 30.0
-"""How long a failed server stays distrusted, since it may still answer with cached failures (RFC 9520)."""
+"""How long a server is distrusted after it failed a test. It may still serve cached errors (RFC 9520)."""
 
 
 async def resolves_names(server: Server) -> bool:
@@ -43,8 +43,8 @@ class ControlQueries:
         self._failed_at: dict[Server, float] = {}
 
     def start(self, server: Server) -> asyncio.Task[bool]:
-        """Returns a shared task whose result is True if `server` works, so that a failed lookup there can be
-        believed. Do not cancel the task."""
+        """Starts a control query at `server`, or joins a recent one. Do not cancel the task: it is shared.
+        The task's result is True if the server works, so that a failed lookup there can be believed."""
         now, latest = time.monotonic(), self._latest.get(server)
         if latest is None or now - latest[0] > _SHARED_S:
             latest = self._latest[server] = now, asyncio.create_task(self._control(server))

@@ -27,7 +27,7 @@ class DirectLookup:
         configuration = query.read_configuration()
         self._servers, self._names = configuration.servers, configuration.full_names(host)
         self._own_name = f"{host.removesuffix('.')}." if "." in host else self._names[0]
-        """The full name that `host` most likely means, as opposed to its other search domain variants."""
+        """The full name that `host` most likely means: "example.com.", not "example.com.corp.lan."."""
         self._controls, self._turns = controls, turns
         self._answers: dict[tuple[str, str, Server], Answer] = {}
         self._verdicts: dict[Server, asyncio.Task[bool]] = {}
@@ -69,8 +69,11 @@ class DirectLookup:
         return []
 
     def explain_failure(self, system_reason: str) -> str:
-        """Returns the stable reason why no address was found. The reason begins with "agent:" unless the
-        name's own zone denies the name, or a server that passed its control query fails to resolve it."""
+        """Returns the stable reason why no address was found.
+
+        The target is blamed only if its DNS zone says that the name does not exist, or if a name server that
+        passed its control query cannot resolve the name. Any other reason begins with "agent:".
+        """
         if any(map(self._is_denied, self._servers)):
             return NO_SUCH_NAME
         if any("filtered" in self._kinds(server) for server in self._servers):

@@ -11,7 +11,8 @@ from services.probe.checks.web.response import CheckFailed, Response, list_value
 MAX_BODY_BYTES = 2 * 1_024 * 1_024
 """The most bytes of a body that are read, and also the most that are decompressed."""
 _PATIENCE_S = 60
-"""A body of known length counts as stalled if, at its current rate, it would take longer than this."""
+"""Applies when time runs out on a body of known length. If the body would take longer than this at its rate
+so far, it counts as stalled rather than still arriving."""
 _PACKED = ("gzip", "x-gzip", "deflate")
 _NOT_ASKED_FOR = ("br", "zstd")
 

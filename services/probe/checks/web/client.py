@@ -30,10 +30,11 @@ _CHAIN_FAULTS = (2, 10, 19, 20, 21)
 
 
 class Client:
-    """An HTTP client for one host at its allowed `addresses`, until `deadline` (event loop time).
+    """An HTTP client for one host. It connects only to `addresses`, and has until `deadline` (event loop
+    time).
 
-    It collects the check's `local`, `certificate_ends` (ms) and TLS `warning`. `elapsed_ns` sums the time
-    from each connect to the response headers, leaving out attempts that had to be repeated.
+    It collects values for the check's result: `local`, `certificate_ends` (ms) and a TLS `warning`.
+    `elapsed_ns` sums the time from each connect to the response headers, without attempts that were repeated.
     """
 
     def __init__(
@@ -100,7 +101,7 @@ class Client:
         return self._connection
 
     async def _add_intermediate(self, refusal: str) -> None:
-        """Adds the next certificate of the chain to the options. Raises CheckFailed if there is none."""
+        """Finds a missing intermediate certificate for the next attempt. Raises CheckFailed if it cannot."""
         sent = certificate_chain(self._connection.tls if self._connection else None, verified=False)
         self.close()
         known = self._options.intermediates
@@ -121,7 +122,6 @@ class Client:
         return self._deadline - asyncio.get_running_loop().time()
 
     def close(self) -> None:
-        """Closes the connection, if there is one."""
         if self._connection is not None:
             with contextlib.suppress(OSError):
                 self._connection.close()

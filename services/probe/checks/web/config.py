@@ -89,8 +89,8 @@ class Http(StrictModel):
 
     @property
     def follows_redirects(self) -> bool:
-        """Whether redirects are followed: by default, only if `status` is not set. A check that asks for 200
-        therefore stays down on a redirect to a login page. `follow_redirects` overrides the default."""
+        """Whether redirects are followed. If `follow_redirects` is not set, they are followed unless `status`
+        is set. So a check with `status: 200` is down when the page redirects to a login page."""
         return not self.has_explicit_statuses if self.follow_redirects is None else self.follow_redirects
 
     def request_headers(self) -> tuple[RequestHeader, ...]:

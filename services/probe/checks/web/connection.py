@@ -39,7 +39,6 @@ class Connection:
                 return self.tls  # our last handshake message is sent together with the request
 
     async def send(self, data: bytes) -> None:
-        """Sends all of `data`."""
         if self.tls is not None:
             self.tls.write(data)
             data = self._outgoing.read()

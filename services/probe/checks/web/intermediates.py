@@ -1,7 +1,8 @@
-"""Downloads the intermediate certificates that a server has left out, as browsers do, from the URL that the
-certificate names (Authority Information Access, RFC 5280).
+"""Downloads the intermediate certificates that a server has left out, as browsers do.
 
-That certificate is still unverified, so the address rules apply, and a download is never trusted as a root.
+The URL comes from the server's certificate (Authority Information Access, RFC 5280), which is not verified
+yet. So the rules on which addresses may be probed apply to the URL, and a download is never trusted as a
+root.
 """
 
 from __future__ import annotations
@@ -49,8 +50,9 @@ async def find_issuer(
 ) -> bytes | None:
     """Returns a valid intermediate certificate that has signed `certificate`; None if there is none.
 
-    All certificates are DER. If no download fits, tries the chain that the server `sent` from its end,
-    because OpenSSL has tried the first match. Raises IssuerUnreachable if a download failed and none fits.
+    All certificates are DER. Downloads are tried first, and then the certificates that the server `sent`.
+    Those are searched from the end, because OpenSSL has already tried the first match. Raises
+    IssuerUnreachable if a download failed and no certificate fits.
     """
     try:
         child = x509.load_der_x509_certificate(certificate)

@@ -26,9 +26,10 @@ _UNREAD = Body(b"", "complete")
 
 
 class Page(NamedTuple):
-    """A loaded page: the last response, and the URLs `visited`. `challenge` is set for a bot challenge.
+    """A loaded page: the last response, and the URLs `visited`.
 
-    `leads_away` means that the page redirects to another origin, at `destination` if that is HTTP(S).
+    If the page is a bot challenge, `challenge` is the reason to report. `leads_away` means that the page
+    redirects to another origin, where the agent does not follow. `destination` is that URL, if it is HTTP(S).
     """
 
     response: Response
@@ -68,17 +69,15 @@ async def load_page(config: Http, client: Client, url: Url, deadline: float) -> 
 
 
 def accepts_status(config: Http, status: int) -> bool:
-    """Whether the check counts `status` as up."""
     return any(low <= status <= high for low, high in config.statuses)
 
 
 def has_text_rules(config: Http) -> bool:
-    """Whether the check looks for texts in the body."""
     return bool(config.contains or config.not_contains)
 
 
 def needs_no_body(response: Response) -> bool:
-    """Whether `response` is a redirect, whose body browsers skip, or an event stream, which may be silent."""
+    """Whether the body is optional. Browsers skip a redirect's body, and an event stream may be silent."""
     return redirects.is_redirect(response) or response.media_type == "text/event-stream"
 
 

@@ -35,7 +35,7 @@ def redirect_target(url: Url, response: Response) -> Url | None:
 def may_follow(visited: Sequence[Url], target: Url) -> bool:
     """Whether `target` is in an origin that was visited, or upgrades from http to https on the same host.
 
-    This keeps the configured headers from other hosts, and from plain HTTP unless the check is set up for it.
+    So the configured headers never reach another host, and go unencrypted only if the check is for http.
     """
     if target.host.removesuffix(".") != visited[0].host.removesuffix("."):
         return False

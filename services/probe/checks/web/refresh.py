@@ -16,7 +16,7 @@ _INERT = ("noscript", "template", "textarea", "title")
 
 
 def refresh_location(response: Response, page: bytes) -> str:
-    """Returns the URL to which `page` refreshes at once, as in a Location header. Empty if there is none."""
+    """Returns the URL to which `page` refreshes within about 3 s, written as in a Location header, or ""."""
     instruction, start = response.header("refresh"), page[:_SEARCHED_BYTES]
     if not instruction and _HINT.search(start):
         parser = _RefreshParser()

@@ -21,7 +21,7 @@ _CIPHERS = (
     "@SECLEVEL=1"
 )
 _OP_LEGACY_SERVER_CONNECT = 0x4
-"""OpenSSL's option to allow servers without RFC 5746. `ssl` exports it only from Python 3.12 on."""
+"""OpenSSL's option to allow servers without secure renegotiation. `ssl` names it only from Python 3.12 on."""
 
 ISSUER_UNKNOWN = "tls: certificate issuer unknown"
 _ANOTHER_NAME = "tls: certificate for another name"
@@ -42,7 +42,8 @@ class TlsOptions(NamedTuple):
     """The options from which an SSL context is built.
 
     The trusted authorities come from `ca_file` or `ca_pem`, or else from the system. `intermediates` (DER)
-    may complete a chain but never be its root. `is_legacy` accepts a server without RFC 5746.
+    may complete a chain but never be its root. `is_legacy` accepts a server without secure renegotiation (RFC
+    5746).
     """
 
     ca_file: str | None = None
@@ -116,7 +117,8 @@ def inspect_session(session: ssl.SSLObject, options: TlsOptions, name: str) -> t
 
 
 def _covers(certificate: dict[str, Any], name: str) -> bool:
-    """Whether the certificate covers `name`. Unlike in OpenSSL, a wildcard matches a label with "_" too."""
+    """Whether the certificate is valid for `name`. A wildcard also matches a label with an underscore, which
+    browsers allow but OpenSSL does not."""
     parent = name.partition(".")[2]
     accepted = (name, f"*.{parent}") if "." in parent else (name,)
     names = certificate.get("subjectAltName", ())
