@@ -42,8 +42,8 @@ _IDLE_EVERY_S = 0.25
 _STUCK_AFTER_S = 30.0
 """/live fails once a worker's loop has made no progress for this long."""
 _SWITCH_EVERY_S = 0.0005
-"""Python's thread switch interval: how long the event loop may wait at each step for the thread that applies
-events. With the default of 5 ms, the waits add up to missed heartbeats."""
+"""Python's thread switch interval. At each of its steps, the event loop may wait this long for the thread
+that applies events. With the default of 5 ms, these waits add up until heartbeats are missed."""
 
 
 def build_app(settings: SlaSettings, kafka: KafkaSettings) -> AsgiFastStream:

@@ -1,4 +1,4 @@
-"""Released names that the SLA service itself no longer uses."""
+"""Functions and constants that earlier releases offered, and that the SLA service itself no longer uses."""
 
 from __future__ import annotations
 
@@ -37,5 +37,5 @@ def months_of_quarter(month: date) -> list[date]:
 
 
 def ends_quarter(view: SubscriptionView, month: date) -> bool:
-    """Whether `month` is the last of its quarter in which the subscription is in service with a target."""
+    """Whether `month` is the quarter's last month in which the subscription is in service with a target."""
     return [each for each in months_of_quarter(month) if has_window(view, each)][-1:] == [month]

@@ -1,4 +1,4 @@
-"""Asks billing which of the renewed claim deadlines in a preview of credits it would apply."""
+"""Asks billing whether it would grant the extra time to claim credits that a preview shows."""
 
 from __future__ import annotations
 

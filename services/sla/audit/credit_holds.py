@@ -1,5 +1,5 @@
-"""Asks billing, for a preview of credits, whether it has published its subscriptions, which credits it would
-hold, and which would become payable."""
+"""Asks billing what a preview of credits needs to know: whether all subscriptions are published, which
+credits billing would hold, and which credits would become payable."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ _WAIT_S = 30.0
 
 
 def wait_for_subscriptions(billing: ServiceClient, wait_s: float = _WAIT_S) -> int | None:
-    """Waits until billing has published its subscription changes, since a preview only sees what is on Kafka.
-    Returns how many events are still unpublished, or None if billing cannot be asked."""
+    """Waits up to `wait_s` for billing to publish its subscription changes: a preview only sees what is on
+    Kafka. Returns how many events are still unpublished, or None if billing cannot be asked."""
     deadline = time.monotonic() + wait_s
     try:
         while True:

@@ -54,12 +54,13 @@ class CreditChange(Struct, frozen=True):
 
     - `month` is like "2026-11". For a longer period, it is the last month.
     - `is_due_to_gaps`: the credit would be smaller if its period's unmeasured time had been up.
-    - `held`: billing would hold the credit, because of such gaps or a daily limit.
+    - `held`: billing would hold the credit, because of such gaps, a daily limit or unpromised terms.
     - `has_ended`: the subscription has ended, so no invoice will deduct the credit.
     - `needs_claim`: the customer has to ask for the credit, by the local date `claim_until` if that is set.
     - `is_expired`: that date has passed without a claim.
-    - `forfeits`: any rest of the credit is written off when the subscription ends.
-    - `payable`: how much becomes payable as these conditions change. If negative, it needs a claim again.
+    - `forfeits`: what is left of the credit is written off when the subscription ends.
+    - `payable`: the amount that becomes payable because these conditions change. A negative amount was
+      payable, and now needs a claim again.
     """
 
     account: str
@@ -161,13 +162,12 @@ class CreditPreview(Struct, frozen=True):
 
     @property
     def credited(self) -> set[str]:
-        """The subscriptions that would get more credit without a claim. Credit that is forfeited at the end
-        counts too, because billing refunds as much as an earlier invoice had room for."""
+        """The subscriptions that would get more credit without a claim. This includes credit that is written
+        off when the subscription ends, since billing refunds what an earlier invoice could have deducted."""
         return {change.subscription for change in self.changes if replace(change, forfeits=False).pays_more}
 
     @property
     def totals(self) -> list[CurrencyTotal]:
-        """The sums by currency."""
         totals: dict[str, CurrencyTotal] = {}
         for change in self.changes:
             total = totals.setdefault(change.currency, CurrencyTotal(change.currency))
@@ -297,8 +297,8 @@ def _emailed_warnings(history: History, emitted: Iterable[EmittedEvent], now: in
 
 
 def _granted_change(history: History, revisions: Sequence[CreditGranted]) -> CreditChange | None:
-    """Sums up the revisions of one credit. Returns None if its total ends where it began, never rose, and its
-    conditions are unchanged. A revision with an amount of 0 is a change of conditions."""
+    """Sums up the revisions of one credit. Returns None if the total ends where it began, was never higher,
+    and no condition changed. A changed condition, such as a claim deadline, shows as a revision of 0."""
     last = revisions[-1]
     before, highest = revisions[0].total - revisions[0].amount, max(each.total for each in revisions)
     kind: ChangeKind = "new" if not before else "changed" if last.total else "withdrawn"
@@ -341,8 +341,8 @@ def _change(
 
 
 def _expected_credits(history: History, events: Sequence[Event], now: int) -> dict[str, CreditChange]:
-    """The uptime credits that the open periods would end with if monitored targets were up from `now` on, for
-    subscriptions that `events` concern."""
+    """Forecasts the uptime credits of the periods that are still open, by credit id. Assumes that monitored
+    targets are up from `now` on. Covers only the subscriptions that `events` concern."""
     targets, names = _named(events, "target"), _named(events, "subscription")
     concerns_all = any(_concerns_all(event) for event in events)
     today = calendar.local_date(now, history.terms.zone)

@@ -1,4 +1,5 @@
-"""Appends skipped records to the journal, whether or not the SLA service is running.
+"""Repairs the journal by appending the input records that the SLA service has skipped. The service may be
+running.
 
 No existing entry is changed. The new entries name their source records and the number of this repair, so that
 the projection applies each only once, even if two people repair at the same time.
@@ -33,8 +34,11 @@ _OPENING = (events.SubscriptionStarted, events.TicketOpened)
 
 
 class AddedEntry(Struct, frozen=True):
-    """An entry that a repair adds. `again` means that the journal has it already, but ahead of a skipped
-    event that it depends on or replaces. `problem` says why the record is a dead letter, if it is one."""
+    """An entry that a repair adds. `problem` says why the record is a dead letter, if it is one.
+
+    `again` means that the journal already has this record. It is repeated because it must come after a
+    skipped event, which it depends on or replaces.
+    """
 
     journal_partition: int
     source: Source
@@ -45,7 +49,8 @@ class AddedEntry(Struct, frozen=True):
 
 
 class RepairPlan(Struct, frozen=True):
-    """The entries that a repair adds, and the `waiting` records that the SLA service has yet to reach."""
+    """The entries that a repair adds. The `waiting` records are missing too, but only because the SLA service
+    has not reached them yet. The service will record them by itself."""
 
     added: list[AddedEntry]
     waiting: list[MissingEntry]
@@ -128,8 +133,8 @@ def _read_in_order(settings: KafkaSettings) -> Iterator[tuple[Topic, KafkaRecord
 def _plan_partition(
     number: int, records: Iterable[tuple[Topic, KafkaRecord]], skipped: set[RecordId], recorded: _Recorded
 ) -> Iterator[AddedEntry]:
-    """Yields entries for the `skipped` records, and repeats later records about the same subject, which would
-    otherwise come before them in the journal."""
+    """Yields entries for the `skipped` records. Later records about the same subject, such as the same
+    ticket, are added again, so that they follow the skipped record in the journal."""
     added_at: dict[Hashable, float] = {}
     opened_at: dict[Hashable, float] = {}
     for topic, record in records:

@@ -159,8 +159,12 @@ def _find_missing(
     highest: dict[tuple[int, str, int], int],
     settled_ms: int,
 ) -> list[MissingEntry]:
-    """Returns the records that the journal lacks. Of duplicates with the same origin and event, one is
-    enough. Any other event with a repeated or lower origin is missing, as the SLA service drops it."""
+    """Returns the records that the journal lacks.
+
+    Records with the same origin header and the same event are duplicates, and the journal needs only one. The
+    SLA service also drops a different event whose origin is not higher than an earlier record's. Such an
+    event counts as missing.
+    """
     topics = {topic.name: topic for topic in INPUT_TOPICS}
     recorded_in: dict[tuple[str, Origin, bytes], int] = {}
     for (topic, _, _), one in inputs.items():

@@ -30,7 +30,7 @@ if TYPE_CHECKING:  # a file is replayed without a Kafka client
 BATCH = 500
 """How many entries are replayed before their events are yielded."""
 _WORTH_A_PROCESS = 20_000
-"""The fewest entries that justify a process. They take about a second to replay, as does starting one."""
+"""The fewest entries that justify another process. Starting one takes about a second, like replaying them."""
 
 
 class Replayed(Struct, frozen=True):

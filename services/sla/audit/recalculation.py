@@ -28,7 +28,8 @@ _ALWAYS_REVISED = GrantedCredit(0, Amount(-1))
 
 
 def recalculate(view: SubscriptionView, credit: str) -> Credit | None:
-    """Recalculates the credit with this id, or returns None. Rely only on its total and its calculation."""
+    """Recalculates the credit with this id. Returns None if the history leads to no such credit. Only the
+    total and the calculation of the result are meaningful."""
     if (key := key_of(view, credit)) is None:
         return None
     subscription, dates = copy_credits(view.subscription), period_dates(key.period)
@@ -43,8 +44,8 @@ def recalculate(view: SubscriptionView, credit: str) -> Credit | None:
 
 
 def judge_period(view: SubscriptionView, period: str) -> tuple[str | None, date | None]:
-    """Returns the target that decides a closed period under `targets: worst`, and the date from which the
-    period's claim runs under `from: outage`. Each is None under other terms."""
+    """Returns (worst target, claim date) for a closed period. The target is set only under terms with
+    `targets: worst`. The date is when the time to claim begins, and is set only under `from: outage`."""
     for month in view.subscription.months:
         if view.period(month).name == period and ends_period(view, month):
             target, _, shortfall = judge_month(view, month, view.subscription.evaluated_at)

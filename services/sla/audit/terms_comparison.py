@@ -36,8 +36,6 @@ if TYPE_CHECKING:  # a file is replayed without a Kafka client
 
 
 class Progress(Protocol):
-    """A progress display for a replay."""
-
     def expect(self, total: int) -> None:
         """Sets the total number of events to replay."""
 
@@ -46,7 +44,7 @@ class Progress(Protocol):
 
 
 class TermsUnusable(OperatorError):
-    """The terms cannot be compared, because they would also be refused if they were published."""
+    """The terms cannot be compared: they could not be published either, or they lack the requested plan."""
 
 
 class Figures(Struct):
@@ -103,7 +101,6 @@ class OverruledTerms(TermsVersions, kw_only=True):
         return [*published, self.overruling]
 
     def numbered(self, number: int) -> TermsVersion:
-        """The version with this number."""
         return self.overruling if number == self.overruling.number else super().numbered(number)
 
 
@@ -127,7 +124,8 @@ def overrule_terms(published: TermsPublished, plan: str | None = None) -> TermsV
 
 
 def _for_everybody(terms: Terms, plan: str) -> Terms:
-    """Returns the terms with `plan` as the base. `bridge_hours` stays the base's, as under every plan."""
+    """Returns terms in which the rules of `plan` apply to everybody. Only `bridge_hours` is kept from the
+    base terms, because a plan never overrides it."""
     own = terms.for_plan(plan)
     if own.uptime is None:
         return own

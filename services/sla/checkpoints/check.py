@@ -48,8 +48,8 @@ class CheckedCheckpoints(Struct):
 
 
 class CheckpointCheck:
-    """Compares the checkpoints with a running replay, and collects its findings in `result`. A replay that
-    needs `facts` too should add each record to it before calling `applied`, so that it is built only once."""
+    """Compares the checkpoints with a running replay, and collects its findings in `result`. To build `facts`
+    only once, a replay can share them. It must then add each record before it calls `applied`."""
 
     def __init__(self, reader: CheckpointReader, history: History) -> None:
         """Loads the checkpoints. `history` is the empty history that the replay will fill."""
@@ -77,7 +77,7 @@ class CheckpointCheck:
         self._compare_state()
 
     def _load(self, catalog: Catalog) -> None:
-        """Loads up front the data that the next catalog will replace, because a replay can take long."""
+        """Loads at once what a newer catalog would replace. One may be written during a long replay."""
         reader, partition = self._reader, self._history.partition
         for listed in catalog.checkpoints:
             self._waiting.setdefault(listed.position, []).append(listed.stored)

@@ -1,8 +1,9 @@
 """Replaces the catalog of checkpoints unless another writer was first, and deletes unused pieces.
 
-A writer may list only its own pieces and those of the catalog that it started from. Its catalog is valid only
-if no other was written since. So an earlier piece that a valid catalog does not list is never needed again.
-Even if that piece's writer is still running, it has lost the race and will start over.
+Checkpoints are stored in pieces (Kafka records), which the catalog lists. A writer may list only its own
+pieces and those of the catalog that it started from. Its catalog is valid only if no other was written since.
+So an earlier piece that a valid catalog does not list is never needed again. Even if that piece's writer is
+still running, it has lost the race and will start over.
 """
 
 from __future__ import annotations

@@ -49,8 +49,8 @@ class CreditState(Struct, frozen=True):
     tickets: dict[str, bytes] = {}
     """By subscription, the tickets that have a late credit or can still earn one."""
     observed: dict[str, int] = {}
-    """Until when each target was observed (ms), for targets observed within the last day. This is kept out of
-    their timelines, which would otherwise change every hour."""
+    """Until when each target was observed (ms), for targets observed within the last day. These times are
+    stored apart from `timelines`, so that a stored timeline does not change every hour."""
 
 
 class SavedInterval(Struct, frozen=True, array_like=True):
@@ -172,13 +172,11 @@ def pack_index(index: Mapping[str, Any]) -> Shards:
 
 
 def unpack_target_events(shards: Shards, targets: Iterable[str] | None = None) -> TargetEvents:
-    """Returns the indexed events of `targets`, or of all targets if `targets` is None."""
     packed = unpack_shards(shards) if targets is None else look_up(shards, targets)
     return {name: _target_events.decode(data) for name, data in packed.items()}
 
 
 def unpack_credit_offsets(shards: Shards, credits: Iterable[str] | None = None) -> CreditOffsets:
-    """Returns the indexed offsets of `credits`, or of all credits if `credits` is None."""
     packed = unpack_shards(shards) if credits is None else look_up(shards, credits)
     return {name: _offsets.decode(data) for name, data in packed.items()}
 
@@ -191,7 +189,6 @@ def look_up(shards: Shards, names: Iterable[str]) -> dict[str, bytes]:
 
 
 def pack_shards(values: Mapping[str, bytes]) -> Shards:
-    """Splits encoded values into shards by name, and compresses each shard."""
     shards: list[dict[str, bytes]] = [{} for _ in range(len(values) // _NAMES_A_SHARD + 1)]
     for name, value in values.items():
         shards[shard_of(name, len(shards))][name] = value
@@ -199,7 +196,6 @@ def pack_shards(values: Mapping[str, bytes]) -> Shards:
 
 
 def unpack_shards(shards: Shards) -> dict[str, bytes]:
-    """Returns all encoded values in the shards, by name."""
     # A name in a wrong shard does not count: a check must see exactly what `look_up` finds.
     return {
         name: value
@@ -210,7 +206,6 @@ def unpack_shards(shards: Shards) -> dict[str, bytes]:
 
 
 def shard_of(name: str, shards: int) -> int:
-    """Returns the index of the shard that holds `name`, given the number of `shards`."""
     if not shards:
         raise ValueError("it has no shards")
     return zlib.crc32(name.encode()) % shards

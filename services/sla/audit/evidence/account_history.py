@@ -46,16 +46,16 @@ class AccountHistory(Struct):
     terms: list[Line] = []
     """The accepted `TermsPublished` events."""
     ignored: set[int] = set()
-    """The offsets of all rejected, duplicate or held entries. Some of them would be accepted in a file
-    without the other customers."""
+    """The offsets of all entries that were rejected, duplicates or held. Evidence must leave them out,
+    because a replay without the other customers would accept some of them."""
     conclusions: set[int] = set()
-    """The offsets of the entries at which the account's months or credits were due or changed."""
+    """The offsets of the entries at which the account's months or credits fell due or were revised."""
     released: dict[int, list[HeldEvent]] = {}
     """Corrections and counts that were held, by the offset of the entry at which they took effect."""
 
 
 def partitions_of(journal: Journal, account: str) -> list[int]:
-    """Returns the account's journal partitions: just one, unless version 1 of the rules used several."""
+    """Returns the account's journal partitions. Only version 1 of the rules could use several."""
     partitions = journal.partition_sizes()
     if len(partitions) == 1:
         return list(partitions)
@@ -103,8 +103,8 @@ def replay_account(journal: Journal, partition: int, account: str, results: Resu
 
 
 def join_parts(parts: Sequence[AccountHistory]) -> AccountHistory:
-    """Merges an account's histories from several partitions. Each partition records terms and targets at
-    different times, so those are always taken from the first part."""
+    """Merges an account's histories from several partitions. Terms and target events are taken from the first
+    history alone, because each partition records them at different times."""
     first, *others = parts
     if not others:
         return first

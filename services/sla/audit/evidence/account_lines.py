@@ -27,7 +27,7 @@ def name_targets(parts: Sequence[AccountHistory]) -> dict[str, str]:
 
 
 def plans_by_version(parts: Sequence[AccountHistory], before: date = date.max) -> dict[int, set[str | None]]:
-    """Returns the plans that the account had under each terms version, by its number, on days `before`."""
+    """Maps each terms version's number to the account's plans under it. Ignores days from `before` on."""
     plans: dict[int, set[str | None]] = {}
     for own in parts:
         terms = own.history.terms
@@ -47,12 +47,14 @@ def plans_by_version(parts: Sequence[AccountHistory], before: date = date.max) -
 
 
 def terms_lines(own: AccountHistory, plans: Mapping[int, set[str | None]] | None = None) -> Iterator[Line]:
-    """Yields each version of the terms, renamed after its date, since its own name may contain a plan's. A
-    version keeps only the plans that the account ever had under it, and those listed in `plans`.
+    """Yields each version of the terms, with only the plans that the account ever had under it.
 
-    If the account gets another plan later, the publication is repeated, so that the first line keeps its
-    bytes. A repeat cannot be backdated, so a plan for days before the first terms were recorded is added to
-    all lines of those terms.
+    Plans listed in `plans` are kept too. A version is renamed after its date, because its real name may
+    contain the name of a plan.
+
+    If the account gets another plan later, the version is yielded again with that plan, so that the first
+    line keeps its bytes. But such a repeat cannot be backdated. So if a plan applies to days before the first
+    terms were recorded, the plan is added to every line of those first terms.
     """
     recorded_on = [calendar.local_date(line.recorded_at, own.history.terms.zone) for line in own.terms]
     stages: dict[int, list[set[str | None]]] = {}
@@ -88,7 +90,7 @@ def terms_lines(own: AccountHistory, plans: Mapping[int, set[str | None]] | None
 
 def account_lines(own: AccountHistory, targets: Mapping[str, str], plans: object = None) -> Iterator[Line]:  # noqa: ARG001
     """Yields the events of the account's subscriptions and tickets, with target and work ids anonymised.
-    `plans` is ignored, because a later event can bring any plan that the events name into force."""
+    `plans` is ignored: every plan that these events name is kept, since a later event may put it in force."""
     subscriptions: set[str] = set()
     entries: dict[tuple[str, str], str] = {}
     for line in own.lines:

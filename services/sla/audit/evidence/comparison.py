@@ -1,6 +1,7 @@
 """Finds what an evidence file has lost or changed since an earlier signed file or list.
 
-Honest corrections are recorded later, so the file is judged as it stood at the earlier time.
+The newer file is replayed only up to the time of the earlier one. Honest corrections are recorded after that
+time, so they do not show as changes.
 """
 
 from __future__ import annotations
@@ -43,7 +44,8 @@ _WIDENING = (
     | events.TermsPublishedV2
     | events.TermsPublishedV3
 )
-"""The events that can add targets or time to an account (terms by their zone), and so bring in old lines."""
+"""The events that can add targets or time in service to an account. Terms can do so by their time zone. After
+such an event, a newer file may rightly have old lines that an earlier file lacks."""
 
 ZONE_SHIFT_MS = 2 * HOUR
 """The most by which another version of tzdata is assumed to shift a local time."""
@@ -56,7 +58,7 @@ class Change(NamedTuple):
     text: str
     subject: ReplayLine | SignedOutage | SignedVerdict | SignedCredit | None = None
     lost_ms: int = 0
-    """The downtime that an outage has lost, other than to maintenance that follows local time."""
+    """How much shorter an outage has become, apart from what a shifted maintenance window could explain."""
 
 
 def find_changes(earlier: SignedFile, later: SignedFile) -> list[str]:
@@ -95,8 +97,8 @@ def find_revised(earlier: SignedFile, later: SignedFile) -> list[str]:
 
 
 def _false_probes(signed: MonthlyList, later: SignedFile, then: History) -> Iterator[str]:
-    """Reports lines that pose as probe results but shorten a signed outage, to avoid counting as late facts.
-    Real probes never revise an outage that they saw end."""
+    """Reports lines that pose as probe results but shorten a signed outage. Real probes never revise an
+    outage that they saw end. Such a line would hide a correction from the list of late facts."""
     probed = defaultdict[str, Timeline](Timeline)
     for number, line in enumerate(later.lines, 1):
         event = decode_event(line.event)
@@ -200,7 +202,8 @@ def _only_adds_plans(line: ReplayLine, new: events.Event) -> bool:
 
 
 def _facts(lines: Sequence[ReplayLine]) -> Iterator[tuple[int, events.Event, bytes]]:
-    """Yields (index, event, key) for each line that later files must keep. The key ignores added plans."""
+    """Yields (index, event, key) for each line that later files must keep. Lines are matched by `key`, which
+    leaves out the plans of terms, because terms may gain plans in a later file."""
     for number, line in enumerate(lines):
         event = bare = decode_event(line.event)
         if isinstance(event, events.TermsPublished):

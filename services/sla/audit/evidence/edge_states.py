@@ -1,4 +1,7 @@
-"""Edge states: the target states that began outside an account's time in service but affect its results."""
+"""Finds edge states: target states that began outside an account's time in service but affect its results.
+
+An example is an outage that was already going on when the subscription started.
+"""
 
 from __future__ import annotations
 
@@ -16,10 +19,11 @@ class EdgeStates:
     def __init__(self) -> None:
         self.timeline = Timeline()
         self._probed = Timeline()
-        """The timeline from the probes alone, so that a state published by others cannot hide an outage."""
+        """The timeline from the probes alone. It is kept apart so that a state that somebody else published
+        before the time in service cannot hide an outage."""
         self._edges: set[int] = set()
         self._written: dict[tuple[int, bool], State] = {}
-        """The states already in the file, by instant and by whether states not from probes count."""
+        """The states already in the file, by (instant, whether sources besides the probes count)."""
 
     def report(self, at: int, state: State | None, is_stated: bool, is_written: bool = False) -> None:
         """Records a change of state at `at`, or only an observation up to `at` if `state` is None."""
@@ -33,9 +37,9 @@ class EdgeStates:
     def missing(
         self, spans: Iterable[tuple[int, int]], now: int, bridge_ms: int
     ) -> Iterator[tuple[int, State, bool]]:
-        """Yields (instant, state, is_stated) for each edge state of the service `spans` that the file lacks.
-        `is_stated` means that it is not from the probes. An unobserved span that starts by `now` (ms) gets
-        the last known state, because an outage continues while no results arrive."""
+        """Yields (instant, state, is_stated) for each edge state that the file lacks. `is_stated` means that
+        the state is not from the probes. `spans` are the times in service. If a span has begun by `now` (ms)
+        but has no results yet, it gets the last known state, as an outage continues without results."""
         for start, end in spans:
             for timeline in self._probed, self.timeline:
                 if timeline.states and start <= max(now, timeline.observed_until):
@@ -51,8 +55,11 @@ class EdgeStates:
 
 
 def _edges(timeline: Timeline, start: int, end: int, bridge_ms: int) -> Iterator[int]:
-    """Yields the instants whose states a span needs: its start, and both sides of a gap across either edge.
-    Those decide whether the gap counts as down. Nothing further away than `bridge_ms` is needed."""
+    """Yields the instants whose states the file needs for the time in service from `start` to `end`.
+
+    One is `start`. If a gap in the measurements crosses `start` or `end`, the states on both sides of the gap
+    decide whether it counts as down. `bridge_ms` is the longest such gap, so nothing further away is needed.
+    """
     changed_at, states = timeline.changed_at, timeline.states
     yield min(start, timeline.observed_until)
     for at in start, end - 1:

@@ -44,8 +44,8 @@ def explain_by_versions(earlier: SignedFile, later: SignedFile, changes: Sequenc
 
 
 def _may_be_hour_24(changes: Sequence[Change], earlier: SignedFile) -> bool:
-    """Whether all `changes` could come from the rejection of events with a time written as 24:00:00. The
-    probes never wrote such an event."""
+    """Whether all `changes` could come from events with a time written as 24:00:00. Older versions accepted
+    such events on Python 3.14, and newer ones reject them. The probes never wrote such an event."""
     gone = [one.subject for one in changes if isinstance(one.subject, ReplayLine)]
     history = apply_lines(SlaProjection(History()), (line for line in earlier.lines if line not in gone))
     follows = find_revised(earlier, replace(earlier, history=history)) if earlier.lines else []
@@ -64,9 +64,9 @@ def _may_be_hour_24(changes: Sequence[Change], earlier: SignedFile) -> bool:
 
 
 def _may_be_zone(changes: Sequence[Change], earlier: SignedFile, later: SignedFile, are_same: bool) -> bool:
-    """Whether other time zone rules could explain all `changes`. They can change any verdict or credit, but
-    add or remove an outage or a target's line only near a midnight at which a subscription or the terms
-    change."""
+    """Whether different time zone rules could explain all `changes`. Such rules can change any verdict or
+    credit. But they can add or remove an outage or a target's line only near midnight, on a day on which a
+    subscription or the terms change."""
     events = [decode_event(line.event) for line in later.lines if line.recorded_at <= earlier.figures.through]
     days = (getattr(one, name, None) for one in events for name in ("starts_on", "effective_on", "ends_on"))
     edges = {day_start(day, later.figures.zone) for day in days if day and day.year > 1}

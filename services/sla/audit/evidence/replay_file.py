@@ -44,8 +44,6 @@ class EvidenceDiffers(OperatorError):
 
 
 class Evidence(Struct, frozen=True):
-    """An account's replay file."""
-
     content: bytes
     through: Instant
     """When the last entry of the journal was recorded."""
@@ -97,14 +95,15 @@ def make_evidence(journal: Journal, account: str) -> Evidence:
 
 
 def _with_own_batches(lines: list[Line]) -> Iterator[Line]:
-    """Puts the request counts that took effect at one entry into a new batch. The journal's batch may include
-    other customers' targets, and without a batch a replay would restate the month for each count."""
+    """Gives request counts that took effect at the same journal entry a new batch. The original may include
+    other customers' targets. Without a batch, a replay would redo the month for each count."""
     for (recorded_at, offset, kind), group in groupby(lines, key=lambda line: (*line[:2], type(line))):
         yield from (kind(recorded_at, offset, one) for one in batch_counts([line.event for line in group]))
 
 
 def _encode_line(line: Line) -> bytes:
-    """Encodes a line. Each state change gets a `stated` flag, as edge states can be out of order too."""
+    """Encodes a line. Every state change gets a `stated` flag, which is true if it is not from the probes.
+    The order of lines would not show this, because the probes' edge states can be out of order too."""
     is_stated = isinstance(line, StatedLine)
     stated = is_stated if is_stated or isinstance(line.event, events.TargetStateChanged) else None
     return encode(_FileLine(Instant(line.recorded_at), Raw(encode(line.event)), stated)) + b"\n"

@@ -26,7 +26,6 @@ class Results(Struct):
     """The last resolution deadline or verdict of each ticket."""
 
     def add(self, event: events.EmittedEvent) -> None:
-        """Takes note of the next event that the projection has emitted."""
         match event:
             case events.CreditGranted():
                 self.credits[event.credit] = event

@@ -1,6 +1,6 @@
 """Selects the journal's events about an account's targets, cut to the time in which the account had them.
 
-Lines are only ever added. A backdated subscription brings older entries in, and nothing takes one out.
+A newer evidence file keeps all lines of an older one. A backdated subscription can add lines about the past.
 """
 
 from __future__ import annotations
@@ -72,8 +72,11 @@ def target_lines(
 
 
 def _read_lines(journal: Journal, own: AccountHistory) -> Iterator[Line]:
-    """Yields every entry of the partition, with rejected and duplicate ones replaced by a clock advance. Held
-    corrections appear where they took effect, because a file has only a part of their batch."""
+    """Yields every entry of the partition. A rejected or duplicate entry becomes a mere clock advance.
+
+    A correction that waited for its batch is yielded at the entry where the batch took effect. The file has
+    only a part of the batch, so its replay could not find that point.
+    """
     recorded_at, watch = 0, ProbeWatch()
     for record in journal.read_partition(own.history.partition):
         if record.offset > own.history.position:
@@ -106,7 +109,8 @@ class _Targets:
 
     def __init__(self, versions: Iterable[_Version], names: Mapping[str, str]) -> None:
         self._versions = deque([_Version(Line(0, -1, events.ClockAdvanced()), {}, 0), *versions])
-        """The current and later versions of the times in service. An entry within any of them is shown."""
+        """The times in service as known now, and after each later contract change. The file shows an entry
+        that falls within any of these versions."""
         self._names = names
         self._by_requests = any(one.by_requests for one in self._versions)
         self._visible = self._merge_versions()
@@ -115,18 +119,19 @@ class _Targets:
         self._lines: list[Line] = []
         self._through: dict[tuple[str, type[Line]], int] = {}
         self._unwritten: dict[tuple[str, type[Line]], Line] = {}
-        """For each target, the entry that last extended `_through`, until its observation is written."""
+        """For each target, the entry with its latest observation, until that is written to the file."""
         edges = {
             at for one in self._versions for spans in one.times.values() for span in spans for at in span
         }
         self._turns = sorted({*edges, NEVER})
-        """The instants at which an outage may end, once the observations reach them."""
+        """The instants at which an outage may end, such as the end of a time in service. An observation that
+        reaches one of them must be written to the file."""
         self._is_needed = False
-        """Whether an unwritten observation has passed an instant in `_turns`, or prolongs an outage."""
+        """Whether observations must be written now: one may have ended an outage, or prolongs one."""
         self._announced: set[tuple[str, str]] = set()
         """The target name and id of each maintenance whose last announcement is shown in the file."""
         self._excluded: dict[tuple[str, str, tuple[int, int]], events.DowntimeExcluded | None] = {}
-        """By target, id and version, the exclusion that is in force in a file of that version."""
+        """The exclusion in force, by target, exclusion id and version of the times in service."""
         self._shown_since: dict[tuple[str, str, str], tuple[int, ...]] = {}
         """When each maintenance and exclusion first came into a file. They are numbered in this order."""
 
@@ -211,7 +216,7 @@ class _Targets:
             self._observe(line, target, at)
 
     def _write_edges(self, line: Line) -> None:
-        """Adds the missing edge states. They use only what was known at `line`, so later events move none."""
+        """Adds the missing edge states. Only what was known at `line` counts, so later events change none."""
         times = {target: spans for target, spans in self._versions[0].times.items() if spans}
         known = [(self._states[target].timeline.known_until, spans[0][0]) for target, spans in times.items()]
         # Missing results can only prolong an outage, and none exists until a time in service has some data.
@@ -224,7 +229,8 @@ class _Targets:
         self._next_start = min(starts, default=NEVER)
 
     def _correct(self, event: events.DowntimeCorrected) -> Iterator[events.Event]:
-        """Yields the anonymised correction, cut to the times in service. Each piece is yielded only once."""
+        """Yields the anonymised correction in pieces, cut to the times in service. Each later version of
+        those times adds pieces only for time that no earlier version has shown."""
         add_correction(self._states[event.target].timeline, event)
         reason = IMPORTED if event.imported else CORRECTED
         public = replace(event, target=self._names[event.target], reason=reason, author="", batch=None)
@@ -236,7 +242,8 @@ class _Targets:
                 hidden = cut_out(hidden, since, until)
 
     def _count(self, event: events.RequestsCounted) -> Iterator[events.Event]:
-        """Yields the count if the account may see it. It is never cut: pieces would round differently."""
+        """Yields the request count if the account may see it. A count is never cut to the time in service:
+        its numbers cover the whole interval, and pieces would be rounded differently."""
         if self._by_requests and clip(self._visible[event.target], event.since, event.until):
             yield replace(event, target=self._names[event.target])
 
@@ -254,9 +261,9 @@ class _Targets:
             yield replace(event, target=key[0])
 
     def _exclude(self, line: Line, event: ExclusionEvent) -> Iterator[events.Event]:
-        """Yields the exclusion as it affects this account: a replacement that is only for others becomes a
-        withdrawal. If a later version shows more, such as a new subscription, a second line replaces the
-        first."""
+        """Yields the exclusion as it affects this account. If it now applies only to other customers, this
+        account sees a withdrawal. If a later contract change, such as a new subscription, makes more of the
+        exclusion apply, a second line replaces the first."""
         target, new, is_written = self._names[event.target], None, False
         for version in self._versions:
             key = target, event.exclusion, version.cause[:2]

@@ -75,8 +75,8 @@ def calculation_steps(credit: Credit) -> tuple[CalculationStep, ...]:
 
 
 def _started_day(credit: Credit, number: int, day: dict[str, Any]) -> CalculationStep:
-    """Returns the step for one started 24 hours of downtime. An outage credit uses the daily rate of the date
-    on which those hours begin, and a monthly credit the rate of the month's first date."""
+    """Returns the step for one begun 24 hours of downtime, which earn a day's price. An outage credit uses
+    the price on the date when those hours begin, a monthly credit that on the month's first day."""
     date = f"begun on {day['date']}" if credit.cause == "outage" else f"at the rate of {day['date']}"
     return CalculationStep(f"24 hours no. {number}, {date}", _describe_rate(credit, day), str(_rate(day)))
 
@@ -153,8 +153,8 @@ def describe_limit(credit: Credit) -> str:
 
 
 def word_rate(day: dict[str, Any], word: Callable[[str, int, bool], str]) -> str:
-    """Formats a daily rate as one factor of a product. `word` formats each part of the rate, given the part's
-    amount, its number of days, and whether it is usage."""
+    """Formats a daily rate so that it can be multiplied: "(fixed + usage)" in brackets if it has both parts.
+    `word(amount, days, is_usage)` formats each part."""
     fixed = word(day["price"], day["term_days"], False)
     if "usage" not in day:
         return fixed

@@ -65,9 +65,11 @@ def prove_credit(
 def explain_divergence(
     settings: KafkaSettings, revisions: Sequence[CreditRevision], replay: ReplayedCredit
 ) -> Explanation | None:
-    """Explains a credit by the present rules, if its revisions differ from `replay` only because an earlier
-    release ran on a newer Python; else returns None. Raises CreditNotInJournal if the rules do not grant
-    it."""
+    """Explains a credit that an earlier release calculated differently because it ran on a newer Python.
+
+    The explanation follows the present rules. Returns None if `revisions` agree with `replay`, or differ for
+    any other reason. Raises CreditNotInJournal if the present rules do not grant the credit.
+    """
     last, published = revisions[-1].credit, [one.data for one in revisions]
     if replay.revisions == published:
         return None

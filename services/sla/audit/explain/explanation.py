@@ -146,9 +146,11 @@ class Explanation(Struct, frozen=True):
     over_limit_ms: int = 0
     """The downtime during maintenance that counts because the terms' maintenance limit was used up."""
     as_granted: dict[str, Any] = {}
-    """The original values of the calculation's fields that have changed since without changing the amount."""
+    """The calculation's values as of the last revision, for the fields that have changed since. A change that
+    leaves the amount the same causes no new revision."""
     newer_python: str = ""
-    """If an earlier release published other revisions on a newer Python, the differences and what to do."""
+    """A note on what differs and what to do, if an earlier release calculated the credit differently because
+    it ran on a newer Python. Otherwise empty."""
     exclusions: tuple[ExcludedDowntime, ...] = ()
     exclusion_ms: int = 0
     """The time from `starts_at` to `ends_at` that does not count because of the `exclusions`."""
@@ -261,7 +263,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
 
 
 def _gives_deadline(day: date | None, terms: Terms, credit: Credit) -> bool:
-    """Whether the credit's claim deadline runs from `day`. It may have kept a later deadline instead."""
+    """Whether the time to claim runs from `day`. False if the credit kept a later deadline from before."""
     claim, stated = terms.credits.claim, credit.calculation.get("claim", {})
     return bool(day and claim and credit.total and str(claim.deadline(day)) == stated.get("until"))
 
@@ -313,7 +315,6 @@ _STATE = {
 def _target_periods(
     view: SubscriptionView, replay: ReplayedCredit, start: int, end: int, stated: Sequence[StatedTime]
 ) -> Iterator[TargetPeriod]:
-    """Yields each target's states from `start` to `end`."""
     for target in _targets(view, start, end):
         timeline = view.targets.get(target) or Timeline()
         for begins, ends, state in spans_between(timeline, start, end, view.bridge_ms):
@@ -387,8 +388,11 @@ def _corrections(
 def _stated_times(
     view: SubscriptionView, replay: ReplayedCredit, start: int, end: int
 ) -> Iterator[StatedTime]:
-    """Yields the times in which a correction or an import decides a target's state. The corrections come from
-    the timeline, which may have later ones than the events that were read. Here "up" marks an import."""
+    """Yields the times in which a correction or an import decides a target's state.
+
+    The corrections are taken from the timeline, which may have newer ones than `replay.target_events`. To
+    find which one wins where they overlap, imports are laid out as "up" and other corrections as "down".
+    """
     for target in _targets(view, start, end):
         imported = {
             (one.event.at, one.event.starts_at, one.event.ends_at)
@@ -428,7 +432,6 @@ def _maintenance(view: SubscriptionView, start: int, end: int) -> Iterator[Maint
 
 
 def _explain_exclusion(version: TermsVersion, notice_ms: int, took_place: bool) -> str:
-    """Says whether the time of a maintenance is excluded, and why."""
     rule = maintenance_rule(version)
     if not rule.excluded:
         return f"no: terms {version.version} count maintenance like any other time"

@@ -1,4 +1,5 @@
-"""Breaks down the amounts that a calculation only states: the fee, the cap's fee, and the cap's used part."""
+"""Breaks down three totals in a credit's calculation: the fee, the fee that the cap is based on, and the part
+of the cap that earlier credits have used."""
 
 from __future__ import annotations
 

@@ -20,8 +20,8 @@ from shared.settings import KafkaSettings
 def explain_present(
     settings: KafkaSettings, revisions: Sequence[CreditRevision], replay: ReplayedCredit
 ) -> Explanation:
-    """Explains a credit with the figures at the journal's end, but the proof and late facts of its last
-    revision. Changes `replay`. Raises like `explain_credit` and `read_topic`, and CheckpointUnusable."""
+    """Explains a credit with its present figures. The proof and late facts stay those of the last revision.
+    Changes `replay`. Raises like `explain_credit` and `read_topic`, and CheckpointUnusable."""
     proved, last = explain_credit(revisions, replay), revisions[-1].credit
     if proved.replay_agrees is False:
         return proved

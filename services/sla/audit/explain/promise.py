@@ -49,7 +49,6 @@ _NO_PROMISE = "The terms that apply make no such promise."
 
 
 def describe_promise(cause: str, terms: Terms) -> Promise:
-    """Returns the promise behind a credit of `cause` under the `terms` of one plan."""
     if terms == BUILT_IN:
         return Promise(PAGE[cause], _PAGE_IN_ENGLISH[cause])
     promise, payment = word_promise(cause, terms, "en")

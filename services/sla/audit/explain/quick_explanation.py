@@ -1,7 +1,7 @@
 """Explains a credit for the console, part by part.
 
-From checkpoints, the explanation comes with its proof. Without them, the first explanation comes from the SLA
-service's last snapshot, while the whole journal is replayed.
+If checkpoints can be used, the explanation and its proof come together. Otherwise a first explanation comes
+from the SLA service's last snapshot, and the proof follows once the whole journal has been replayed.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ class Proof(Struct, frozen=True):
     entries: int
     late_facts: tuple[LateFact, ...] = ()
     explanation: Explanation | None = None
-    """Replaces the snapshot's explanation if an earlier release published different revisions."""
+    """The explanation to show instead of the first one, if an earlier release calculated differently."""
 
 
 def explain_progressively(
@@ -147,8 +147,9 @@ def explain_from_snapshot(
 def _restore_credit(
     settings: KafkaSettings, revisions: Sequence[CreditRevision], reader: OffsetLookup
 ) -> ReplayedCredit:
-    """Returns the current state of the partition that caused `revisions`, with the events recorded since a
-    day before the credit's outage or period began. Raises RecordsMissing and JournalCorrupted."""
+    """Returns the current state of the partition that caused `revisions`. It comes with the events recorded
+    since a day before the credit's outage or period began, and with the one entry before those. Raises
+    RecordsMissing and JournalCorrupted."""
     credit = revisions[-1].credit
     partition = credit.journal.partition
     journal, found = KafkaJournal(settings), EventFinder(revisions)

@@ -23,8 +23,6 @@ _MOST_OUTAGES = 3
 
 
 class RevisionLine(Struct, frozen=True):
-    """A revision of the credit, and what caused it."""
-
     revision: int
     recorded_at: Instant | None
     cause: str
@@ -42,8 +40,9 @@ def list_revisions(
 ) -> Iterator[RevisionLine]:
     """Yields each revision with its cause. `span` is the time that the credit covers (ms).
 
-    The first journal entry after a month's close or the service window's end triggers a revision whatever its
-    event is, so the clock is given as the cause. Only a second revision by that entry is due to its event.
+    When a month closes or the service ends, the next journal entry triggers the revision, whatever event it
+    holds. So the clock is given as the cause. If that entry triggers a second revision, its event caused that
+    one.
     """
     due = [view.window_end, *(closes_at(view, month) for month in view.subscription.months)]
     if tickets := view.subscription.late_tickets:  # late-response credits also close in months without uptime
@@ -73,8 +72,10 @@ def list_revisions(
 
 def _find_batch(view: SubscriptionView, replay: ReplayedCredit, offset: int) -> list[HeldEvent]:
     """Returns the subscription's events in the batch that took effect at the journal entry `offset`, or [].
-    That entry is the batch's last event (for any target) or ends the wait for the batch. The result begins
-    with the unbatched corrections recorded meanwhile, which may have been held back with the batch."""
+
+    A batch takes effect at its last event, which may be about any target, or when the wait for it times out.
+    Single corrections that were recorded meanwhile may have waited with the batch, so they are listed first.
+    """
     cause = replay.causes[offset]
     if not (isinstance(cause.event, events.ClockAdvanced) or getattr(cause.event, "batch", None)):
         return []
@@ -132,8 +133,8 @@ def _deadline(credit: Credit) -> str:
 
 
 def _find_reason(event: events.Event | None, before: Credit | None, credit: Credit) -> str | None:
-    """Returns the translation key for why the credit was revised, or None if no key applies. Unless the
-    subscription or the terms changed, only earlier credits can change what is left under a cap."""
+    """Returns the translation key for why the credit was revised, or None if no key applies. If a capped
+    credit changes under the same contract, an earlier credit must now be using more or less of the cap."""
     if before and not credit.amount and "" < _deadline(before) < _deadline(credit):
         return "deadline"
     if isinstance(event, events.UsageCharged):
@@ -154,7 +155,6 @@ def _find_reason(event: events.Event | None, before: Credit | None, credit: Cred
 
 
 def _describe_cause(event: events.Event | None) -> str:
-    """Describes the event that caused a revision in a few words."""
     match event:
         case None:
             return "an event that was rejected"

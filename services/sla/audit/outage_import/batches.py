@@ -23,9 +23,9 @@ def divide_into_batches(
 ) -> list[ObservedSpan]:
     """Assigns each correction to a batch, and returns them batch by batch, in their order within each.
 
-    `subscribed` has the targets of each subscription, and `name` is unique to this import. If an interrupted
-    batch in `held` lacks exactly as many corrections as its targets have here, they join that batch, so that
-    it does not have to time out.
+    `subscribed` has the targets of each subscription, and `name` is unique to this import. An interrupted
+    import may have left an incomplete batch in `held`. If the corrections for its targets are exactly as many
+    as it lacks, they complete that batch, so that it does not have to time out.
     """
     held = held or HeldCorrections()
     targets = {each.target for each in corrections} | {each.target for each in held.corrections.values()}

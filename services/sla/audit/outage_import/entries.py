@@ -19,7 +19,7 @@ from services.sla.audit.outage_import.problems import Problem
 _RETRY_MS = 10 * MINUTE
 """In any log, a second "down" row within this time confirms the first and is not a new outage."""
 _SILENCE_MS = 6 * HOUR
-"""How long a heartbeat log may be silent within one outage. Our own probes have the same default."""
+"""How long a log of every heartbeat may pause within one outage. Garant's probes have the same default."""
 
 
 class Entry(Struct, frozen=True):
@@ -76,9 +76,11 @@ def end_log_entries(entries: Iterable[Entry], until: int) -> tuple[list[Entry], 
 
 
 def _find_longest_repeat(log: Sequence[Entry]) -> int:
-    """Returns how far apart (ms) two "down" rows may be and still belong to one outage. The limit is higher
-    in a heartbeat log, where most rows repeat the state. Repeated "down" rows alone prove no such log: they
-    may be separate outages."""
+    """Returns how far apart (ms) two "down" rows may be and still belong to one outage.
+
+    The limit is higher for a log of every heartbeat, where most rows repeat the state, than for a log of
+    changes. If only "down" rows repeat, they may be separate outages, so the lower limit applies.
+    """
     pairs = [(one, other) for one, other in pairwise(log) if one.start < other.start]
     repeats = [(one, other) for one, other in pairs if one.state == other.state]
     intervals = [other.start - one.start for one, other in repeats if one.state != "down"]

@@ -27,8 +27,12 @@ def lists_incidents(table: Table) -> bool:
 
 
 def find_misleading_headers(table: Table) -> list[str]:
-    """Returns the headers to skip: `name` if it holds incident titles, as in Statuspage; `created_at` if a
-    `date` column has the real start; and columns of incident exports if the table is of another kind."""
+    """Returns the headers of the columns that would be misread, and must be skipped:
+
+    - `name`, if it holds the titles of incidents, as in Statuspage.
+    - `created_at`, if a `date` column has the real start.
+    - Columns such as `components` and `impact`, if the table is not an export of incidents.
+    """
     names, starts = table.headers.get("target", ("",)), table.headers.get("start", ())
     created = [one for one in starts if fold_text(one).startswith("created")]
     skipped = created.copy() if "date" in table.columns else []
@@ -41,8 +45,8 @@ def find_misleading_headers(table: Table) -> list[str]:
 
 
 def convert_incident(row: Row) -> Row:
-    """Converts an incident to an outage row with two more cells. `open` is set unless the status says that
-    the incident has ended. `no outage` holds the impact or status, if any, that rules out downtime."""
+    """Converts an incident to an outage row, and adds two cells. "open" is filled unless the incident has
+    ended. "no outage" holds the impact or status that rules out downtime, such as "minor"."""
     cells = {name: "" if text.lower() == "null" else text for name, text in row.cells.items()}
     cells["start"] = cells.get("start") or next(iter(row.alternatives.get("start", ())), "")
     status, impact = (fold_text(cells.get(name, "")) for name in ("state", "impact"))

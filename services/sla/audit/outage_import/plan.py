@@ -51,9 +51,9 @@ class KeptSpan(Struct, frozen=True):
 
 
 class TargetPlan(Struct, frozen=True):
-    """What an import does for one target. The former monitor saw `outages` outages totalling `down_ms`. The
-    import changes the state of `new_ms`, of which `replaced_ms` came from an earlier import. `long_outages`
-    are so long that somebody should check them."""
+    """What an import does for one target. The former monitor saw `outages` outages totalling `down_ms`.
+    `new_ms` is the time whose state the import changes. `replaced_ms` is the part of that time which had
+    another state from an earlier import. `long_outages` are so long that somebody should check them."""
 
     target: str
     outages: int
@@ -142,11 +142,13 @@ def _plan_target(
 
 
 def _in_safe_order(outages: Iterable[ObservedSpan], zone: str) -> list[ObservedSpan]:
-    """Orders outages so that, as far as possible, a partial import grants no credit that the rest takes back.
+    """Orders outages so that, where possible, an interrupted import grants no credit that is taken back
+    later.
 
-    Overlapping outages of several targets are one outage to a subscription that depends on them all. Such a
-    group is ordered by start, because the earliest start names the credit. A month's longest group comes
-    first, because its parts count towards the month's credit until they add up to a long outage.
+    Overlapping outages of several targets form a group: they are one outage to a subscription that depends on
+    them all. Within a group the earliest outage comes first, because its start is part of the credit's id.
+    Within a month the longest group comes first. Until its parts add up to a long outage, which has a credit
+    of its own, they count towards the month's credit.
     """
     groups: list[tuple[int, int, list[ObservedSpan]]] = []
     for outage in sorted(outages, key=lambda each: (each.starts_at, -each.ends_at, each.target)):

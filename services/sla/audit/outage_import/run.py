@@ -52,7 +52,8 @@ class ImportPreview(Struct, frozen=True):
 
 def digest_of(corrections: Sequence[ObservedSpan], credits: CreditPreview | None) -> str:
     """Returns a hash of what a person confirms: the corrections, and the credits if they were shown. The ends
-    of "up" spans are left out, because a period that ends "today" ends later in each preview."""
+    of "up" spans are left out, because a period that ends "today" ends later in each preview. The outages and
+    credits still identify the import."""
     stated = [
         (each.target, each.starts_at, each.state, each.state != "up" and each.ends_at) for each in corrections
     ]
@@ -138,7 +139,8 @@ def _check_published(billing: ServiceClient) -> None:
 def _imported_corrections(
     settings: KafkaSettings, timelines: Mapping[str, Timeline], reader: OffsetLookup
 ) -> Iterator[CorrectionKey]:
-    """Yields the keys of the corrections that an import published for the targets in `timelines`."""
+    """Yields the keys of the imported corrections for the targets in `timelines`. This reads Kafka, because
+    only a correction's event says that it was imported."""
     stated_at = [each.at for timeline in timelines.values() for each in timeline.corrections]
     if not stated_at:
         return

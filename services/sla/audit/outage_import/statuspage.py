@@ -137,7 +137,8 @@ def _check_years(incidents: Sequence[StatuspageIncident]) -> None:
 
 
 def _check_coverage(incidents: Sequence[StatuspageIncident], cut: datetime | None, start: int) -> Problem:
-    """Returns a note on the dates covered. Raises ImportRefused if the file is empty or cut after `start`."""
+    """Returns a note on the dates that the file covers. Raises ImportRefused if there are no incidents, or if
+    the period's `start` lies before `cut`, the time before which incidents are missing."""
     if not incidents:
         raise ImportRefused([Problem("no_incidents")])
     if cut and start < _ms(cut):
@@ -149,8 +150,9 @@ def _check_coverage(incidents: Sequence[StatuspageIncident], cut: datetime | Non
 def _match_components(
     incidents: Sequence[StatuspageIncident], mapped: dict[str, str], known: KnownTargets
 ) -> tuple[dict[str, str], dict[str, str], list[str]]:
-    """Matches components to targets. Returns the latest name by component id, the target by component id, and
-    the matches made by an earlier or shortened name. A shared name matches only if the user mapped it."""
+    """Matches Statuspage's components to targets. Returns the latest name and the target, each by component
+    id, and a list of the matches that rest on an earlier or shortened name. A name that two components share
+    matches only if the user has mapped it."""
     full, short = defaultdict[str, list[str]](list), defaultdict[str, list[str]](list)
     for incident in sorted(incidents, key=lambda one: one.created_at, reverse=True):
         for component in incident.components or ():
@@ -214,8 +216,9 @@ def _read_ending(incident: StatuspageIncident) -> _Ending:
 
 
 def _find_successors(history: Sequence[_Change]) -> list[_Change | None]:
-    """Returns each change's successor: the next change that is in the same incident or leaves its state, or
-    None. A component has only one state on the page, so an overlapping incident can end an outage too."""
+    """Returns, for each change of one component, the later change that ends it, or None. That is the next
+    change that belongs to the same incident, or that takes the component out of the state. A component has
+    only one state on the page, so an overlapping incident can end an outage too."""
     next_own, next_leaving, successors, end = dict[str, int](), dict[str | None, int](), [], len(history)
     for index, change in reversed(list(enumerate(history))):
         following = min(next_own.get(change.incident.id, end), next_leaving.get(change.new, end))

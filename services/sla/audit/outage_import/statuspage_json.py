@@ -30,8 +30,8 @@ class _Component(Struct, frozen=True):
 
 
 class _AffectedComponent(Struct, frozen=True):
-    """A component as an update saw it, named "Group - Name" if it is in a group. Old updates without
-    components have one entry without a `code`, whose name is a sentence that says so."""
+    """A component as an update names it: "Group - Name" if it is in a group. An old update without components
+    has one dummy entry, which has no `code` and a whole sentence as its name."""
 
     name: str
     code: str = ""
@@ -101,7 +101,8 @@ def read_incidents(data: bytes) -> tuple[list[StatuspageIncident], datetime | No
 
 
 def find_listing_date(incident: StatuspageIncident) -> datetime:
-    """Returns the latest of the incident's dates, as backfills and maintenance may be listed under it."""
+    """Returns the latest of the dates at which the incident was created, started or scheduled. Statuspage may
+    list a backfilled incident or a maintenance window under that date."""
     return max(filter(None, (incident.created_at, incident.started_at, incident.scheduled_for)))
 
 
@@ -110,8 +111,8 @@ def _find_cut(
 ) -> datetime | None:
     """Returns the time before which incidents are probably missing, or None if the list seems complete.
 
-    A full response may have been cut off, unless the management API's last page follows it. Other short
-    responses, such as the list of unresolved incidents, say nothing about older incidents.
+    A response with the maximum number of incidents may have been cut off, unless the management API's last
+    page follows it. Other short responses, such as the unresolved incidents, say nothing about older ones.
     """
     full_pages = [page for page in pages if page and len(page) % _MAX_PAGE_INCIDENTS == 0]
     full = full_pages + [page for page in public if page and len(page) % _MAX_PUBLIC_INCIDENTS == 0]

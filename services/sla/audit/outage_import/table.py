@@ -216,7 +216,6 @@ class _Reader:
         return Entry(row.line, state, start, end, reason, fold_text(cells["target"]), is_change)
 
     def observe(self, target: str, entries: Sequence[Entry], period: tuple[int, int]) -> list[ObservedSpan]:
-        """The target's states through the whole period."""
         first, last = period
         if self._is_log:
             entries, problems = end_log_entries(entries, last)
