@@ -93,8 +93,8 @@ class ReplayedCredit(Struct, frozen=True):
 def find_revisions(
     settings: KafkaSettings, name: str, reader: OffsetLookup | None = None, account: str | None = None
 ) -> list[CreditRevision]:
-    """Returns every revision of the credit with the id `name` once, in order. `reader` is a connection from
-    `open_reader`. Raises UnknownCredit."""
+    """Returns the revisions of the credit with the id `name`, in order and without duplicates. `reader` is a
+    connection from `open_reader`. Raises UnknownCredit."""
     names: dict[str, None] = {}
     if revisions := revisions_in(read_topic(settings, CREDITS, reader=reader), name, names, account):
         return revisions
@@ -195,8 +195,8 @@ class EventFinder:
 
 
 def target_event(record: Record) -> tuple[str, JournalledEvent] | None:
-    """Returns the target and the event, if a journal record has a change of state, a correction,
-    maintenance, or a count of requests in a batch."""
+    """Returns (target, event) if the journal record has a state change, a correction, a maintenance event, or
+    a request count that belongs to a batch. Returns None for any other record."""
     if _OBSERVED in (record.value or b""):
         return None  # most of the journal's records only say that nothing has changed
     journalled = _decode_journalled(record)
@@ -210,7 +210,7 @@ def target_event(record: Record) -> tuple[str, JournalledEvent] | None:
 
 
 def decode_cause(previous: Record, record: Record) -> RevisionCause:
-    """Returns the cause of a revision from its journal record, and the one before."""
+    """Decodes the journal `record` that caused a revision. `previous` is the record just before it."""
     previous_at, recorded_at = (decode_entry(one.value or b"").recorded_at for one in (previous, record))
     journalled = _decode_journalled(record)
     return RevisionCause(previous_at, recorded_at, journalled.event if journalled else None)

@@ -40,7 +40,8 @@ class PastValues:
         self._applied: dict[str, int] = {}
 
     def at(self, position: int, deltas: Mapping[str, list[bytes]]) -> dict[str, bytes]:
-        """Returns the values at `position`, given all `deltas` of their names. Raises msgspec.DecodeError."""
+        """Rebuilds the values as of the journal offset `position`. `deltas` has the complete list of deltas
+        for each wanted name. Raises msgspec.DecodeError."""
         values = ((name, self._advance(name, own, position)) for name, own in deltas.items())
         return {name: bytes(value) for name, value in values if value}
 

@@ -1,4 +1,4 @@
-"""Released names for checkpoints that hold a whole state. The SLA service itself no longer uses them."""
+"""An older, released form of checkpoint that holds a whole state. The SLA service no longer uses it."""
 
 from __future__ import annotations
 
@@ -31,7 +31,6 @@ def pack_checkpoint(state: CreditState, events: list[tuple[int, bytes]]) -> Chec
 
 
 def unpack_state(checkpoint: Checkpoint) -> CreditState:
-    """Returns the whole state in a checkpoint."""
     parts = checkpoint.subscriptions, checkpoint.timelines, checkpoint.tickets
     subscriptions, timelines, tickets = map(unpack_shards, parts)
     return CreditState(checkpoint.common, subscriptions, timelines, tickets, checkpoint.observed)

@@ -36,14 +36,15 @@ log = structlog.get_logger()
 
 _LOOK_EVERY_S = 5.0
 _FIRST_RETRY_S, _LONGEST_RETRY_S = 300.0, 6 * 3_600.0
-"""The pause doubles with each failure, because a killed writer leaves pieces until a later one succeeds."""
+"""The pause before a failed writer is started again. It doubles with each failure, because every killed
+writer leaves unused data in Kafka, and only a writer that succeeds deletes that data."""
 _NICE = 10
 _LEAST_BYTES = 128 * 2**20
 """The minimum of spare memory that is needed to start the checkpoint writer."""
 _INTERVALS_BEHIND = 10
 """How many checkpoint intervals the writer may lag behind the journal while there is no new credit."""
 _RECORDS_BEHIND = 8
-"""How many records may follow the catalog before it is written again at the end of the partition."""
+"""Once more records than this follow the catalog, it is written again so that readers find it quickly."""
 
 
 async def keep_checkpoints(ownership: PartitionOwnership[Any], settings: KafkaSettings) -> None:
@@ -67,8 +68,8 @@ async def keep_checkpoints(ownership: PartitionOwnership[Any], settings: KafkaSe
 
 
 def find_due(settings: KafkaSettings, partitions: Iterable[int]) -> list[int]:
-    """Returns the `partitions` that need new checkpoints. For the others, writes the catalog again if it is
-    far from the end of the partition."""
+    """Returns the `partitions` for which the checkpoint writer has work. In an up-to-date partition, the
+    catalog is written again if many records have piled up after it."""
     with open_range_reader(settings) as connection:
         reader = CheckpointReader(connection)
         return [partition for partition in partitions if not _keep_current(reader, partition)]
@@ -96,9 +97,9 @@ def _keep_current(reader: CheckpointReader, partition: int) -> bool:
 async def _write_behind_snapshots(
     ownership: PartitionOwnership[Any], settings: KafkaSettings, partitions: list[int]
 ) -> None:
-    """Runs the checkpoint writer, and has the service save snapshots meanwhile and afterwards, even if the
-    journal is idle. Any release that restarts must read backwards through all records after the last
-    snapshot."""
+    """Runs the checkpoint writer, and makes the service save snapshots during and after the run, even if the
+    journal is idle. A restarting service of any release reads the topic backwards until it finds a snapshot.
+    Without a new snapshot, it would have to read everything that the writer added."""
     writing = asyncio.create_task(_run_writer(settings, partitions))
     try:
         while not writing.done():

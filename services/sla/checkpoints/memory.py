@@ -10,7 +10,8 @@ from pathlib import Path
 
 _CGROUP = Path("/sys/fs/cgroup")
 _LIMIT_AND_USE = (("memory.max", "anon"), ("memory/memory.limit_in_bytes", "total_rss"))
-"""For cgroups v2 and v1: the file with the limit, and the `memory.stat` key for use without page cache."""
+"""For cgroups v2 and v1: (file with the memory limit, key in `memory.stat` for the memory in use). The memory
+in use does not include the page cache."""
 _NO_LIMIT = 2**60
 _RESERVED_PERCENT = 15
 """The share of the memory limit that is reserved for the service to grow while the writer runs."""

@@ -72,10 +72,10 @@ _ONLY_TIME = events.TargetsObserved((), Instant(0))
 def replay_from_checkpoints(
     settings: KafkaSettings, name: str, account: str | None = None
 ) -> tuple[list[CreditRevision], ReplayedCredit]:
-    """Returns the published revisions of the credit with the id `name`, and a replay that agrees with them.
+    """Returns the published revisions of the credit with the id `name`, and a replay that reproduces them.
 
-    Raises CheckpointUnusable otherwise: only a replay from the beginning can tell whether the credit or the
-    checkpoint is wrong. Also raises like `read_topic`.
+    Raises CheckpointUnusable if the checkpoints are missing or do not reproduce the revisions. Only a full
+    replay can then tell whether the credit or the checkpoint is wrong. Also raises like `read_topic`.
     """
     with open_range_reader(settings) as connection:
         reader = CheckpointReader(connection)
@@ -241,7 +241,7 @@ def _decode(record: Record) -> DecodedEntry:
 
 
 def _named_targets(entries: Sequence[DecodedEntry], subscription: str) -> set[str]:
-    """The targets that `entries` give to a subscription."""
+    """The targets named by the `entries` that start or change the subscription."""
     return {
         target
         for entry in entries
@@ -253,7 +253,7 @@ def _named_targets(entries: Sequence[DecodedEntry], subscription: str) -> set[st
 
 
 def _narrow(event: events.Event, subscription: str, targets: set[str]) -> events.Event:
-    """Returns the part of `event` that concerns the subscription and its `targets`, or else a no-op event."""
+    """Leaves out what cannot affect the subscription or its `targets`. Returns a no-op if nothing is left."""
     match event:
         case events.TargetsObserved():
             own = tuple(filter(targets.__contains__, event.targets))

@@ -35,7 +35,8 @@ def load_account_facts(reader: CheckpointReader, partition: int, catalog: Catalo
 
 
 def load_unfiled_facts(reader: CheckpointReader, partition: int, catalog: Catalog) -> Facts:
-    """Like `load_facts`, but leaves the stored events (`filed`) empty. That is enough to add new records."""
+    """Like `load_facts`, but does not load the events themselves, so `Facts.filed` is empty. The result is
+    sufficient for a caller that only adds new journal records."""
     if catalog.facts is None:
         raise CheckpointUnusable("the catalog of checkpoints is damaged")
     data = reader.load(partition, catalog.facts, bytes)

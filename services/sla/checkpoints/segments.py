@@ -1,8 +1,8 @@
-"""Stores named, append-only lists in segments. The lists hold the state's deltas and the facts.
+"""Stores named, append-only lists in segments. The lists hold the state's deltas and the journal's events.
 
-Each write adds a segment, and merges it with the latest segments while they are not much larger. So an item
-is stored once, is seldom written again, and there are only a few segments. A segment is divided into shards
-by name, and a reader fetches only the shards of the names that it needs.
+Each write adds a segment. Earlier segments are merged into it, newest first, until one is much larger. So an
+item is stored once and seldom written again, and there are only a few segments. A segment is divided into
+shards by name, and a reader fetches only the shards of the names that it needs.
 """
 
 from __future__ import annotations
@@ -47,7 +47,6 @@ class SegmentReader:
         return lists
 
     def load_all(self) -> Lists:
-        """Returns all lists in the segments, by name."""
         lists = Lists()
         for segment in self._segments:
             for number, shard in enumerate(segment.shards):

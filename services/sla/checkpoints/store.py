@@ -60,7 +60,6 @@ class Stored(Struct, frozen=True, array_like=True):
 
     @property
     def keys(self) -> list[bytes]:
-        """The record keys of the stored value's pieces."""
         return [f"{self.key}/{number}".encode() for number in range(len(self.pieces))]
 
 
@@ -72,7 +71,8 @@ class Segment(Struct, frozen=True, array_like=True):
 
 
 class Listed(Struct, frozen=True, array_like=True):
-    """A catalog's entry for the checkpoint after journal offset `position`, for credits up to `until`."""
+    """A checkpoint as the catalog lists it. It has the state after the journal offset `position`, and serves
+    the credits that were caused by later entries up to the offset `until`."""
 
     position: int
     until: int
@@ -88,7 +88,7 @@ class Reach(Struct, frozen=True, array_like=True):
 
 @decoded_in_threads
 class Catalog(Struct, frozen=True, array_like=True):
-    """Lists all checkpoint data for a journal partition and for the same partition of sla.credits.
+    """Lists all checkpoint data for a journal partition, and for the sla.credits partition of that number.
 
     Fields are only ever added at the end, so that an earlier release can read the version.
     """
@@ -102,9 +102,10 @@ class Catalog(Struct, frozen=True, array_like=True):
     credits_end: int
     """The end offset of sla.credits when the writer began, or -1 if the writer lags behind the journal."""
     credits: tuple[Reach, Stored] | None
-    """The last indexed record of sla.credits and the index, or None if the topic is empty or unreadable."""
+    """The index of sla.credits, as (last indexed record, stored index). None if the topic's partition is
+    empty, if the writer may not read it, or if the writer lags behind the journal."""
     facts: Stored | None = None
-    """The `Facts` up to `journal`, without `filed_facts`; None in the first form of checkpoints."""
+    """The `Facts` up to `journal`, without the events in `filed_facts`; None in the oldest format."""
     filed_facts: tuple[Segment, ...] = ()
     deltas: tuple[Segment, ...] = ()
     """The deltas that rebuild the state of each checkpoint, and finally the state of `history`."""
@@ -115,7 +116,6 @@ class Catalog(Struct, frozen=True, array_like=True):
 
     @property
     def stored(self) -> set[Stored]:
-        """All stored values that the catalog refers to."""
         index = () if self.credits is None else (self.credits[1],)
         facts = () if self.facts is None else (self.facts,)
         shards = (shard for segment in (*self.filed_facts, *self.deltas) for shard in segment.shards)
@@ -218,7 +218,7 @@ class CheckpointReader:
 
 
 def is_catalog(record: Record) -> bool:
-    """Whether a record is a valid catalog. A conditional write that landed at another offset is not valid."""
+    """Whether a record is a catalog. A catalog written with `only_at` counts only if it has that offset."""
     return record.key == CATALOG_KEY and record.headers.get(_ONLY_AT) in (None, str(record.offset))
 
 
@@ -247,13 +247,13 @@ class CheckpointStore:
         return stored
 
     def save_catalog(self, catalog: Catalog, only_at: int | None = None) -> bool:
-        """Writes `catalog` as the current catalog. With `only_at`, it is valid only if it lands at that
-        offset, and the result is False if it may not have."""
+        """Writes `catalog` as the current catalog. With `only_at`, the catalog counts only if Kafka stores it
+        at that offset. The result is then False unless Kafka confirms that offset."""
         self.unlisted.clear()  # clear first: an unacknowledged catalog may still have been written
         return only_at in (self._send(CATALOG_KEY, encode_catalog(catalog), only_at), None)
 
     def delete(self, unlisted: Iterable[Stored]) -> None:
-        """Writes tombstones for the pieces of values that no catalog lists."""
+        """Writes tombstones for the pieces of the `unlisted` values, so that Kafka can drop them."""
         self.delete_keys(key for stored in unlisted for key in stored.keys)
 
     def delete_keys(self, keys: Iterable[bytes]) -> None:

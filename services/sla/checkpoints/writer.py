@@ -1,7 +1,7 @@
 """Brings the checkpoints of a journal partition up to date by replaying the journal.
 
-The writer resumes where it last stopped. It starts from the first entry after an upgrade or a restore, or if
-the existing checkpoints are unusable. It never takes the state from the service's snapshots.
+The writer resumes where it last stopped. After an upgrade or a restore, or if the existing checkpoints are
+unusable, it starts again from the first entry. It never takes the state from the service's snapshots.
 
 The journal is divided into intervals of `INTERVAL` entries and events. Only an interval with a credit gets a
 checkpoint, at its beginning. Each checkpoint's state is stored as deltas from the previous checkpoint.
@@ -97,7 +97,7 @@ class _Intervals:
     ) -> None:
         self.listed = listed
         self.values = values
-        """The state that all deltas so far lead to."""
+        """The state that was saved last, as encoded values by name. The next deltas start from it."""
         self.deltas = Lists()
         self._store = store
         self._projection = SlaProjection(history)
@@ -122,7 +122,7 @@ class _Intervals:
             self._begin()
 
     def save(self) -> None:
-        """Adds the deltas up to the beginning of the interval, and its checkpoint if it has a credit."""
+        """Stores the state at the interval's start as deltas. An interval with a credit gets a checkpoint."""
         state = credit_state(_history.decode(self.history))
         before, self.values = self.values, name_values(state)
         for name, delta in find_deltas(self.position, before, self.values):

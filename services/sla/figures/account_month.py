@@ -110,7 +110,7 @@ def _months(subscription: SubscriptionHistory, present: date) -> Iterator[date]:
 
 
 def _measured_months(history: History, subscription: SubscriptionHistory, present: date) -> Iterator[date]:
-    """The closed months that have an uptime, and the other months in which the subscription has targets."""
+    """Yields each closed month that has an uptime figure, and each open month with a target in service."""
     view = SubscriptionView(subscription, history.targets, history.terms)
     for month in _months(subscription, present):
         closed = subscription.months.get(month)
@@ -231,8 +231,9 @@ def _corrected_time(view: SubscriptionView, target: str, start: int, end: int, s
 def _notable_corrections(
     view: SubscriptionView, corrections: list[CorrectedTime], outages: list[Outage], start: int, end: int
 ) -> Iterator[CorrectedTime]:
-    """Yields the corrections worth showing, leaving out those that only repeat a listed outage. An "up" span
-    is left out only if it comes from an import alone and contradicts no measured or imported downtime."""
+    """Yields the corrections that are worth showing. A "down" correction is left out if it only repeats one
+    of the `outages`. "Up" time is left out if only an import states it and it contradicts no downtime,
+    whether measured or imported."""
     repeated = {("down", max(one.starts_at, start), min(one.ends_at, end)) for one in outages}
     disputed = {}  # by target, a timeline that is down wherever an "up" correction must be shown
     for name in {one.target for one in corrections}:

@@ -29,9 +29,11 @@ from shared import calendar
 
 _SLICE_S = 0.01
 _WHILE_UNMEASURED_MS = 10 * MINUTE
-"""How often a budget with an unmeasured target is recomputed. It shrinks by only seconds in this time."""
+"""How often a budget is recomputed while a target is unmeasured. Unmeasured time lowers the allowed downtime
+only by the share that the terms allow, so the budget shrinks by mere seconds in this interval."""
 _WHILE_GROWING_MS = 5 * MINUTE
-"""How often to recompute a budget while an overdue ticket uses a cap or a request count ends after now."""
+"""How often a budget is recomputed in two cases: the growing credit of an overdue ticket is using up a cap,
+or the interval of a request count ends in the future."""
 _ABOUT_A_TARGET = (
     events.TargetStateChanged,
     events.DowntimeCorrected,
@@ -49,7 +51,8 @@ _USING_CAPS = (events.CreditGranted, events.ResponseMissed, events.ResponseMet)
 
 
 class _Cohort:
-    """Subscriptions of a partition with the same targets, plans, exclusions and window within `dates`."""
+    """Subscriptions of one partition whose budgets are computed together. They have the same targets, plans
+    and exclusions, and are in service on the same days of the range `dates`."""
 
     def __init__(self, key: Hashable, partition: int, dates: tuple[date, date], targets: set[str]) -> None:
         self.key, self.partition, self.dates, self.targets = key, partition, dates, tuple(targets)
@@ -91,8 +94,8 @@ class SortedGroups(list[BudgetGroup]):
         return sharing
 
     def list_tight(self, used_percent: int, *, or_down: bool) -> list[BudgetGroup]:
-        """Returns the groups that have used at least `used_percent`, followed with `or_down` by the other
-        groups whose target is down. Its speed does not depend on how many groups are left out."""
+        """Returns the groups that have used at least `used_percent` of their budget. With `or_down`, the
+        remaining groups with a target that is down are appended. Groups that are left out cost no time."""
         end = bisect_right(self, -used_percent, key=lambda group: -group.time_budget.used_percent)
         return self[:end] + [
             one for one in self._down if or_down and one.time_budget.used_percent < used_percent
@@ -195,7 +198,8 @@ class BudgetBook:
             cohort.until = self._next_due = 0
 
     def _steps(self, histories: Mapping[int, History], now: int) -> Iterator[None]:
-        """Recomputes the budgets that are due. Entries applied at a `yield` are noted for the next update."""
+        """Recomputes the budgets that are due, and yields wherever the caller may unlock the replica. If
+        journal entries are applied during such a pause, their changes are noted for the next update."""
         self._next_due = 0
         dates: dict[Hashable, tuple[date, date]] = {}
         time_budgets: dict[Any, TimeBudget] = {}
@@ -248,7 +252,8 @@ class BudgetBook:
     def _compute(
         self, cohort: _Cohort, history: History, now: int, time_budgets: dict[Any, TimeBudget]
     ) -> Iterator[None]:
-        """Recomputes a cohort's budgets. Gives up if a representative member has changed meanwhile."""
+        """Recomputes a cohort's budgets from a few members that stand for the rest. Gives up if one of these
+        members has changed since it joined the cohort, because it can no longer stand for the rest."""
         if (cohort.partition, cohort.payers[0].subscription) in self._unplaced:
             return
         group = compute_budgets(history, cohort.payers, cohort.dates, now, time_budgets)
@@ -278,14 +283,15 @@ class BudgetBook:
 
 
 def _targets_and_plans(subscription: SubscriptionHistory) -> Hashable:
-    """Returns a key for the targets and plans over time, ignoring the start date of the first of each."""
+    """Returns a key that is equal for subscriptions with the same history of targets and plans. The key omits
+    when the first targets and the first plan began, because they also apply to all earlier dates."""
     targets, plans = subscription.targets, subscription.plans
     return *targets.values, *targets.days[1:], plans and (*plans.values, *plans.days[1:])
 
 
 def _holds_until(group: BudgetGroup | None, history: History, now: int) -> int:
-    """Returns when the budgets next change without an event (ms): at midnight at the latest, when prices,
-    targets, plans and terms can change."""
+    """Returns when the budgets must be recomputed even if no event arrives (ms). That is the next midnight at
+    the latest, because prices, targets, plans and terms can change then."""
     zone = history.terms.zone
     midnight = calendar.next_day_start(calendar.local_date(now, zone), zone)
     if group is None:

@@ -1,4 +1,4 @@
-"""Sums up error budgets by their cause, the target that uses them, across all its customers."""
+"""Sums up error budgets by cause. A budget's cause is the target whose downtime is using it up."""
 
 from __future__ import annotations
 
@@ -13,8 +13,9 @@ _MAX_NAMED = 5
 
 
 def group_by_cause(groups: Iterable[BudgetGroup]) -> list[list[BudgetGroup]]:
-    """Bundles the groups by the target that uses their budget, most urgent first: targets that are down, then
-    by the most used budget that can still be met, then missed budgets, and last unused budgets."""
+    """Bundles the groups by their `cause`, the target that is using up their budget. Targets that are down
+    come first. Then come targets with a budget that can still be met, the most used first, and then targets
+    whose budgets are all missed. Unused budgets come last."""
     by_cause: dict[str | None, list[BudgetGroup]] = defaultdict(list)
     for group in groups:
         by_cause[group.cause].append(group)
@@ -28,7 +29,8 @@ def sum_up(groups: Sequence[BudgetGroup]) -> BudgetCause:
 
 @lru_cache(maxsize=2)
 def _sum_up_unused(groups: tuple[BudgetGroup, ...]) -> BudgetCause:
-    """Sums up unused budgets. Cached, because there can be thousands of them and they seldom change."""
+    """Sums up unused budgets. The result is cached: if each customer has a server of their own, there are
+    thousands of these groups, and they seldom change."""
     return _sum_up(groups)
 
 

@@ -28,7 +28,7 @@ from shared.terms.plans import ByDate
 from shared.terms.versions import TermsVersions
 
 UnitCredits = tuple[Fraction, ...]
-"""Unrounded credits, in hundredths, at the prices of a `Payer.unit`."""
+"""Unrounded credits in hundredths, normally at a price of one hundredth. `Payer.total` scales them."""
 
 
 class Payer(Struct, frozen=True, gc=False):
@@ -39,15 +39,15 @@ class Payer(Struct, frozen=True, gc=False):
     currency: str
     factor: int
     rates: tuple[Hashable, ...]
-    """A key that is equal for payers whose units have the same daily rates. Its first item holds the prices
-    if they change or usage fees are added."""
+    """A key that is equal for payers that can share one computation of credits. Its first item normally is
+    None. It holds the real prices if the price changes within the dates, or if there are usage fees."""
     source: SubscriptionHistory
     is_limited: bool = False
-    """Whether a cap or a minimum can lower the payer's credits. If so, no other payer has its `rates`."""
+    """Whether a cap or a minimum can lower the payer's credits. Such a payer's `rates` key is unique."""
     unlimited: Payer | None = None
     """For a limited payer: the same subscription without limits, whose `rates` other payers can share."""
     cap_cache: CapCache = {}
-    """The cached amounts of the payer's caps. A payer is replaced when its subscription or terms change."""
+    """The amounts of the caps. They never go stale: a new payer is built if subscription or terms change."""
 
     @property
     def unit(self) -> SubscriptionHistory:
@@ -61,7 +61,8 @@ class Payer(Struct, frozen=True, gc=False):
 
 
 def payer_under(terms: TermsVersions, subscription: SubscriptionHistory, first: date, end: date) -> Payer:
-    """Builds the `Payer` for the dates in [first, end), marked as limited if a cap or minimum applies."""
+    """Builds the `Payer` for the dates in [first, end). It `is_limited` if any version of the terms has a cap
+    or a minimum for any of the subscription's plans."""
     payer = payer_between(subscription, first, end)
     if not has_credit_limits(terms, subscription):
         return payer
@@ -101,7 +102,7 @@ def within_caps(
     granted: dict[CreditKey, Amount] | None = None,
     cache: CapCache | None = None,
 ) -> UnitCredits:
-    """Returns the `earned` credits after caps, which the granted and `pending` credits use up too."""
+    """Reduces the `earned` credits to fit the caps. Granted and `pending` credits use up the caps too."""
     capped = apply_caps(view, pending | earned, granted, cache) if earned else {}
     return tuple(Fraction(capped[key].total) for key in earned)
 

@@ -1,4 +1,4 @@
-"""Forecasts how an open period would close if an outage lasted from now until a given instant."""
+"""Forecasts how an open period would close after just one more outage, from now until a given instant."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class Closing(Struct, frozen=True):
     down_spans: list[DownSpan]
     """The downtime that counts in the period."""
     shortfall: Shortfall | None
-    """The basis of the period's credit. None if the promise is kept, unless the rule pays even then."""
+    """The downtime that earns the period's uptime credit; None if the period earns no such credit."""
     long_outages: list[list[DownSpan]]
     """The outages that touch the period and earn a credit of their own."""
     spans: list[Span] = []
@@ -79,8 +79,8 @@ def _highest_credit(view: SubscriptionView, month: date, shortfalls: list[Shortf
 
 
 class Scenarios:
-    """Forecasts of how the period that closes with `month` can continue from `now`. `up` is the availability
-    if the targets are up from then on, and `down` if they are down."""
+    """Forecasts the period that closes with `month`, for outages of different lengths from `now` on. `up` is
+    the availability if the targets stay up from `now` on, and `down` if they stay down."""
 
     shown = 0
     """The index in `present.by_target` of the target that `present` describes."""
@@ -160,9 +160,11 @@ class Scenarios:
         return exceeding(shortest) if shortest in lengths else None
 
     def next_step(self, missed: Closing, behind_ms: int = 0) -> Closing | None:
-        """Forecasts the shortest outage that earns a higher credit than `missed`, or returns None.
+        """Forecasts the outage with which the credit takes its next step beyond the forecast `missed`. A step
+        is the next tier, day or block, or under the rule `exact` a further hour. Returns None if there is
+        none.
 
-        If `missed` is about another target, `behind_ms` is how much more downtime that target has.
+        `missed` may describe a target with more downtime than this one. `behind_ms` is then the difference.
         """
         rule, until = self.promise.credit, None
         if isinstance(rule, Tiers):
@@ -186,7 +188,7 @@ class Scenarios:
         return clip(self.outage, 0, until)
 
     def counts_more_at(self, down_ms: int) -> int | None:
-        """Returns the first instant at which the outage counts for over `down_ms`, or None if never."""
+        """Returns when the outage's counted downtime first exceeds `down_ms`; None if it ends before."""
         needed_ms = down_ms + 1
         if (rules := terms_of_outage(self._view, self.outage[0][0]).terms.uptime) is not None:
             needed_ms += -needed_ms % (rules.step_minutes * MINUTE or 1)

@@ -80,8 +80,9 @@ _LONG_AGO = date(1970, 1, 1)
 
 
 class Credits(Struct, frozen=True):
-    """The credits at stake in a budget: the period's credits without further downtime, after the smallest
-    breach, and at the next higher step, and the ongoing outage's own credit."""
+    """The credits at stake in a budget. `expected` is what the period earns without further downtime,
+    `breach` what it earns if the promise is only just missed, and `next_step` what it earns at the next
+    higher step of the credit rule. `outage` is the separate credit for the ongoing outage."""
 
     expected: UnitCredits
     breach: UnitCredits
@@ -302,7 +303,7 @@ class BudgetGroup:
         return sums
 
     def _amounts(self, payer: Payer) -> tuple[int, int, int]:
-        """The expected credit, and what the smallest breach and the next step add to it."""
+        """Returns (expected credit, extra if the promise is just missed, extra at the credit's next step)."""
         credits = self.time_budget.credits[payer.rates]
         expected = payer.total(credits.expected)
         breach, further = payer.total(credits.breach), payer.total(credits.next_step)
@@ -327,7 +328,8 @@ def dates_that_matter(history: History, subscription: SubscriptionHistory, now: 
 
 
 def _limit_counts_from(view: SubscriptionView, month: date) -> date:
-    """Returns the first month whose maintenance counts against a limit that still applies in `month`."""
+    """Returns the first month whose maintenance can have used up part of the maintenance limit that applies
+    in `month`. Under a yearly limit, for example, that is January."""
     firsts = {
         "week": calendar.add_months(month, -1),
         "month": month,
@@ -344,10 +346,11 @@ def compute_budgets(
     now: int,
     shared: dict[Any, TimeBudget],
 ) -> BudgetGroup | None:
-    """Computes the budgets of payers with the same targets, plans and service window within `dates`. Returns
-    None if they have no uptime promise at `now`. The caller must then call `add_rates` for each payer.
+    """Computes the budgets of payers that have the same targets, plans and days in service within `dates`.
+    Returns None if they have no uptime promise at `now`.
 
-    `shared` is a cache for calls with the same `now`: most dedicated servers have identical availability.
+    The result has no credits until the caller calls `add_rates` for each payer. Calls with the same `now` can
+    share the cache `shared`. That saves work, as most dedicated servers have the same availability.
     """
     subscription, zone = payers[0].source, history.terms.zone
     today, timelines = calendar.local_date(now, zone), _timelines(history, subscription)

@@ -62,7 +62,8 @@ def period_credit(view: SubscriptionView, month: date, now: int) -> dict[CreditK
 
 
 def awaits_usage(subscription: SubscriptionHistory, period: calendar.CalendarPeriod) -> bool:
-    """Whether usage fees are still expected: the subscription had some, but a month of `period` has none."""
+    """Whether a usage fee is still expected for `period`. That is so if the subscription was charged for
+    usage in or before the period, and one of the period's months in service has no usage fee yet."""
     usage = subscription.usage or {}
     return any(one.amount for month, one in usage.items() if month < period.end) and any(
         month not in usage and days_in_service(subscription, month, calendar.next_month(month))

@@ -31,7 +31,8 @@ _MEASURED_DOWN = (*availability.DOWN_STATES, *availability.EXCUSED_STATES, Avail
 
 
 class ExcludedDowntime(Struct, frozen=True):
-    """One exclusion's effect: the target's outages that it touches (`down_*`), and the part it excludes."""
+    """The effect of one exclusion. The `down_*` fields describe the whole outages that the exclusion touches.
+    `starts_at`, `ends_at` and `excluded_ms` describe the part that it excludes."""
 
     subscription: str
     target: str
@@ -57,8 +58,8 @@ def find_measured_outages(spans: list[Span], window_is_over: bool) -> list[tuple
 def find_excluded(
     view: SubscriptionView, start: int = 0, end: int = NEVER, *, cut: bool = False
 ) -> Iterator[ExcludedDowntime]:
-    """Yields each exclusion in force that touches an outage which reaches into [start, end) (ms). With `cut`,
-    downtime outside that interval is ignored."""
+    """Yields the exclusions in force that overlap an outage. Only outages that reach into [start, end) (ms)
+    are considered. With `cut`, downtime outside that interval is ignored."""
     name = view.subscription.subscription
     for target in sorted(one for one in all_targets(view.subscription) if view.timeline(one).exclusions):
         alone = with_only(view, target)

@@ -40,8 +40,9 @@ def period_figures(view: SubscriptionView, period: str) -> MonthFigures:
 
 
 def month_of_credit(credit: Credit, zone: str, ends_on: date | None = None) -> str:
-    """Returns the month that a credit is counted in, like "2026-11": the month in which its outage began or
-    its ticket was due, or else its period's last month before the subscription's end, `ends_on`."""
+    """Returns the month that a credit is counted in, like "2026-11". That is the month in which the outage
+    began or the response was due. An uptime credit counts in the last month of its period, or in the last
+    month of service if the subscription `ends_on` an earlier date."""
     return month_name(month_of_period(credit.period, zone, ends_on))
 
 

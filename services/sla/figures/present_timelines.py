@@ -21,7 +21,7 @@ from services.sla.projections.measures.timeline import (
 REPORT_OVERDUE_MS = 90 * MINUTE
 """After this long without a report, a target is no longer being probed. Reports come at least hourly."""
 _LONGER_THAN_ANY_PERIOD_MS = (max(TERM_MONTHS[length] for length in get_args(PeriodLength)) + 1) * 31 * DAY
-"""The longest period that terms can judge, and the month after it, into which an outage can last."""
+"""How far a forecast reaches: the longest uptime period, plus a month for an outage that outlasts it."""
 
 
 def lasting_until(timeline: Timeline, now: int) -> Timeline:

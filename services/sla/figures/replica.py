@@ -41,8 +41,8 @@ class AccountIds(Struct):
 
 
 class JournalReplica:
-    """A read-only copy of the SLA projection. `problem` says why it cannot answer, or is None. `generation`
-    rises when it restarts or a listener fails, which invalidates everything computed from it before."""
+    """A read-only copy of the SLA projection. `problem` says why the replica cannot answer; None if it can.
+    `generation` rises when the replica restarts or a listener fails. Earlier results are then invalid."""
 
     def __init__(self) -> None:
         self.problem: str | None = "the journal is still being read"
@@ -57,8 +57,8 @@ class JournalReplica:
         self._listeners: list[Listener] = []
 
     def listen(self, listener: Listener) -> None:
-        """Registers `listener` for every entry applied from now on, including replayed ones. It blocks all
-        readers, so it must be quick."""
+        """Calls `listener` for every entry that is applied from now on, including replayed entries. Readers
+        are blocked while a listener runs, so the listener must be quick."""
         self._listeners.append(listener)
 
     def restart(self, histories: Iterable[History] = (), facts: Mapping[int, Facts] | None = None) -> None:
@@ -130,8 +130,8 @@ class JournalReplica:
         return self._accounts.get(account, {})
 
     def accounts_sharing(self, received_at: int) -> Collection[str]:
-        """Returns the accounts of the tickets received at `received_at` (ms), but only if there are several
-        such tickets, as after a move. Call it within `reading`."""
+        """If several tickets were received at exactly `received_at` (ms), returns their accounts. This
+        happens when a move replaces a ticket with a new one. Call it within `reading`."""
         return self._sharing.get(received_at, ())
 
     def facts_of(self, account: str) -> Iterator[tuple[History, AccountIds, list[Fact]]]:

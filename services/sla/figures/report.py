@@ -109,7 +109,7 @@ def _months_of_period(first: date | None, last: date | None, present: date) -> l
 def _rank_accounts(
     accounts: Mapping[str, StoredAccount], period: list[date], page: CustomerPage
 ) -> list[str]:
-    """Returns the accounts that match `page` and have figures in the period, the most urgent first."""
+    """Returns the accounts that match the page's search and have figures in the period, most urgent first."""
     start, end, search = month_number(period[0]), month_number(period[-1]) + 1, page.search.casefold()
     urgencies = {
         name: urgency

@@ -96,7 +96,8 @@ def _add_uptime(months: Months, view: SubscriptionView, present: date) -> None:
 
 
 def _add_fees(months: Months, subscription: SubscriptionHistory, present: date) -> None:
-    """Adds each month's fees. Rounds the running sum, so that a billing period adds up to its price."""
+    """Adds each month's fees to `months`. The running sum is rounded rather than each month, so that the
+    months of a billing period add up to its price."""
     exact, counted = Fraction(0), 0
     for month, day, end in _in_service(subscription, present):
         exact += fee_between(subscription, day, end, "days")

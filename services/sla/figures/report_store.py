@@ -77,7 +77,8 @@ class ReportStore:
     def _note_entry(
         self, history: History, entry: DecodedEntry | None, emitted: Sequence[EmittedEvent]
     ) -> None:
-        """Marks the accounts that the entry or its emitted events concern as outdated."""
+        """Marks as outdated the accounts that the entry or its emitted events concern. An entry about a
+        target matters only if it causes events about months or credits, which name their account."""
         if entry is not None and isinstance(entry.event, TermsPublished):
             self._terms_changed = True
         if entry is not None and (ticket := history.tickets.get(getattr(entry.event, "ticket", ""))):
@@ -159,8 +160,9 @@ def _store_account(months: Months) -> StoredAccount:
 
 
 def _urgency(tally: Tally) -> int:
-    """Packs a month's problem counts into one number, never 0, for ranking. Even summed over months, each
-    count outweighs the later ones, so 10,000 customers are ranked for any period within milliseconds."""
+    """Returns a number, never 0, that ranks a month by its problems. Rights to terminate weigh most, then
+    missed periods, late tickets, exceeded quotas and downtime. This order also holds for sums over months, so
+    10,000 customers are ranked for any period within milliseconds."""
     late = tally.count_responses("late") + tally.count_responses("missed")
     late += tally.resolutions.get("late", 0) + tally.resolutions.get("missed", 0)
     urgency = 0

@@ -34,7 +34,8 @@ class Tally(Struct, array_like=True, gc=False):
     measured_ms: dict[str, int] = {}
     """The measured time (ms), by promised uptime percentage."""
     percents: dict[str, int] = {}
-    """The number of months by uptime percentage, so that the lowest is still known after a correction."""
+    """How many months had each uptime percentage. The report shows only the lowest percentage, but needs the
+    next lowest if a correction changes that month."""
     fees: dict[str, int] = {}
     """The fees by currency, in hundredths like `credits`."""
     credits: dict[str, int] = {}

@@ -1,4 +1,4 @@
-"""The state in which a subscription's targets are at this instant, as its uptime counts them."""
+"""Finds whether each target of a subscription currently counts as up, down or unmeasured."""
 
 from __future__ import annotations
 

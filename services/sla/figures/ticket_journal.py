@@ -35,7 +35,7 @@ class _Ticket(Struct, eq=False):
 
 
 class _Account(Struct):
-    """An account's tickets by id, and by when they were received (ms) in the order of their openings."""
+    """An account's tickets: `named` by id, `received` by time of receipt (ms) and in order of opening."""
 
     named: dict[str, _Ticket] = {}
     received: dict[int, list[_Ticket]] = {}
@@ -53,8 +53,8 @@ class TicketJournal:
         return (own := self._read(account).named.get(name)) is not None and self._is_replaced(own)
 
     def read_changes(self, account: str, name: str) -> TicketChanges | None:
-        """Returns the ticket's changes of severity and deadline, or None if it has none. Changes under its
-        earlier ids are included if it came back to its customer or moved between their subscriptions."""
+        """Returns the ticket's changes of severity and deadline, or None if it has none. A move gives a
+        ticket a new id. Changes under an earlier id are included if that id belonged to the same account."""
         if (own := self._read(account).named.get(name)) is None:
             return None
         its = self._read(account).received[own.opening.received_at]
@@ -75,9 +75,12 @@ class TicketJournal:
         return TicketChanges(first_deadlines=first, severities=changes) if first or changes else None
 
     def _is_replaced(self, old: _Ticket) -> bool:
-        """Infers whether `old` was moved, as no event says so. A move opens a ticket with the same receipt
-        and response, and withdraws the old one as of its receipt (up to release 0.3.0, often as of the move).
-        A mere withdrawal, or a move to no customer, is not enough: it must not hide a missed deadline."""
+        """Infers whether the ticket `old` was moved, because no event says so.
+
+        A move opens a new ticket with the same times of receipt and response, and withdraws the old ticket.
+        The withdrawal is dated at the receipt; releases up to 0.3.0 often dated it at the move. A withdrawal
+        alone, or a move to no customer, does not count as a move: it must not hide a missed deadline.
+        """
         received_at = old.opening.received_at
         return any(
             (old.is_void and not new.is_void and (account != old.opening.account or new.opened > old.opened))
@@ -112,7 +115,8 @@ def _has_response_of(new: _Ticket, old: _Ticket) -> bool:
 
 
 def _replay_severities(ticket: _Ticket) -> Iterator[tuple[SeverityChange | None, dict[str, int]]]:
-    """Yields (None, deadlines at the opening), then (severity change, deadlines after it), all in ms."""
+    """Yields (None, promised deadlines) for the opening, then (change, promised deadlines after it) for each
+    change of severity. The deadlines are in ms, under the keys "response" and "resolution"."""
     history, before = ticket.history, ticket.opening.severity
     state = history.tickets[ticket.opening.ticket]
     terms = Tickets(history).terms_of(state) if state.covered else None

@@ -29,7 +29,8 @@ _FILED_UNDER: dict[type, str] = {
     for kind in get_args(events.Event)
     if not issubclass(kind, events.ProbeEvent | events.ClockAdvanced | _Observation)
 }
-"""The field that names an event's owner, for each event type that affects results, except observations."""
+"""By event type, the field under which `Facts` stores an event: "account", "target", or "" for the terms. It
+lists every type that can affect a result, except observations."""
 
 
 class Fact(Struct, array_like=True, gc=False):
@@ -53,8 +54,11 @@ class ProbeWatch:
         self._confirmed: dict[str, tuple[int, str]] = {}
 
     def is_stated(self, event: events.Event, origin: str | None = _PROBES) -> bool:
-        """Whether a state or observation does not come from the probes. Call it on each event in order. Any
-        producer can forge the `origin` header, so a change dated at or before the last one is not trusted."""
+        """Whether a state or observation does not come from the probes. Call it on each event in order.
+
+        Any producer can forge the `origin` header. But the probes never go back on a change between up and
+        down. So a state that is dated at or before the target's last such change does not come from them.
+        """
         if not (origin or "").startswith(_PROBES):
             return isinstance(event, _UPTIME)
         if isinstance(event, events.TargetStateChanged):
@@ -67,18 +71,21 @@ class ProbeWatch:
 
 
 class Facts(Struct):
-    """A journal partition's events, encoded and by owner. Only the furthest hourly observations are kept."""
+    """A journal partition's events by account or target, kept encoded until they are read. Of the hourly
+    reports that a target was observed, only those that reach furthest in time are kept."""
 
     position: int = -1
     recorded_at: int = 0
     _sources: dict[tuple[str, int, int], int] = {}
     _filed: dict[str, list[bytes]] = {}
     _probed_lists: dict[tuple[str, ...], int] = {}
-    """Until when each list of targets was probed (ms). Lists repeat hourly, so they are rarely expanded."""
+    """Until when the probes observed each list of targets (ms). The same lists arrive every hour, so they are
+    split into single targets only now and then."""
     _probed: dict[str, int] = {}
     _stated: dict[str, Fact] = {}
     _keeps_closings: bool = False
-    """Whether to keep closings and reopenings of tickets, which matter only after a `TermsPublishedV3`."""
+    """Whether to keep the closings and reopenings of tickets. They change no result under the older formats
+    of the terms, so this is False until the first `TermsPublishedV3`."""
 
     def add_record(self, record: Record, entry: events.DecodedEntry | None = None) -> None:
         """Adds a journal record. Pass its decoded `entry`, if at hand, to avoid decoding it again."""
@@ -123,7 +130,7 @@ class Facts(Struct):
 
     @property
     def filed(self) -> dict[str, list[bytes]]:
-        """The encoded events, keyed by "target/NAME", "account/NAME", or "/" for the terms."""
+        """The encoded events by "target/NAME", "account/NAME", or "/" for the terms. This part grows."""
         return self._filed
 
     def _add_probed(self, targets: tuple[str, ...], through: int) -> None:
@@ -145,8 +152,8 @@ class Facts(Struct):
         return self._probed.get(target, -NEVER)
 
     def of_target(self, target: str) -> list[Fact]:
-        """Returns the target's events in order, followed by any observation that did not come from the probes
-        and reaches further than theirs."""
+        """Returns the target's events in order. If a source other than the probes reported the target as
+        observed up to a later time than the probes did, that report is appended."""
         facts = [one for one in self._read(f"target/{target}") if not _is_rejected(one.event)]
         watch = ProbeWatch()
         for fact in facts:

@@ -119,8 +119,8 @@ class _Finder:
         )
 
     def _of_months(self) -> Iterator[LateFact]:
-        """The late facts of months and quota years. A ticket's credit counts towards its month, because caps
-        and repeated misses tie it to other credits."""
+        """Yields the late facts that changed a month or a quota year. A ticket's credit is compared as part
+        of its month, because caps and the rule for repeated misses tie it to other credits."""
         shared, true, own, times = self._shared, self._subscription, self._own, self._find_times()
         targets = frozenset(name for fact in own for name in getattr(fact.event, "targets", None) or ())
         cut = {name: [*cut_to_times(shared.candidates_of(name), times[name])] for name in sorted(times)}
@@ -182,7 +182,8 @@ class _Finder:
         candidates: Step,
         outcomes: Callable[[frozenset[int]], Mapping[date, Outcome]],
     ) -> Iterator[LateFact]:
-        """Yields a late fact for each outcome that changes as the candidates are applied step by step."""
+        """Computes the outcomes with all candidates withheld, then admits the candidates step by step. Yields
+        a late fact for each month whose outcome a step changes."""
         withheld = offsets_of(candidates)
         after = outcomes(withheld) if candidates else {}
         for step in group_steps(candidates):

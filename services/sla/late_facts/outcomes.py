@@ -1,7 +1,7 @@
 """Computes the results of a rebuilt subscription or a replayed ticket with the projection's own functions.
 
-Every field of every event that these functions emit is a result, unless `_NO_RESULTS` names it. So a new
-promise is compared without a change here.
+Every field of every event that these functions emit is a result, unless `_NO_RESULTS` names it. So when a new
+kind of promise is added, its results are checked for late changes without any edit to this module.
 """
 
 from __future__ import annotations
@@ -74,7 +74,8 @@ class Outcome(NamedTuple):
 
 
 def find_changes(old: Outcome, new: Outcome) -> tuple[FieldChange, ...]:
-    """Returns the `fields` that differ, ignoring those of a credit that only one of the outcomes has."""
+    """Returns the `fields` that differ between two outcomes. If a whole credit appears or disappears, its
+    fields are not listed as changes of their own."""
     before, after = ({(credit, name): value for credit, name, value in one.fields} for one in (old, new))
     lasting = {"", *dict(old.credits).keys() & dict(new.credits).keys()}
     return tuple(
@@ -104,7 +105,6 @@ def _flatten(struct: Struct, prefix: str = "") -> Iterator[tuple[str, FieldValue
 
 
 def ticket_outcome(ticket: TicketHistory, emitted: Iterable[EmittedEvent]) -> Outcome:
-    """The outcome of a ticket that has caused the events `emitted`."""
     is_missed = ticket.missed if ticket.response_at is None else ticket.response_at > ticket.due_at
     is_unresolved = ticket.resolution is not None and ticket.resolution.missed
     uncovered = () if ticket.covered else [("", "uncovered", True)]
@@ -120,8 +120,8 @@ def quota_fields(
     terms: TermsVersions,
     now: int,
 ) -> dict[date, Fields]:
-    """Returns the results of the quota `years` as of `now` (ms), by first month. Modifies `subscription`: it
-    resets these years and counts the work on `tickets` again."""
+    """Returns the results of the quota `years` as of `now` (ms), keyed by each year's first month. Modifies
+    `subscription`: these years are reset, and the work on `tickets` is counted again."""
     subscription.quota_years = {day: QuotaYear(-1, "") for day in years}
     subscription.worked_tickets = dict.fromkeys(subscription.quota_years, dict.fromkeys(tickets))
     emitted = update_quota(subscription, tickets, terms, date.min, now)
@@ -194,7 +194,8 @@ def _downtime_by_month(view: SubscriptionView, now: int) -> tuple[dict[date, int
 
 
 def _month_of(view: SubscriptionView, period: str) -> date:
-    """The month in which an outage began or a response was due, or with which a period is judged."""
+    """Returns the month of the credit with this `period`. That is the month in which the outage began or the
+    response was due, or else the uptime period's last month in service."""
     if (judged := read_period(period)) is None:
         return calendar.month_of(calendar.local_date(parse_instant(period), view.zone))
     return next((month for month in judged.months if ends_period(view, month)), judged.first)

@@ -1,8 +1,9 @@
-"""Rebuilds timelines, subscriptions and terms from their events, with some events withheld.
+"""Rebuilds timelines, subscriptions and terms as they would be if some events had not been backdated.
 
-A withheld event counts only from when it was recorded. A withheld exclusion, or a withheld uptime that does
-not come from the probes, does not count at all. With nothing withheld, the result equals the projection's,
-because events that the projection rejects are skipped here too.
+These events are called withheld. A withheld event counts no earlier than when it was recorded. Some kinds do
+not count at all if withheld: exclusions, corrections, request counts, and states or observations that do not
+come from the probes. With nothing withheld, the result equals the projection's, because events that the
+projection rejects are skipped here too.
 """
 
 from __future__ import annotations
@@ -68,11 +69,12 @@ def rebuild_timeline(
 
 
 def rebuild_subscription(facts: Iterable[Fact], withheld: Withheld, zone: str) -> SubscriptionHistory:
-    """Rebuilds a subscription, without months and credits, from `facts`, which begin with its start.
+    """Rebuilds a subscription, without months and credits. `facts` must begin with the subscription's start.
 
-    A withheld start counts from the day of its recording, because it can take nothing away. Other withheld
-    events count from the next day. If the lowering of a usage fee is withheld, the month keeps at least the
-    earlier amount. Otherwise a small rise afterwards, which is never withheld, would hide the lowering.
+    A withheld event counts from the day after it was recorded. A withheld start counts from that day itself,
+    because it can take nothing away from the customer. If the lowering of a usage fee is withheld, the month
+    keeps at least the earlier amount. A rise is never withheld, so a small rise after the lowering would
+    otherwise overwrite the earlier amount and hide the lowering.
     """
     first, *others = facts
     lowered_from: list[tuple[date, Amount]] = []

@@ -51,10 +51,10 @@ class Candidate(NamedTuple):
     detail: str = ""
     """A more specific description than `kind`, such as "lowering". See `LateFact.detail`."""
     is_outside: bool = False
-    """Whether the event is an observation, or a state from a time when the subscription lacked the target."""
+    """True for a report of observed time, and for a state dated when the subscription lacked the target."""
     cause: str = ""
     not_before: int = 0
-    """A journal offset. If it is after the candidate's own, the candidate is judged as if recorded there."""
+    """A journal offset that postpones the candidate: it is judged no earlier than an event at this offset."""
 
     @property
     def delay_ms(self) -> int:
@@ -139,8 +139,8 @@ def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -
 def _overrules(
     count: events.RequestsCounted, outages: list[DownSpan], earlier: list[events.RequestsCounted]
 ) -> bool:
-    """Whether a count states less downtime than the outages have in its interval, or than an `earlier` count
-    that it replaces."""
+    """Whether a request count lowers the downtime of its interval. The count is compared with the measured
+    `outages`, and with each `earlier` count that it replaces."""
     down_ms = total_ms(_overlaps(outages, count.since, count.until))
     return (count.until - count.since) * count.failed < down_ms * count.total or any(
         count.failed * one.total < one.failed * max(count.total, 1)
@@ -156,8 +156,8 @@ def _overlaps(spans: list[DownSpan], start: int, end: int) -> list[DownSpan]:
 
 
 def _statement(fact: Fact, zone: str) -> tuple[LateKind, int] | None:
-    """Returns an event's `LateKind` and the earliest time (ms) that it concerns, or None if it has no
-    kind."""
+    """Returns an event's `LateKind` and the earliest time (ms) that it concerns; None if it has no kind. For
+    an event that states a date, the time is that date's start."""
     match event := fact.event:
         case events.TargetStateChanged(at=at) | events.TargetsObserved(through=at):
             return ("state", at) if fact.stated else None
@@ -191,11 +191,12 @@ def _statement(fact: Fact, zone: str) -> tuple[LateKind, int] | None:
 
 
 def group_steps(candidates: Iterable[Candidate]) -> list[Step]:
-    """Groups candidates into steps: those of one kind that were recorded together, such as an import, or the
-    ongoing reports of another monitor.
+    """Groups candidates into steps, each of which is judged as a whole. A step has candidates of one kind
+    that were recorded together, such as an import, or has the ongoing reports of an external monitor.
 
-    A candidate that revises its own group starts a new step, so that the two cannot cancel out unseen. The
-    subscription's start comes first and another monitor's states next, as nothing has an effect without them.
+    A candidate that revises an earlier one of its step starts a new step, so that the two cannot cancel out
+    unseen. The subscription's start is the first step and the external monitor's states are the next, because
+    no other event has an effect without them.
     """
     steps: list[Step] = []
     latest: dict[object, tuple[Step, dict[str | None, list[DownSpan]]]] = {}
@@ -229,10 +230,10 @@ def _continues(one: Candidate, last: Candidate) -> bool:
 
 
 def _goes_back(one: Candidate, stated: list[DownSpan]) -> bool:
-    """Whether a candidate revises what its group has already `stated` about the same target or ticket.
-    `stated` holds the intervals of the group's request counts, in any order of arrival, or else its last
-    time. An imported outage never revises: an import states its whole period first and its outages
-    afterwards."""
+    """Whether a candidate revises what its step has already `stated` about the same target or ticket. For
+    request counts, which can arrive in any order, `stated` has their intervals. For other events it has the
+    last stated time. An imported outage is no revision: an import states its whole period first, and then the
+    outages within it."""
     match event := one.fact.event:
         case events.RequestsCounted():
             return bool(_overlaps(stated, event.since, event.until))

@@ -29,8 +29,8 @@ def cut_out(spans: list[tuple[int, int]], start: int, end: int) -> list[tuple[in
 def extend_times(
     times: Times, recorded_at: int, subscriptions: Iterable[SubscriptionHistory], terms: TermsVersions
 ) -> Times:
-    """Returns `times` updated for an event recorded at `recorded_at`, given the `subscriptions` after it. A
-    target that the event removed keeps its time up to that recording."""
+    """Returns `times`, updated after an event. `subscriptions` must already reflect the event. If the event
+    removed a target, even from an earlier date, the target keeps its time up to `recorded_at`."""
     times = {target: clip(spans, -NEVER, recorded_at) for target, spans in times.items()}
     for target, span in (one for subscription in subscriptions for one in _periods(subscription, terms)):
         times[target] = merge_overlaps([*times.get(target, ()), span])
@@ -48,10 +48,10 @@ def _periods(
 def hide_other_times(
     times: Times, rebuilt: SubscriptionHistory, true: SubscriptionHistory, terms: TermsVersions
 ) -> frozenset[events.DowntimeCorrected]:
-    """Returns corrections that hide each target wherever `rebuilt` has it outside its `times`.
+    """Returns corrections that mask a target's data wherever `rebuilt` has the target outside its `times`.
 
-    A withheld removal leaves a target in the subscription until the next midnight. But the customer's
-    evidence file has no data on the target after the removal was recorded.
+    This happens when a target's removal is withheld: the target then stays until the next midnight. But the
+    customer's evidence file has no data on the target after the removal was recorded.
     """
     hidden = set()
     for target, span in _periods(rebuilt, terms):
@@ -87,8 +87,8 @@ def cut_to_times(candidates: Iterable[Candidate], spans: list[tuple[int, int]]) 
 
 
 def counts_requests(subscription: SubscriptionHistory, terms: TermsVersions) -> bool:
-    """Whether any of the subscription's terms measure uptime by requests. If none do, the customer's evidence
-    file may have no request counts, so those must not decide the order of late facts."""
+    """Whether any of the subscription's terms measure uptime by requests. If none do, request counts must not
+    affect the order of late facts, because the customer's evidence file may lack the counts."""
     changes = subscription.plans.days if subscription.plans else []
     return any(
         uptime.measure == "requests"

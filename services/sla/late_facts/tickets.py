@@ -46,9 +46,10 @@ class TicketFacts:
     """A ticket's events (`facts`, beginning with its opening), ready to be replayed with some withheld.
 
     `true` is the subscription as it really is, and `own` are the subscription's events. `contract` has the
-    candidates of the subscription and the terms. `moved` has the openings of tickets that were withdrawn as
-    of their receipt, by time of receipt. A move opens the new ticket with the old ticket's lowered severity,
-    so that opening counts as a lowering.
+    possible late facts among the events of the subscription and the terms. `moved` has the openings of
+    tickets that were withdrawn as of their receipt, as in a move, by time of receipt. A move opens a new
+    ticket with the old ticket's current severity. If that severity had been lowered, the new ticket's opening
+    counts as a lowering.
     """
 
     def __init__(

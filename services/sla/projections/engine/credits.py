@@ -49,7 +49,7 @@ _NOT_YET_COMPUTED = MonthFigures(-1, 0, 0, 0, None, None, "")
 
 
 def next_due(view: SubscriptionView) -> int | None:
-    """The next instant (ms) at which a month closes or the service window ends."""
+    """The next instant (ms) at which a month closes, the service ends, or an overdue ticket is credited."""
     subscription, closing = view.subscription, next_close(view)
     due = NEVER if closing is None else closing[0]
     if subscription.ends_on is not None and subscription.evaluated_at < view.window_end:

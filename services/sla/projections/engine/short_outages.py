@@ -52,12 +52,12 @@ def _concluded_until(view: SubscriptionView) -> int:
 
 
 def _targets_changed_lately(view: SubscriptionView, since: int, end: int) -> bool:
-    """Whether the subscription's list of targets changed around `since` or later. The range that is checked
-    runs from the start of the month before `since` to `end` (both ms).
+    """Whether the subscription's list of targets changed between the start of the month before `since` and
+    `end` (both ms).
 
-    After such a change, credits must be recomputed. A change of targets can end an outage whose credit is not
-    granted yet: an observation dated later than the journal's time does not grant the credit, but the next
-    report about a target does. If that report were skipped, a replay would emit different events.
+    After such a change, no recomputation may be skipped. The change can end an outage whose credit is not
+    granted yet, because an observation that is dated later than the journal's time does not grant it. The
+    next report about a target does. If that report were skipped, a replay would emit different events.
     """
     changes = view.subscription.targets.days[1:]
     if not changes:

@@ -58,7 +58,6 @@ class Tickets:
             events.TicketClosed: self._close_or_reopen,
             events.TicketReopened: self._close_or_reopen,
         }
-        """What `apply` does for each type of event."""
 
     def apply(self, event: events.TicketEvent) -> Sequence[EmittedEvent]:
         """Applies `event` and returns the events that it causes. Raises InvalidEvent."""

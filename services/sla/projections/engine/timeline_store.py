@@ -30,8 +30,8 @@ class TargetGroup(_Observation, eq=False, gc=False):
     """Targets that are reported in one list. They share `through`, so one assignment updates all of them."""
 
     targets: Sequence[str]
-    """The targets that one event reported as observed. A later event with the same list advances the whole
-    group. The list is emptied when one of its targets moves to another group, which ends that shortcut."""
+    """The targets that one event reported as observed. A later event with the same list updates the whole
+    group at once. If a target moves to another group, the list is emptied so that no event matches it."""
     apart: set[str]
     """The names in `targets` that do not share the group's `through` at present. Each of these targets has
     its own time up to which it was observed."""

@@ -66,7 +66,6 @@ class Timers:
 
     @property
     def first(self) -> Timer | None:
-        """The timer that is due first."""
         while self._heap:
             timer = Timer(*self._heap[0])
             if self.due_at(timer.kind, timer.name) == timer.at:

@@ -1,5 +1,5 @@
-"""Judges a month under the two rules that look beyond the subscription's combined availability:
-`uptime.targets: worst` and `claim: {from: outage}`."""
+"""Judges a month under two optional rules of the terms. `uptime.targets: worst` judges each target alone, and
+`claim: {from: outage}` counts the time for a claim from the end of the period's last outage."""
 
 from __future__ import annotations
 
@@ -88,9 +88,9 @@ def last_outage_date(
     Each entry of `judged` is a view, its findings, and whether it has a shortfall. Under `targets: worst`
     there is an entry for each target, and otherwise one for the whole subscription.
 
-    A view's outages count if it has a shortfall or had downtime removed. In a period with a correction, the
-    outages of all views count: the correction may have given a shortfall to a target with older outages, and
-    that must not shorten the deadline.
+    A view's outages count if the view has a shortfall, or if a correction or exclusion removed some of its
+    downtime. In a period with a correction, the outages of all views count. Otherwise a correction that gives
+    a shortfall to a target with older outages could shorten the deadline for a claim.
     """
     days, counts_all = [], any(is_corrected(view, month) for view, *_ in judged)
     for view, findings, has_shortfall in judged:

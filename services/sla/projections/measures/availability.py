@@ -154,16 +154,16 @@ class SubscriptionView(Struct, frozen=True):
 
     @property
     def service_key(self) -> Hashable:
-        """A key that is equal for subscriptions whose months close at the same times. It holds the window,
-        the plans and the days on which the subscription has targets, but not the targets' names."""
+        """A key that is equal for subscriptions whose months close at the same times. It holds the start and
+        end dates, the plans, and the days with any target, but not the targets' names."""
         subscription, targets = self.subscription, self.subscription.targets
         plans = subscription.plans and self._plans
         return subscription.starts_on, subscription.ends_on, plans, *targets.days, *map(bool, targets.values)
 
     @property
     def own_exclusions(self) -> tuple[tuple[str, str], ...]:
-        """The target and id of each exclusion that applies because it names this subscription. Subscriptions
-        that differ in these must not share results."""
+        """Returns (target, exclusion id) for each exclusion in force that lists this subscription by name.
+        Subscriptions that differ in such exclusions must not share cached results."""
         key = "exclusions", *self.subscription.targets.values
         if (limited := self.cache.get(key)) is None:
             self.cache[key] = limited = [

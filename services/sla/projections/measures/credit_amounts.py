@@ -37,7 +37,6 @@ class CreditAmount(Struct, frozen=True):
 
 
 def total_ms(spans: Iterable[DownSpan]) -> int:
-    """The length of all `spans` together (ms)."""
     return sum(end - start for start, end in spans)
 
 
@@ -138,8 +137,8 @@ def credit_conditions(version: TermsVersion, last_day: date) -> dict[str, Any]:
 
 
 def rate_line(view: SubscriptionView, day: date) -> dict[str, Any]:
-    """Returns the inputs of the daily rate of `day`, for a credit's `calculation`: the price, and the number
-    of days in the billing period. A month with usage adds its amount and its number of days in service."""
+    """Returns the inputs of the daily rate of `day`, for a credit's `calculation`: the price, and the days of
+    the billing period. If the month has a usage fee, that fee and the month's days in service are added."""
     subscription = view.subscription
     price = subscription.prices.on(day)
     line = {"date": day, "price": format_amount(price), "term_days": term_days(subscription, day)}

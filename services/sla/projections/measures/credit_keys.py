@@ -35,7 +35,6 @@ class CreditKey(NamedTuple):
 
 
 def uptime_key(view: SubscriptionView, period: CalendarPeriod) -> CreditKey:
-    """The key of the credit for the uptime of a month, a quarter or a year."""
     return _uptime_key(period, view.subscription.ends_on, view.terms.zone)
 
 

@@ -43,8 +43,8 @@ class FeePart(Struct, frozen=True):
 
 
 def fee_basis(subscription: SubscriptionHistory, basis: FeeBasis) -> FeeBasis:
-    """Returns how one day's fee is computed. This is `basis`, the terms' setting `credits.fee`, except that a
-    subscription with monthly billing gets "days" in place of "twelfth"."""
+    """Returns the method for computing one day's fee. This normally is `basis`, the terms' `credits.fee`. If
+    `basis` is "twelfth" and the subscription is billed monthly, the result is "days"."""
     return "days" if basis == "twelfth" and subscription.term_months == 1 else basis
 
 

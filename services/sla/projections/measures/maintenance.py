@@ -68,7 +68,7 @@ class MaintenanceBudget:
         self._used_ms: Counter[tuple[str, date]] = Counter()
 
     def use(self, start: int, end: int) -> list[tuple[int, int, int]]:
-        """Deducts the downtime in [start, end) (ms) from the hours of maintenance that the terms allow.
+        """Deducts downtime during maintenance, [start, end) in ms, from the hours that the terms allow.
 
         Returns one tuple (start, excluded_until, end) for each local date. The time after `excluded_until`
         exceeds the allowed hours, and counts as ordinary downtime. Calls must be made in order of time,

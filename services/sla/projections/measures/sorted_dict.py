@@ -47,5 +47,4 @@ def keys_since(items: dict[K, V], first: Any) -> list[K]:
 
 
 def by_key(key: K, _: object) -> K:
-    """The sort key of a dictionary that is ordered by its keys."""
     return key

@@ -51,7 +51,7 @@ class GrantedCredit(Struct, omit_defaults=True, gc=False):
     claim: Claim | None = None
     is_forfeited: bool = False
     claim_until: str = ""
-    """The latest claim deadline published so far, kept if the claim has `within_months` or `from: outage`."""
+    """The latest claim deadline published so far. Set only for `within_months` or `from: outage` claims."""
 
 
 class Usage(Struct, frozen=True, array_like=True, gc=False):
@@ -135,7 +135,6 @@ class SubscriptionHistory(Struct, gc=False):
 
 
 def start_subscription(event: SubscriptionStarted) -> SubscriptionHistory:
-    """Returns the history of the subscription that `event` starts."""
     return SubscriptionHistory(
         account=event.account,
         subscription=event.subscription,
@@ -223,6 +222,5 @@ def all_targets(subscription: SubscriptionHistory) -> set[str]:
 
 
 def is_active(subscription: SubscriptionHistory, day: date) -> bool:
-    """Whether the subscription is in service on `day`."""
     ended = subscription.ends_on is not None and day >= subscription.ends_on
     return subscription.starts_on <= day and not ended

@@ -39,7 +39,7 @@ class TimelineState(IntEnum):
     """Downtime that represents the failed requests of a counted interval."""
     EXCUSED_DOWN = 6
     EXCUSED_FAILING = 7
-    """Downtime under an exclusion. `spans_between` never returns the two EXCUSED states."""
+    """Downtime under an exclusion. `spans_between` returns what was measured, never an EXCUSED state."""
 
 
 TimelineSpan = tuple[int, int, TimelineState]

@@ -47,9 +47,9 @@ def apply_caps(
 ) -> dict[CreditKey, CreditAmount]:
     """Returns the `earned` credits in order of time, each reduced to fit its caps.
 
-    Granted credits that are not in `earned` also use up the caps, with their current totals. A caller that
-    tries several forecasts can pass the `granted_totals`, and a `cache` of this subscription's `cap_on`. Pass
-    no cache when emitting events: they quote a cap as written, but the cache treats 30.0 % as 30 %.
+    Granted credits that are not in `earned` also use up the caps, with their current totals. To save work
+    over several forecasts, pass the result of `granted_totals` and a `cache` for this subscription. Pass no
+    cache when emitting events: an event must quote a cap as written, but the cache treats 30.0 % as 30 %.
     """
     granted = granted_totals(view) if granted is None else granted
     capped, sums = dict[CreditKey, CreditAmount](), [(0, 0)]

@@ -29,10 +29,10 @@ def ends_of_counted_downtime(
     ends: dict[int, int],
 ) -> list[int]:
     """Returns the end (ms) of each outage, and of each span of failed requests, that counts in `month`'s
-    period. `spans`, `outages` and `ends` are those of `Findings`.
+    period. `spans`, `outages` and `ends` are the fields of `Findings`.
 
-    Long outages are included although they have their own credits. Otherwise a correction that turns a short
-    outage into a long one would shorten the period's deadline.
+    The time to claim the period's credit runs from the last of these ends. Long outages have their own
+    credits, but are included so that a correction that makes an outage long cannot shorten that time.
     """
     bounds, uptime = period_bounds(view, month), view.terms_of(month).terms.uptime
     minutes = uptime.credit.longer_than_minutes if uptime and isinstance(uptime.credit, PerDay) else 0

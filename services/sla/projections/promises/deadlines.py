@@ -197,7 +197,6 @@ def change_severity(
 
 
 def is_higher(severity: Severity, other: Severity) -> bool:
-    """Whether `severity` is more urgent than `other`."""
     return _RANK[severity] > _RANK[other]
 
 

@@ -111,9 +111,9 @@ def unanswered_since(view: SubscriptionView, judged_until: int = -NEVER) -> int:
     """Returns the earliest missed deadline (ms) among the unanswered tickets whose credit can still change,
     or NEVER if there is no such ticket.
 
-    `judged_until` (ms) is the instant up to which delays have been credited. The credit for an earlier
-    deadline can change only if the terms pay for each interval of delay (`every_minutes`) and the delay went
-    on after that instant.
+    Delays have been credited up to `judged_until` (ms). A ticket that was due before then normally has its
+    final credit. The exception is a ticket that kept waiting, under terms that pay for each interval of delay
+    (`every_minutes`).
     """
     deadlines = (
         ticket.due_at

@@ -71,7 +71,6 @@ def find_outages(spans: list[Span], window_is_over: bool) -> list[Outage]:
 
 
 def _has_ended(after: list[Span]) -> bool:
-    """Whether an outage has ended, given the spans that come `after` its last downtime."""
     if after and after[0][2] not in _INCONCLUSIVE_STATES:
         return True
     return any(state in _CONCLUSIVE_STATES for _, _, state in after)

@@ -30,10 +30,8 @@ _MAX_HOURS = 10_000_000
 
 
 def next_due(subscription: SubscriptionHistory, zone: str, terms: TermsVersions | None = None) -> int | None:
-    """Returns when a quota year next begins or a new price applies in the current year (ms), or None.
-
-    Without `terms`, the built-in terms apply.
-    """
+    """Returns when the next quota year begins, or a new price applies in the current quota year (ms). Returns
+    None if neither lies ahead. Without `terms`, the built-in terms apply."""
     next_year = _next_year(subscription, terms or TermsVersions())
     instants = [] if next_year is None else [calendar.day_start(next_year, zone)]
     if subscription.quota_years:

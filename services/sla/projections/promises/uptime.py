@@ -227,7 +227,8 @@ def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) 
 
 
 def last_date_of_period(view: SubscriptionView, month: date, uptime: UptimeTerms) -> date:
-    """The date from which the time to claim the credit of the period that contains `month` normally runs."""
+    """The last date of the period that contains `month`, or of the year if uptime is promised by year. The
+    time to claim the period's credit normally runs from this date."""
     if uptime.period == "year":  # under a yearly promise, even a month's claim runs from the year's end
         return calendar.period_containing(month, "year").end - _DAY
     return period_of(view, month)[1] - _DAY

@@ -19,7 +19,7 @@ from shared.terms.rules import excluded_is_up, measured_time
 
 
 class Verdict(NamedTuple):
-    """The figures and the shortfall that a month has if `target` decides it. `target` is None if the
+    """A month's figures and shortfall, if the month is judged by `target` alone. `target` is None if the
     subscription's targets are judged together."""
 
     target: str | None

@@ -124,7 +124,6 @@ class SlotVotes(Struct, array_like=True, frozen=True, gc=False):
         return SlotVotes(self.slot, self.first_arrival, up, down, unknown, errors)
 
     def has_vote(self, voter: int) -> bool:
-        """Whether `voter` has voted."""
         return bool((self.up | self.down | self.unknown) >> voter & 1)
 
 
@@ -175,7 +174,7 @@ def collect_evidence(
 
 
 def evidence_order(vote: Evidence) -> tuple[str, str, bool, str]:
-    """The sort key of evidence: by check, location and error, no error first."""
+    """Sorts evidence by check, location and error message. A vote without a message comes first."""
     return vote.check, vote.location, vote.error is not None, vote.error or ""
 
 

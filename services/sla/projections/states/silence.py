@@ -1,8 +1,9 @@
 """Marks targets as unmeasured when their probe results stop, for whatever reason. This is an "ending".
 
-A target is otherwise reported only when its state changes and once an hour, so its last minutes would never
-count. No record says that results have stopped. The events of an ending therefore name the last record
-applied as their origin, and a replay ends the same targets after that record.
+A target is normally reported only when its state changes and once an hour. Without an ending, the minutes
+since its last report would never count. Each event names the record that caused it, but no record says that
+results have stopped. So an ending's events name the last record applied, and a replay ends the same targets
+after that record.
 """
 
 from __future__ import annotations
@@ -16,7 +17,8 @@ from services.sla.projections.states.target_state import Numbers, TargetState, e
 from services.sla.projections.states.uptime_projection import UptimeEvent
 
 FIRST_ENDING_STEP: Final = 100_000_000
-"""The first step number in the origin of events for silent targets. It follows all the record's own steps."""
+"""An event's origin names a record and a step number. Events about silent targets are numbered from here, so
+that they come after all the events that the record itself caused."""
 _LOOK_EVERY_MS, _CUT_OFF_AFTER_MS = 5 * SECOND, 30 * SECOND
 
 

@@ -27,7 +27,8 @@ class Endings(Struct, array_like=True):
     """A partition's progress in marking silent targets as unmeasured, which is called ending them."""
 
     since: int = 0
-    """Targets that have had no probe slot since this instant (ms) are not marked as unmeasured."""
+    """Targets that fell silent before this instant (ms) are not marked as unmeasured. They fell silent under
+    an earlier release, and marking them now would change closed months."""
     published: int = 0
     """The number of events about silent targets that were published since the last applied record."""
     unpublished: list[bytes] = []
