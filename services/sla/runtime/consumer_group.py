@@ -89,8 +89,8 @@ class KeepPartitions(AbstractPartitionAssignor):  # type: ignore[misc]
 def share_partitions(
     partitions: Collection[int], owned: Mapping[str, OwnedPartitions]
 ) -> dict[str, list[int]]:
-    """Divides `partitions` evenly among the members, and returns each member's share. `owned` has the
-    members' previous partitions, of which as few as possible move."""
+    """Divides `partitions` among the members, so that their shares differ by one at most. `owned` has each
+    member's previous partitions. As few partitions as possible change their owner."""
     by_round = sorted(owned.items(), key=lambda member: member[1].round)
     owner = {partition: name for name, each in by_round for partition in each.partitions}
     kept = {name: [each for each in sorted(partitions) if owner.get(each) == name] for name in owned}
@@ -105,7 +105,7 @@ def share_partitions(
 
 
 def member_arguments(instance: str, heartbeat_s: float = 0.5) -> dict[str, Any]:
-    """Returns a subscriber's arguments for joining the group. `instance` is its static name, or ""."""
+    """A subscriber's arguments for joining the group. `instance` names this instance ("" for none)."""
     assignor = type(
         "KeepPartitionsByRules", (KeepPartitions,), {"name": f"keep-rules-{rules_version.RULES_VERSION}"}
     )
@@ -117,9 +117,9 @@ def member_arguments(instance: str, heartbeat_s: float = 0.5) -> dict[str, Any]:
 
 
 class RulesAwareBroker(KafkaBroker):
-    """A broker whose subscribers wait until no instance with other rules is a member of their group.
+    """A broker whose subscribers wait to join a consumer group while its members run other SLA rules.
 
-    They join at the same time, and one that waits does not disturb the members.
+    All subscribers try to join concurrently. A waiting subscriber does not disturb the group's members.
     """
 
     _waiting = False

@@ -26,8 +26,6 @@ _DIGEST_BYTES = 6
 
 
 class GaugeUpdater:
-    """Sets the Prometheus gauges of one instance of the SLA service."""
-
     def __init__(self, uptime: UptimeWorker, sla: SlaWorker, settings: KafkaSettings) -> None:
         self._uptime = uptime
         self._sla = sla

@@ -39,8 +39,6 @@ class JournalMissing(OperatorError):
 
 
 class KafkaJournal:
-    """Reads the journal from the Kafka cluster that `settings` describe."""
-
     def __init__(self, settings: KafkaSettings) -> None:
         self.settings = settings
 
@@ -58,12 +56,11 @@ class KafkaJournal:
 
 
 def has_reached_rules(journal: Journal, version: int) -> bool:
-    """Whether the SLA service runs rules `version` or later, judging by the last entry in journal partition
-    0.
+    """Whether the SLA service runs rules `version` or later. The last entry in journal partition 0 decides,
+    and an empty partition counts as yes. Raises the errors of `journal`.
 
-    Check this before publishing a batch of events. An older service applies the events one by one, so a
-    replay under the current rules would not give the revisions that it published. Raises the errors of
-    `journal`.
+    Check this before publishing a batch of events. An older service would apply the events one by one. The
+    revisions that it published would then differ from a replay under the current rules.
     """
     last = journal.read_partition(0, max(journal.partition_sizes()[0] - 1, 0))
     return all(int(entry.headers.get(RULES, 1)) >= version for entry in last)

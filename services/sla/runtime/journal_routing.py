@@ -1,9 +1,9 @@
 """Decides which journal partitions get an input record, regardless of the partition that its producer chose.
 
-An account's partition is the one that Kafka's Java client chooses for its id; librdkafka and others choose
-differently. Under rules version 1, an event went to the journal partition with the same number as its input
-partition. An account whose subscription began in another partition that way stays there, because starting the
-subscription in a second partition would grant its credits twice.
+An account's partition is the one that Kafka's Java client chooses for its id. librdkafka and others choose
+differently. Rules version 1 simply kept the producer's partition number, so a subscription may have begun in
+an unusual partition. Its account stays there: starting the subscription in a second partition would grant its
+credits twice.
 """
 
 from __future__ import annotations
@@ -66,8 +66,8 @@ class JournalRoutes:
 
 
 def read_routes(settings: KafkaSettings) -> JournalRoutes:
-    """Reads an installation's journal routes from Kafka. They never change, because new subscriptions start
-    only in the partition that the routes choose. Raises the same errors as `read_topic`."""
+    """Reads from Kafka which journal partition each account belongs to. The answer never changes, because new
+    subscriptions start only in their account's partition. Raises the same errors as `read_topic`."""
     count = settings.partitions(JOURNAL)
     routes = JournalRoutes(count)
     if _has_misplaced(read_topic(settings, SUBSCRIPTION_EVENTS), routes):

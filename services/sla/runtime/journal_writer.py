@@ -68,7 +68,7 @@ class WrittenPartition:
         self.last_written_offset = -1
         """Offset of the last entry that this instance wrote."""
         self.lost = False
-        """Whether another instance has taken the partition over. This state may then lack events."""
+        """Whether another instance took the partition over. Events read for it may not have been written."""
 
     def recorded_offset(self, topic: str, partition: int) -> int:
         """Returns the offset of the last event that was recorded from an input partition, or -1."""
@@ -105,7 +105,7 @@ class JournalWriter:
         self._routes = JournalRoutes(settings.partitions(JOURNAL))
         self._merge: RecordMerge | None = None
         self._ends: AIOKafkaConsumer | None = None
-        """A consumer for end offsets only. On the subscriber's connection they would wait behind a fetch."""
+        """A second connection, for end offsets. On the subscriber's, those requests wait behind a fetch."""
         self._connections = AsyncExitStack()
         self._preparing = asyncio.Lock()
 

@@ -105,11 +105,11 @@ for _met in ("true", "false", "unmeasured"):
 
 
 _events_counter, _months_counter = cache(EVENTS.labels), cache(MONTHS.labels)
-"""Cached counters by label. A lookup is slower than counting, and closing a month counts many events."""
+"""Finding a counter by its label takes longer than counting, so the lookups are cached. That matters when a
+month closes, which causes many events."""
 
 
 def count_event(event: EmittedEvent) -> None:
-    """Counts an event that is about to be published."""
     _events_counter(type(event).__name__).inc()
     if isinstance(event, MonthClosed):
         judged = event.longer or event

@@ -45,8 +45,8 @@ _Emitted = list[tuple[EmittedEvent, bytes]]
 
 
 class Divergence(NamedTuple):
-    """The events from the journal entry at `offset` on, where two replays begin to differ: `theirs` as the
-    earlier release emitted them, and `ours` as the current rules emit them."""
+    """Two replays of one journal that differ from the entry at `offset` on. `theirs` has the earlier
+    release's events from that entry on, and `ours` has the events under the current rules."""
 
     offset: int
     theirs: _Emitted
@@ -66,9 +66,9 @@ def acceptance_may_differ(entry: bytes) -> bool:
 
 
 def find_restatements(journal: Journal, partition: int, credits: Iterable[Record]) -> list[EmittedEvent]:
-    """Returns events that restate every closed month, and each credit whose published revisions in `credits`
-    differ from a replay. Returns an empty list if all Python versions accept the same events of the
-    history."""
+    """Returns the events that correct what an earlier release published: every closed month again, and each
+    credit whose revisions in `credits` differ from a replay. Returns an empty list if the partition has no
+    event that one Python version accepts and another refuses."""
     if not any(acceptance_may_differ(one.value or b"") for one in _earlier_entries(journal, partition)):
         return []
     history = History(partition=partition)
@@ -99,11 +99,12 @@ def find_restatements(journal: Journal, partition: int, credits: Iterable[Record
 
 
 def find_divergence(journal: Journal, partition: int, rejections: Iterable[Record]) -> Divergence | None:
-    """Replays an earlier release's entries both as a newer Python read them and under the current rules.
+    """Replays an earlier release's entries twice: as a newer Python read them, and under the current rules.
     Returns where the two replays differ, or None if they agree.
 
-    The `rejections` from sla.rejected show how each doubtful entry was read, since an installation may have
-    changed its Python. No other published event is trusted, so a forged event is in neither replay.
+    An installation may have changed its Python at any time. So the `rejections` from sla.rejected are used to
+    tell which entries Python refused. No other published event is trusted, so a forged event is in neither
+    replay.
     """
     reasons = {
         one.journal.offset: one.reason

@@ -84,8 +84,8 @@ _PROGRESS_EVERY_S = 1.0
 _CLOSE_WITHIN_S = 10.0
 """How long each worker waits for Kafka at shutdown. Kubernetes kills the process after 30 s."""
 _ANSWER_HOLDS_S = 3.0
-"""How long a successful membership check is trusted. This is well below the session timeout of 10 s, before
-which no other instance can get the partitions."""
+"""How long a successful membership check is trusted. No other instance can get the partitions until the
+session times out after 10 s, so this is safe."""
 
 
 class Worker(Protocol[P]):
@@ -214,7 +214,6 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
         self._asked_at = asked_at
 
     def note_applied(self, records: Sequence[KafkaRecord | RecordRun]) -> None:
-        """Updates `last_applied_at` from the timestamps of the applied `records`."""
         self.last_applied_at |= {record.partition: record.timestamp / 1_000 for record in records}
 
     async def run_in_thread(self, work: Callable[[], T]) -> T:

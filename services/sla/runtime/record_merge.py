@@ -1,8 +1,8 @@
 """Merges the partitions of several topics into the order in which their events should be applied.
 
-Kafka keeps the order only within a partition, and after a pause it delivers partitions in any order. A record
-therefore waits until all partitions have been read up to where they ended when it was fetched. It never waits
-for records that were published later, or a steady flow of state changes would block tickets for ever.
+Kafka keeps the order only within a partition, and after a pause it delivers partitions in any order. A
+fetched record therefore waits for the records that other partitions already had at that moment. It never
+waits for records that were published later, or a steady flow of state changes would block tickets for ever.
 """
 
 from __future__ import annotations
@@ -60,8 +60,8 @@ class RecordMerge:
     def _is_due(
         self, partition: TopicPartition, earlier: list[TopicPartition], same_topic: list[TopicPartition]
     ) -> bool:
-        """Whether the partition's next record is ready. It waits for the records that existed when it was
-        fetched, if they are in the `earlier` topics, or are older and in the same topic."""
+        """Whether the partition's next record can be released. It waits for all records of the `earlier`
+        topics, and for older records of its own topic. Records published after its fetch do not count."""
         _, ends = self._waiting[partition][0]
         rank = self._rank(partition)
         return all(self.position(each) >= ends[each] for each in earlier) and all(

@@ -80,11 +80,11 @@ def _is_claimable_grant(credit: Credit) -> bool:
 
 
 def renew_at_close(view: SubscriptionView, credit: Credit, previous_at: int, now: int) -> date | None:
-    """Returns a new last day for a claim if the credit's period has just closed, and otherwise None.
+    """Gives a new last day for claiming a credit whose period has just closed. Returns None if none is due.
 
-    This matters only under `from: outage`, where the time to claim begins before the period closes. If staff
-    added downtime or withdrew an exclusion late in that time, the customer gets the full time from the close.
-    `previous_at` and `now` are the times (ms) of the previous journal entry and of this one.
+    Under `from: outage`, the time to claim starts before the period closes. Staff may add downtime or
+    withdraw an exclusion when part of that time has passed. The customer then gets the full time from the
+    close. `previous_at` and `now` are the times (ms) of the previous journal entry and of this one.
     """
     claim, dates = _find_claim(view, credit), period_dates(credit.period)
     if not (claim and dates and claim.runs_from == "outage" and _is_claimable_grant(credit)):

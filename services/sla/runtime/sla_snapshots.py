@@ -17,8 +17,8 @@ from shared.topics import SLA_STATE
 class Snapshot(Struct):
     """The saved state of the SLA projection for one journal partition.
 
-    `origins` has the highest origin (offset, step) that the journal has recorded, by topic and stream. The
-    journal writer uses it to recognise duplicate events.
+    An event's `origin` header names the record that caused it. `origins` has the highest origin (offset,
+    step) in the journal, by topic and stream. The journal writer recognises duplicate events by it.
     """
 
     history: History

@@ -198,8 +198,8 @@ class SlaWorker:
         return applied
 
     def _restate(self, applied: AppliedEntries, partition: SlaPartition, entry: Any) -> None:
-        """Queues restatements for publication if an earlier release may have read `entry` differently. They
-        go out first, so that billing holds a changed credit before it gets any of the new revisions."""
+        """Queues corrected months and credits if an earlier release may have read `entry` differently. They
+        are published first, so that billing puts a changed credit on hold before its new revisions arrive."""
         if acceptance_may_differ(entry.value or b"") and is_of_earlier_rules(to_record(entry).headers):
             journal, credits = KafkaJournal(self._settings), read_topic(self._settings, CREDITS)
             for event in (found := find_restatements(journal, entry.partition, credits)):

@@ -47,8 +47,6 @@ class StateUnusable(Exception):
 
 
 class Piece(Struct, frozen=True, array_like=True):
-    """The Kafka offset and the checksum of one piece of a saved state."""
-
     offset: int
     sha256: bytes
 
@@ -102,7 +100,6 @@ class StateStore:
         return state
 
     async def write_compressed(self, broker: KafkaBroker, data: bytes) -> tuple[Piece, ...]:
-        """Compresses the state `data` and writes its pieces."""
         compressed = await asyncio.to_thread(zlib.compress, data, 1)
         starts = range(0, len(compressed), PIECE_BYTES)
         return await self.write_pieces(broker, [compressed[start : start + PIECE_BYTES] for start in starts])

@@ -66,10 +66,10 @@ def record_published(published: list[PublishedSpan]) -> None:
 
 
 def record_probe_results(record: KafkaRecord, event: ProbeEvent, cause: Cause) -> Cause:
-    """Records a span for a record of probe results, from its slot until it was appended. Returns `cause`,
+    """Records a tracing span for probe results, from their slot until Kafka appended them. Returns `cause`,
     marked as having a span.
 
-    Agents cannot know which of their many records change something, so the SLA service records those spans.
+    Only results that change something deserve a span. Agents cannot know which do, so it is recorded here.
     """
     if not spans.tracing_enabled() or cause.has_span or isinstance(event, TargetDeclared):
         return cause

@@ -68,7 +68,6 @@ class UptimePublisher:
             await asyncio.shield(self._appending)
 
     def raise_failure(self) -> None:
-        """Raises the error of a failed append, if there was one."""
         if self._appending is not None and self._appending.done():
             self._appending.result()
 

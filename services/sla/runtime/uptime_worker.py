@@ -2,7 +2,9 @@
 
 Events are acknowledged before the state is saved, and the state is saved before offsets are committed. After
 a crash the records since the last save are applied again, which publishes the same events once more.
-No record causes a silent target to become unmeasured, so that event is saved first and published afterwards.
+
+The exception is the event that makes a silent target unmeasured. No record causes it, so applying the records
+again would not repeat it. That event is saved first and published afterwards.
 """
 
 from __future__ import annotations
@@ -63,7 +65,7 @@ class UptimePartition(Struct):
     changed_at: dict[str, int] = {}
     """By target, when (ms) its last published state began."""
     position: int = -1
-    """The offset of the last applied record, or of the transaction markers and aborted records after it."""
+    """The last offset that is done with: an applied record, a transaction marker or an aborted record."""
     endings: Endings = field(default_factory=Endings)
     watch: SilenceWatch = field(default_factory=SilenceWatch)
 
@@ -72,7 +74,6 @@ class UptimePartition(Struct):
         self.position = max(self.position, offset)
 
     def note_changes(self, events: Iterable[UptimeEvent]) -> None:
-        """Updates `changed_at` from the state changes among `events`."""
         for event in events:
             if isinstance(event, TargetStateChanged):
                 self.changed_at[event.target] = max(int(event.at), self.changed_at.get(event.target, 0))

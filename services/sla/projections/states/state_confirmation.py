@@ -71,7 +71,8 @@ class TargetStatus(Struct, array_like=True, gc=False):
 
     @property
     def ended_at(self) -> int | None:
-        """Since when `end_status` made the target unmeasured (ms), or None once a later slot is decided."""
+        """Since when (ms) the target is unmeasured because all its locations fell silent. None if that has
+        not happened, or if a later slot has been decided since."""
         since = self.unmeasured_since
         return since if since is not None and since > self.last_decided_slot else None
 
@@ -145,16 +146,17 @@ def apply_slot(
 
 
 def end_status(status: TargetStatus, changes: list[StateChange]) -> None:
-    """Makes a target unmeasured from its first absent slot on, without waiting for a later slot. A second
-    call emits the same change again, just as a service would after losing its snapshot."""
+    """Makes a silent target unmeasured from its first absent slot on, without waiting for a later slot.
+    Calling this again repeats the change. A service that has lost its snapshot repeats the change too."""
     if status.state != "unmeasured" or status.ended_at is not None:
         status.missing_since = status.unmeasured_since = at = status.last_decided_slot + status.interval
         changes.append(_changed(at, "unmeasured", at, ()))
 
 
 def _resume(status: TargetStatus, ended_at: int, slot: int, state: State, changes: list[StateChange]) -> None:
-    """Publishes the state at `ended_at` again, now that the next `slot` is known. If the results were only
-    delayed and leave no gap, this undoes `end_status`."""
+    """Handles the first `slot` after a silence that made the target unmeasured at `ended_at`. Publishes the
+    state at `ended_at` again. If the results were only delayed and left no gap, the target no longer counts
+    as unmeasured in that time."""
     if slot <= ended_at + status.interval:
         status.missing_since = status.unmeasured_since = None
         if slot == ended_at and state == "unmeasured":

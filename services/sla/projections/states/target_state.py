@@ -57,14 +57,13 @@ Report: TypeAlias = tuple[str, ProbeOutcome, str | None]
 """One result for a target from one location in one slot: the check, its outcome, and any error message."""
 
 MIN_PATIENCE: Final = MINUTE
-"""The minimum time (ms) that slots wait for a silent voter. If three probe intervals are longer, they apply
-instead."""
+"""Slots wait for a silent voter for this time (ms) or for three probe intervals, whichever is longer."""
 
 MAX_LAG: Final = 15 * MINUTE
-"""The longest time (ms) that a slot waits for a voter that is still reporting older slots.
+"""How long (ms) a slot waits for a voter that is still reporting older slots. The slot waits three probe
+intervals instead if that is longer.
 
-If three probe intervals are longer, they apply instead. This value also limits the grace period after all
-voters were silent, which otherwise lasts as long as the silence did.
+After all voters were silent, there is a grace period as long as the silence. This value caps that too.
 """
 
 MAX_UNDECIDED: Final = 10_000
@@ -243,8 +242,8 @@ _slot_of = attrgetter("slot")
 
 
 def _is_repeated(state: TargetState, voter: int, slot: int) -> bool:
-    """Whether to ignore a result: the voter has voted in `slot` already, or has reported a later slot and
-    `slot` is decided."""
+    """Whether to ignore this result of `voter`. It is ignored if the voter has already voted in `slot`. It is
+    also ignored if `slot` is decided and the voter has reported a later slot."""
     if slot > state.times[voter]:
         return False
     if slot <= state.status.last_decided_slot:
@@ -347,11 +346,11 @@ def longest_silence(state: TargetState) -> int | None:
 
 
 def end_target(before: TargetState) -> Step:
-    """Ends the measuring of a silent target: decides its waiting slots with the votes that they have, and
-    makes the target unmeasured after them.
+    """Makes a silent target unmeasured, after deciding its waiting slots with the votes that they have.
 
-    The newest slot stays undecided, because agents that were cut off during it have stored its other votes.
-    If there are no effects, the state is returned unchanged, because a replay would not see the change.
+    The newest slot stays undecided: agents that were cut off during that slot can still deliver its missing
+    votes. If there is nothing to publish, the old state is returned, because a replay would never learn of
+    the change.
     """
     draft, effects = replace(_draft_of(before), status=replace(before.status)), Effects()
     if draft.undecided is not None and len(draft.undecided) > 1:

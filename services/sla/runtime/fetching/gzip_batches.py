@@ -1,8 +1,8 @@
 """Decompresses Kafka's gzip record batches in a background thread, ahead of the reader.
 
-The thread waits for the GIL before and after each call, which takes longer than inflating one batch. Each
-call therefore inflates many batches, as the members of one gzip file. The layout of a batch is in
-https://kafka.apache.org/documentation/#recordbatch.
+The thread must wait for the GIL around each call to gzip, and that wait takes longer than inflating one
+batch. So many batches are joined into one gzip file and inflated in a single call. The layout of a batch is
+in https://kafka.apache.org/documentation/#recordbatch.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def inflate_ahead(batches: Iterable[BatchBytes]) -> Iterator[BatchBytes]:
 
 @cache
 def _thread_of(_process: int) -> ThreadPoolExecutor:
-    """Returns the inflating thread of a process. After a fork, the parent's executor would hang for ever."""
+    """Returns this process's inflating thread. A fork needs its own, or it would wait for ever."""
     return ThreadPoolExecutor(1, "inflate")
 
 

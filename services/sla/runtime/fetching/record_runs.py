@@ -46,7 +46,6 @@ class RecordRun(Struct, frozen=True):
 
     @classmethod
     def of(cls, record: KafkaRecord) -> RecordRun:
-        """Returns a run that contains only `record`."""
         value = record.value or b""
         return cls(
             record.partition, [record.offset], [record.timestamp], [value], len(value), lambda _: record
@@ -62,7 +61,6 @@ class RecordRun(Struct, frozen=True):
         return self.find(self.offsets[index])
 
     def part(self, which: slice) -> RecordRun:
-        """Returns a slice of this run as a new run."""
         offsets, timestamps, values = self.offsets[which], self.timestamps[which], self.values[which]
         return RecordRun(self.partition, offsets, timestamps, values, sum(map(len, values)), self.find)
 
@@ -159,10 +157,11 @@ class _Unpacked:
 
 
 def _unpack_runs(fetched: Any, most: int) -> Iterator[RecordRun]:
-    """Yields the fetched records of one partition as runs. The Kafka client uses `next_fetch_offset` as its
-    position, so that offset advances only when a run is yielded, and at the end.
+    """Yields the fetched records of one partition as runs. The Kafka client takes `next_fetch_offset` as its
+    position. This function therefore advances that offset only with each yielded run, and at the end.
 
-    A batch's error is raised after all earlier records are yielded, so that the position points at the batch.
+    If a batch is faulty, the records before it are yielded first. The error then leaves the position at that
+    batch.
     """
     end = fetched.next_fetch_offset
     failure: Exception | None = None
