@@ -72,8 +72,9 @@ def build_api(
         return JSONResponse({"ok": not wrong, "wrong": wrong}, 503 if wrong else 200)
 
     def public_ids(wanted: Collection[str] | None) -> list[str]:
-        """The ids of the public components. Incidents can be written without Kafka, so this raises
-        Unavailable only if a `wanted` id is missing while events are still being read."""
+        """The ids of the public components. Raises Unavailable if a `wanted` id is unknown and events are
+        still being read. Known ids never wait for events, so staff can write incidents while Kafka is
+        down."""
         known = [component.id for component in page().components]
         if not set(wanted or ()) <= set(known):
             check_caught_up()

@@ -52,7 +52,7 @@ class StatusSettings(ServiceSettings):
     """The URL of the support service, which writes and sends the emails."""
     support_token: SecretStr = SecretStr("")
     console_url: str = ""
-    """The console's URL, for the links in alerts to webhooks. If empty, alerts have no links."""
+    """The console's URL, for the links in alerts to webhooks. If empty, those alerts have no links."""
     receiver_url: str = ""
     """The receiver's URL for agents and monitors, including `/receiver`. If empty, the receiver is off."""
     gather_s: float = Field(default=5.0, ge=0)
@@ -94,7 +94,6 @@ class StatusSettings(ServiceSettings):
 
     @property
     def silent_after_ms(self) -> int:
-        """`silent_after_minutes` in ms."""
         return int(self.silent_after_minutes * MINUTE)
 
     @property
@@ -103,7 +102,6 @@ class StatusSettings(ServiceSettings):
         return frozenset(self.webhook_private_hosts.lower().replace(",", " ").split())
 
     def folder_path(self, home: Path) -> Path:
-        """The folder that holds the generated pages."""
         return self.folder or home / "status"
 
     def snapshot_path(self, home: Path) -> Path:

@@ -127,9 +127,9 @@ announced = Table(
     Column("at", BigInteger, nullable=False, index=True),
     info=PRIMARY,
 )
-"""The page's changes that were handled, with or without a notification, so that none is sent twice."""
+"""The status page's changes that were already considered for a notification, so that nobody is told twice."""
 FEED_REVISIONS = "feed-revisions"
-"""The key in `announced` under which an upgrade has stored `Site.feed_revisions_since`."""
+"""The key in `announced` for the time since which each change of a maintenance gets a new id in the feeds."""
 
 subscription_requests = Table(
     "subscription_requests",
@@ -159,10 +159,10 @@ subscribers = Table(
     Column("signed_up_at", BigInteger),
     info=PRIMARY,
 )
-"""The people who are emailed about changes after their `confirmed_at`. For an imported subscriber, that is
-the time of the import, and `subscribed_at` is the time in the file. `signed_up_at` is when the person last
-confirmed the page's form, which overrides an earlier opt-out. It is NULL for imports and releases up to
-0.5."""
+"""The people who get emails about changes that happen after their `confirmed_at`. For an imported subscriber,
+`confirmed_at` is the time of the import, and `subscribed_at` is the time in the imported file. `signed_up_at`
+is when the person last confirmed the page's form, which overrides an earlier opt-out. `signed_up_at` is NULL
+for imports, and for rows written by releases up to 0.5."""
 
 former_subscribers = leavers_table(metadata, "former_subscribers")
 hash_keys = hash_key_table(metadata)
@@ -176,7 +176,8 @@ counters = Table(
     Column("last", BigInteger, nullable=False),
     info=PRIMARY,
 )
-"""Holds the times of a database restore until they have been reported to support for its review."""
+"""After a database restore: when it was noticed, and until when the data is intact. Kept until support has
+these times for its review."""
 
 notifications = Table(
     "notifications",
@@ -290,8 +291,8 @@ lone_votes = Table(
     Column("monitors", JSON, nullable=False),
     info=PRIMARY,
 )
-"""The outages in which only the locations `monitors` voted down from `since` on. `down_at` is the instant of
-the target's change to down."""
+"""Outages that only third-party monitors still report. `monitors` are their locations. No agent has voted
+down after `since`. `down_at` is when the target went down."""
 
 expired_outages = Table(
     "expired_outages",
@@ -301,8 +302,8 @@ expired_outages = Table(
     Column("monitor", String(200), primary_key=True),
     info=PRIMARY,
 )
-"""The outages that `monitor` stopped repeating without reporting their end. `down_at` is the instant of the
-target's last change to down before that."""
+"""Outages that `monitor` should have kept repeating, but then neither repeated nor ended. `down_at` is when
+the target last went down before the repeats stopped."""
 
 activity = activity_table(metadata)
 

@@ -22,9 +22,9 @@ def is_third_outage(starts: Sequence[int]) -> bool:
 
 
 def down_sort(cause: str, told_until: Iterable[int], now: int) -> str:
-    """The `Finding.sort` for a message about failures. `told_until` has each subject's last reported change
-    (ms). If all lie within the last hour, the message gets a separate sort, so that flapping delays no new
-    failure."""
+    """Chooses the rate limit (`Finding.sort`) for a message about failures. `told_until` has the time (ms) of
+    the last reported change of each failing subject. If all were reported within the last hour, they are
+    failing again, and get a separate limit. A flapping target thus cannot delay news of a new failure."""
     return f"{cause}.down" if min(told_until) < now - HOUR else f"{cause}.down again"
 
 

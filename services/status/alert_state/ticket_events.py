@@ -29,7 +29,8 @@ class UrgentTicket(Struct, frozen=True):
 
 
 def note_ticket(urgent: dict[str, UrgentTicket], partition: int, data: bytes) -> None:
-    """Updates `urgent` from a journal entry. Few entries need decoding, and a repeat changes nothing."""
+    """Updates `urgent` from a journal entry. Most entries are skipped without being decoded. Applying an
+    entry twice changes nothing."""
     may_begin = b'"down"' in data and b'"severity"' in data
     if not may_begin and not (urgent and any(name in data for name in _ENDING)):
         return

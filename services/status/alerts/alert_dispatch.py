@@ -56,7 +56,7 @@ _CHECK_EVERY_S = 1.0
 _LOOK_EVERY = 10
 """Without new events, every tenth check still searches for alerts, because time alone uses up budgets."""
 _PATIENCE_S = 1.0
-"""How long a kind of alert waits for the kind before it, so that they usually arrive in order."""
+"""How long the search for one kind of alert may delay the next kind. Alerts thus usually arrive in order."""
 
 _Finder = Callable[[Checkpoints], Iterable[Finding]]
 
@@ -83,7 +83,8 @@ class AlertDispatcher:
         self._searches: dict[str, asyncio.Task[None]] = {}
 
     async def run(self, is_up_to_date: Callable[[], bool], gather_s: float, beat: Callable[[], None]) -> None:
-        """Queues alerts until cancelled or the database fails. Events within `gather_s` share one alert."""
+        """Queues alerts until cancelled or the database fails. After a new event it waits `gather_s`, so that
+        events of the same kind share one alert."""
         await asyncio.to_thread(self.start)
         seen, checks = -1, 0
         while True:
@@ -132,7 +133,7 @@ class AlertDispatcher:
                 self._collect_search(kind)
 
     def _collect_search(self, kind: str) -> bool:
-        """Returns whether the search for `kind` has ended. If so, forgets it and raises its DBAPIError."""
+        """Whether the search for `kind` has ended. An ended search is removed, and its DBAPIError raised."""
         if is_done := self._searches[kind].done():
             self._searches.pop(kind).result()
         return is_done
@@ -185,8 +186,8 @@ class AlertDispatcher:
 
 
 def _read_customer_names(about: AlertSubject | None, deadline: float) -> dict[str, str]:
-    """Asks billing for the names of an alert's customers, because events hold none. It uses the portal's
-    token, since the status service has no other for billing."""
+    """Asks billing for the names of an alert's customers, because events contain no names. The request uses
+    the portal's token, which is the only token for billing that the status service has."""
     rows = (row for field in ("subscriptions", "tickets", "accounts") for row in getattr(about, field, ()))
     billing, names = BILLING._replace(token=PORTAL_TOKEN), {}
     for account in dict.fromkeys(row.account for row in rows):

@@ -1,8 +1,8 @@
 """Alerts about error budgets that are 50 % or 90 % used. One alert covers all affected subscriptions.
 
-Only a freshly measured outage, or recently failed requests, can cause an alert. So a budget is compared with
-its value before that outage. Once all budgets have counted an outage, it causes no more alerts, not even for
-customers or downtime that are imported later.
+Only a freshly measured outage, or recently failed requests, can cause an alert. The budget must have been
+below the threshold before that outage. Once all budgets have counted an outage, that outage causes no more
+alerts, even if customers or downtime are imported later.
 """
 
 from __future__ import annotations
@@ -31,9 +31,10 @@ from services.status.alerts.recent_outages import MeasuredOutage, TargetOutages
 
 THRESHOLDS = (90, 50)
 _COUNTED_AFTER_MS = MINUTE
-"""How long budgets get to count an outage once the replica knows its end. They need only seconds."""
+"""This long after the replica saw an outage end, all budgets are assumed to include that outage. Budgets
+follow the replica within seconds."""
 _REQUESTS_RECENT_MS = 2 * DAY
-"""How long failed requests count as recent. It allows for a whole day's count published on the next day."""
+"""How long failed requests count as recent. A day's request count may be published only on the next day."""
 _NEVER_ALERTED = BudgetAlerted("", 0, 0)
 
 Affected = list[tuple[BudgetGroup, Payer]]

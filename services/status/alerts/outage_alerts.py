@@ -1,6 +1,6 @@
-"""Alerts about ongoing outages that have lasted three quarters of the time after which they earn a credit.
+"""Warns staff when an ongoing outage is about to earn a credit: at three quarters of the required length.
 
-Terms have such a time in the section `outage`, or as `longer_than_minutes` of the rule `per-day`.
+Terms set that length in the section `outage`, or as `longer_than_minutes` of the rule `per-day`.
 """
 
 from __future__ import annotations

@@ -26,7 +26,8 @@ from shared.calendar import local_date
 from shared.terms.versions import TermsVersions
 
 _CLOCK_ERROR_MS = 5 * MINUTE
-"""A state dated further ahead than this must wait: its checkpoint would hide all outages until then."""
+"""A state dated further in the future is ignored for now. An alert about it would move the target's
+checkpoint into the future, and so hide all outages until then."""
 
 
 class MeasuredOutage(Struct, frozen=True):

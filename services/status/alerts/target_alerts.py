@@ -61,8 +61,8 @@ def _describe(
 
 
 def _find_change(target: TargetOutages, alerted: TargetAlerted, now: int) -> _Change | None:
-    """The target's change to alert about and its new checkpoint, or None if there is nothing new. An instance
-    that lags behind finds nothing, because it knows less than the checkpoint."""
+    """Returns the target's change to alert about and the new checkpoint, or None if nothing is new. An
+    instance that lags behind the others gets None, because the checkpoint already covers all it knows."""
     new = [
         one
         for one in target.outages

@@ -24,7 +24,7 @@ class TerminationWatch:
     def __init__(self, replica: JournalReplica) -> None:
         self._replica = replica
         self._settled: int | None = None
-        """The replica's generation in which all rights were alerted. None if a scan is needed."""
+        """The replica's `generation` at the last scan that found no new right. None if a scan is needed."""
         self._spans: Sequence[ReportedSpan] | None = ()
         replica.listen(self._note_entry)
 

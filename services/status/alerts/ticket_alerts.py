@@ -23,7 +23,7 @@ from services.status.alert_state.ticket_events import UrgentTicket
 def find_ticket_alerts(
     urgent: Mapping[str, UrgentTicket], replica: JournalReplica, now: int, checkpoints: Checkpoints
 ) -> Iterator[Finding]:
-    """Yields one finding for all urgent tickets that have not been alerted yet. Raises Unavailable."""
+    """Yields one finding for all recent urgent tickets that have had no alert yet. Raises Unavailable."""
     since = max(first_start(checkpoints), now - STALE_MS)
     found = {
         key: ticket

@@ -28,7 +28,8 @@ _SUPPORT_TIMEOUT_S = 2.0
 
 
 def find_in_events(state: ProjectionState, results: LatestResults, now: int) -> Iterator[Finding]:
-    """Finds missing probe results and holidays that run out. It must run in the projection's thread."""
+    """Finds two problems: probe results have stopped arriving, or the terms' list of holidays is about to
+    end. It must run in the projection's thread."""
     targets = state.declared | {name: one.event for name, one in state.configured.items()}
     # Other monitors run none of Garant's checks, so their votes say nothing about the agents.
     intervals = (
@@ -48,9 +49,8 @@ def find_in_events(state: ProjectionState, results: LatestResults, now: int) -> 
 
 
 def find_in_alerts(engine: Engine, now: int) -> list[Finding]:
-    """Finds the webhooks that alerts do not reach, and whether support fails to accept alerts. Both
-    conditions last until an alert gets through, even if the earlier alerts were given up. Raises
-    DBAPIError."""
+    """Finds two problems: a webhook does not receive alerts, or support does not accept them. Each problem
+    lasts until an alert gets through, even if the failed alerts were given up. Raises DBAPIError."""
     with read_transaction(engine) as connection:
         hooks = _check_webhooks(connection, now)
         found = [

@@ -37,7 +37,8 @@ _FIRST_ROUND_S = 15.0
 
 class ConditionRounds:
     """Checks conditions periodically. `ready` returns why this service is not ready. `watch` holds this
-    service's conditions, and passes on those of the agents and other processes that only it polls."""
+    service's own conditions. It also passes on the conditions of processes that no other service polls, such
+    as agents."""
 
     def __init__(
         self,

@@ -14,13 +14,14 @@ from garant.client.conditions import ActiveCondition, ConditionCase, ConditionKi
 from garant.time import DAY
 
 ROUNDS = 3
-"""In how many rounds a case must be present before it is reported, or absent before it is over."""
+"""A problem is reported once this many rounds have found it, and is over once this many in a row have not."""
 _REMIND_AFTER_MS = {"urgent": 7 * DAY, "soon": 30 * DAY}
 
 
 class TrackedCase(BaseModel):
-    """The latest state of one case of a condition. `present` and `absent` count rounds. `told` is the case as
-    last reported to staff, at `told_at` (ms), and `told_stage` is the worst stage reported."""
+    """One occurrence of a condition, as last seen. `present` counts the rounds that found it, and `absent`
+    the rounds since then. `told` is what staff last heard, at `told_at` (ms). `told_stage` is the worst stage
+    they were told of."""
 
     case: ConditionCase
     present: int = 0

@@ -33,8 +33,8 @@ class _Build(BackgroundTask):
 
 
 class EvidenceBuilder:
-    """Builds and caches evidence files. A file is reused only until the journal grows, because an older file
-    could not be compared with a new statement."""
+    """Builds and caches evidence files. A cached file is rebuilt once the journal has grown. The old file
+    would lack the new entries, so a customer could not compare it with a new statement."""
 
     def __init__(self, kafka: KafkaSettings, replica: JournalReplica) -> None:
         self._kafka, self._replica = kafka, replica
@@ -43,9 +43,9 @@ class EvidenceBuilder:
         replica.listen(self._note_change)
 
     def get(self, account: str, waited_s: float = 0) -> Evidence | None:
-        """The account's unsigned file, or None while it is being built. The file includes everything recorded
-        before the caller first asked, `waited_s` ago. Raises Conflict if there can be no file, and
-        Unavailable."""
+        """Returns the account's unsigned file, or None while it is being built. The caller first asked
+        `waited_s` ago, and the file has everything recorded until then. Raises Conflict if there can be no
+        file, and Unavailable."""
         asked_at = monotonic() - waited_s
         request = partial(self._builds.request, account, _Build, partial(self._build, account))
         build = request(wait_s=_WAIT_S)

@@ -21,7 +21,6 @@ Waited = Annotated[float, Query(ge=0, description="Seconds since you first asked
 
 
 def evidence_routes(builder: EvidenceBuilder, signer: Signer, page_url: str, engine: Engine) -> APIRouter:
-    """The staff's routes for evidence files and signing keys."""
     routes = APIRouter(tags=["evidence"])
 
     @routes.get("/accounts/{account}/evidence")

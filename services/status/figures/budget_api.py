@@ -33,7 +33,6 @@ _AFTER_FAILURE_S = 60.0
 
 
 def select_groups(page: BudgetPage, book: BudgetBook) -> Iterator[BudgetGroup]:
-    """The groups of budgets that pass the filters of `page`."""
     groups = book.groups().list_tight(page.used_percent, or_down=page.or_down)
     if (cause := page.cause) is not None:
         groups = [one for one in groups if (one.cause or "") == cause]
@@ -63,7 +62,7 @@ def budget_routes(book: BudgetBook, name_of: Callable[[str], str] = lambda _: ""
 
     @routes.get("/budget-causes", responses=PAGED)
     def list_causes(page: Annotated[BudgetPage, Query()], cut: CutPage) -> list[BudgetCause]:
-        """The budgets summed up by the target that uses them, the most urgent first."""
+        """The error budgets, summed up by the target whose downtime consumes them, most urgent first."""
         end = page.after + page.limit
         is_all = not page.used_percent and page.cause is None and page.target is None
         causes = book.groups().causes if is_all else group_by_cause(select_groups(page, book))
@@ -123,6 +122,7 @@ async def keep_budgets(book: BudgetBook, replica: JournalReplica, clock: Clock) 
 
 
 def _rest_s(took_s: float) -> float:
-    """The pause after an update that took `took_s`. Updates never stop while a target is down, so they may
-    use only a tenth of the time, or up to half if budgets would otherwise be more than 15 s old."""
+    """How long to pause after an update that took `took_s`. While a target is down, there is always more to
+    update, so updates get only a tenth of the time. They get up to half if budgets would otherwise be more
+    than 15 s old."""
     return max(_UPDATE_EVERY_S, took_s, min(9 * took_s, 15 - took_s))

@@ -109,7 +109,8 @@ async def _read_snapshots(replica: JournalReplica, kafka: KafkaSettings) -> list
 
 
 def _restore_built_in_answer(histories: list[History], kafka: KafkaSettings) -> None:
-    """Fills in whether the built-in terms applied, which snapshots of earlier releases do not record."""
+    """Looks up whether the built-in terms applied before the first published terms, and sets that in
+    `histories`. Snapshots of earlier releases do not record it."""
     if unsure := [
         one.terms for one in histories if one.terms.accepted and one.terms.built_in_applied is UNSET
     ]:
@@ -119,8 +120,8 @@ def _restore_built_in_answer(histories: list[History], kafka: KafkaSettings) -> 
 
 
 def _read_facts(kafka: KafkaSettings) -> dict[int, Facts]:
-    """Each partition's events from the saved checkpoints, because snapshots do not say when anything was
-    recorded. Returns {} if the checkpoints cannot be read, and the whole journal is then read instead."""
+    """Reads each partition's events from the saved checkpoints. Unlike snapshots, checkpoints say when an
+    event was recorded. Returns {} if they cannot be read, and the whole journal is then read instead."""
     try:
         return read_saved_facts(kafka)
     except (KafkaError, OperatorError, OSError) as error:

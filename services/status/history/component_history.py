@@ -77,8 +77,8 @@ class PageTime(Struct, frozen=True):
     counted_until: int
     silent_after_ms: int
     ahead_since: Mapping[str, int] = {}
-    """When each target was found to be measured ahead of the clock, which makes its components' condition
-    unknown (see `PageProjection`)."""
+    """The targets whose last result is dated in the future, each with when that was noticed (ms). The
+    condition of their components is unknown."""
 
 
 def page_time(at: int, zone: str, silent_after_ms: int, consumed_until: int | None = None) -> PageTime:
@@ -93,9 +93,9 @@ def page_time(at: int, zone: str, silent_after_ms: int, consumed_until: int | No
 
 
 class ComponentHistory(Struct):
-    """A component's cached figures. `changed_since` is the earliest instant affected by events since the last
-    refresh. `refresh_at` is the next minute, when the clock alone changes figures. Every target had reported
-    up to `settled_until`."""
+    """A component's cached figures. `changed_since` is the earliest instant that events have changed since
+    the last refresh. Figures also change with the clock, so `refresh_at` is the next full minute. Every
+    target had reported up to `settled_until`."""
 
     config: ComponentConfig
     targets: tuple[TargetHistory, ...]
@@ -266,9 +266,11 @@ def _first_instant(view: SubscriptionView, timelines: Iterable[Timeline], now: P
 
 
 def _counted_until(timelines: Iterable[Timeline], fresh_since: int, now: PageTime) -> int:
-    """The instant up to which days and months are counted: the oldest last report of the targets that still
-    report. It is no earlier than the last midnight for which no report is awaited, and no later than today's
-    end."""
+    """The instant up to which days and months are counted.
+
+    Normally this is as far as every target has reported, ignoring targets that have fallen silent. A past day
+    is counted in full once its last reports are overdue. The result is never after the end of today.
+    """
     zone = now.zone
     midnight = calendar.day_start(calendar.local_date(now.at - now.silent_after_ms, zone), zone)
     reported = [
@@ -321,7 +323,7 @@ def _count(
 def _mark_start(
     history: ComponentHistory, view: SubscriptionView, spans: list[Span], start: int, figure: Figure
 ) -> Figure:
-    """Returns `figure` with its time from `start` until the component's first report filled in."""
+    """Sets the figure's `before_start_ms`: the unmeasured time from `start` to the component's first data."""
     start = max(start, view.window_start)
     end = min(start + figure.window_ms, *(each.first_known for each in history.targets))
     if end <= start:

@@ -48,7 +48,8 @@ RETRY_S = 1.0
 CHECK_EVERY_S = 5.0
 _ENDS_TIMEOUT_S = 4.0
 _TURNS_TO_END = 150
-"""How many times `read_to_end` polls. That takes three seconds, which ends before the console times out."""
+"""How many times `read_to_end` polls: three seconds. With the request for the end offsets before it, that is
+less than the console waits for an answer."""
 _SAVING_SHARE = 50
 """At most a fiftieth of the time goes into saving snapshots."""
 _CATCHING_UP = "events from Kafka are still being read"
@@ -65,7 +66,7 @@ async def follow_partitions(
 
 
 class _InStep(Exception):
-    """Raised to stop rereading the journal once the rereading has caught up with the main reader."""
+    """Stops the second reader of the journal, once it has caught up with the main reader."""
 
 
 class EventConsumer:
@@ -202,8 +203,8 @@ class EventConsumer:
             self._on_change()
 
     def _take_verdicts(self) -> bool:
-        """Gives the page the terms that the journal has accepted, once the rest of the journal cannot change
-        the page any more. Returns whether the page may be different now."""
+        """Gives the page the terms that the journal has accepted. Does nothing while unread journal entries
+        could still change the page. Returns whether the page may be different now."""
         journal, projection = self._journal, self._projection
         if not journal.has_caught_up_on(TERMS_EVENTS):
             return False

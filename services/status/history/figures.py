@@ -1,8 +1,8 @@
 """The figures of a component's days, months and longer periods, under the base terms (no plan).
 
 A day shows all downtime. A month counts downtime as credits do: it applies the terms' minimum length and step
-of an outage, and leaves out standing maintenance windows and exclusions. A component has no days out of
-service, so `whole_period` plays no part.
+of an outage, and leaves out standing maintenance windows and exclusions. The option `whole_period` plays no
+part: it is about days before or after a subscription, and a component has no such days.
 """
 
 from __future__ import annotations
@@ -84,8 +84,8 @@ def without_windows(view: SubscriptionView) -> SubscriptionView:
 
 
 def shown_spans(view: SubscriptionView, start: int, end: int) -> list[Span]:
-    """The availability as the page shows it. Time under exclusions and in standing maintenance windows
-    appears as it was measured, because only the SLA page announces those windows."""
+    """The availability as the page shows it. Time under exclusions appears as it was measured. So does time
+    in standing maintenance windows, which only the SLA page announces."""
     if has_exclusions(view):
         measured = {name: replace(timeline, exclusions={}) for name, timeline in view.targets.items()}
         view = replace(view, targets=measured, cache={})
@@ -114,8 +114,9 @@ def excluded_downtime(view: SubscriptionView, spans: list[Span]) -> ExcludedDown
 
 
 def decides_credits(terms: Terms, public_plans: Iterable[str]) -> bool:
-    """Whether credits under the base terms and every public plan are based on figures counted like the
-    page's. Private plans are ignored, so that even this flag reveals nothing about them."""
+    """Whether the page's uptime figures are counted like those that decide credits. That must hold for the
+    base terms and every public plan. Private plans are ignored, so that the answer reveals nothing about
+    them."""
     if terms.uptime is None or any(terms.for_plan(plan).uptime != terms.uptime for plan in public_plans):
         return False
     return terms.uptime.credit != Tiers(()) or terms.outage is not None
@@ -209,7 +210,6 @@ def _is_met_at_best(
 
 
 def clip_spans(spans: list[Span], start: int, end: int) -> list[Span]:
-    """The parts of `spans` that lie in [start, end)."""
     first = max(bisect_right(spans, start, key=lambda span: span[0]) - 1, 0)
     found = []
     for begins, ends, status in map(spans.__getitem__, range(first, len(spans))):

@@ -26,8 +26,8 @@ def planned_maintenance(
     texts: Mapping[str, MaintenanceText],
 ) -> dict[str, MaintenanceWindow]:
     """Every maintenance of `components` at `now` (ms), newest first. The result and `texts` are keyed by the
-    id in the maintenance's events. If its targets have different times, a maintenance lasts from the first
-    start to the last end, and counts as announced when the last of them became known."""
+    id in the maintenance's events. A maintenance can have different times for each target. It then lasts from
+    the first start to the last end, and its latest announcement counts."""
     announced: dict[str, list[PlannedMaintenance]] = {}
     announced_at: dict[str, int] = {}
     concerned: dict[str, dict[str, None]] = {}

@@ -77,7 +77,8 @@ class ConfiguredTarget(Struct, frozen=True):
 
 class JournalState(Struct):
     """The state read from `terms.events` and the journal. `positions` and `origins` are as in
-    `ProjectionState`. `to_order` holds events in the journal's order until they are read from their topic."""
+    `ProjectionState`. `to_order` queues targets' events in the journal's order. Each waits there until the
+    page has also read it from `uptime.changes`."""
 
     positions: dict[str, int] = {}
     origins: dict[str, tuple[int, int]] = {}
@@ -126,8 +127,8 @@ class PageProjection:
 
     `config` is the page's configuration file plus the components that staff have added. While Kafka is
     unreachable, `consumed_until` is the time up to which all events were read (ms). `knows_subscriptions` is
-    False while the state's subscriptions may be incomplete. `ahead_since` has the targets whose state is
-    unknown because they were measured ahead of the clock, with when that was noticed (ms).
+    False while the state's subscriptions may be incomplete. A target's state is unknown while its last result
+    is dated in the future. `ahead_since` has those targets, each with when that was noticed (ms).
     """
 
     def __init__(
@@ -144,7 +145,8 @@ class PageProjection:
     def restart(self, state: ProjectionState | None = None) -> None:
         """Resets the projection to `state`, or to an empty state if `state` is None."""
         self.counted_targets: dict[str, ComponentHistory] = {}
-        """A cache of the figures that staff asked for about targets with request counts, which are costly."""
+        """Cached figures of the targets that have request counts. Filled when staff ask, as they are costly
+        to compute."""
         self.state = state or ProjectionState()
         self.watch = TargetWatch(self.state.targets, (*self.state.configured, *self.state.declared))
         self._components: list[ComponentHistory] = []
@@ -198,8 +200,8 @@ class PageProjection:
         """Applies the record at `offset`, and returns whether the page may have changed. Raises
         UnusableRecord, after which the next record can still be applied.
 
-        Terms take effect at once, as if recorded at `timestamp_ms`. A caller that does not have the journal's
-        time for them must call `note_terms` instead.
+        Terms take effect at once, so `timestamp_ms` must be when the journal recorded them. A caller that
+        does not know that time must pass terms to `note_terms` instead.
         """
         position = f"{topic.name}/{partition}"
         if offset < self.positions.get(position, 0):
@@ -267,10 +269,11 @@ class PageProjection:
         return True
 
     def follow_journal_order(self) -> bool:
-        """Reapplies events in the order of the journal's first partition, if their target has events in
-        several partitions or a repair added them. Returns whether the page may have changed.
+        """Applies some events again, in the order of the journal's first partition. Returns whether the page
+        may have changed.
 
-        Kafka orders records only within a partition, and other producers choose other partitions. In the
+        This concerns events that a repair added, and targets with events in several partitions. Other
+        producers choose partitions differently, and Kafka orders records only within a partition. In the
         wrong order, a cancellation would be lost, or would count although the journal rejected it.
         """
         waiting, done, changed = self.state.journal.to_order, 0, False
@@ -287,7 +290,6 @@ class PageProjection:
         return changed
 
     def add_missing_exclusions(self, target: str, exclusions: dict[str, Exclusion]) -> None:
-        """Adds the `exclusions` whose ids the target does not have yet."""
         if exclusions and exclusions.keys() - (line := self._history(target).timeline).exclusions.keys():
             line.exclusions = exclusions | line.exclusions
             self._mark_target(target, -NEVER)
@@ -333,7 +335,7 @@ class PageProjection:
             self.watch.note(event.target)
 
     def note_ahead(self, targets: Collection[str], now_ms: int) -> bool:
-        """Notes which targets are measured ahead of the clock. Returns whether the page may be different."""
+        """Notes which targets have results dated in the future. Returns whether the page may be different."""
         changed = self.ahead_since.keys() ^ targets
         self.ahead_since = {name: self.ahead_since.get(name, now_ms) for name in targets}
         for name in changed:

@@ -1,7 +1,7 @@
 """Saves the projection in a file, so that the next start resumes there instead of at the first event.
 
-Losing the file only costs time. A file that is damaged, of another version or of other targets is ignored,
-and all events are read again.
+Losing the file only costs time. The file is ignored if it is damaged, is of another version, or lacks data
+that an earlier release skipped. All events are then read again.
 """
 
 from __future__ import annotations
@@ -55,8 +55,9 @@ def _check_terms(state: ProjectionState) -> ProjectionState:
 
 
 def _check_imports(state: ProjectionState) -> ProjectionState:
-    """Returns `state`, or raises ValueError if an earlier release stored imports as corrections (which hide
-    request counts) or did not mark the outages that only a monitor saw."""
+    """Returns `state`, or raises ValueError if an earlier release left out one of two marks. One marks
+    outages that only a monitor saw. The other marks imports, which otherwise hide request counts as
+    corrections do."""
     for target in state.targets.values():
         if target.last_failure and find_lone_monitors(target.last_failure.because) and not target.monitors:
             raise ValueError("an earlier release has not marked the outages that monitors reported")

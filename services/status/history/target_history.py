@@ -121,7 +121,7 @@ def apply_event(history: TargetHistory, event: EventOfOneTarget) -> int:
 
 
 def take_back_correction(history: TargetHistory, event: DowntimeCorrected) -> None:
-    """Removes a correction, if it is there, so that it can be applied after the others."""
+    """Removes a correction, if the history has it, so that it can be applied again as the latest one."""
     stated = history.imported if event.imported else history.corrections
     if event in stated:
         stated.remove(event)
@@ -151,8 +151,11 @@ def _apply_state(history: TargetHistory, event: TargetStateChanged) -> int:
 
 
 def forget_before(history: TargetHistory, instant: int) -> None:
-    """Drops the history that is not needed for the time from `instant` on. Everything since the first outage
-    that only a monitor saw is kept, because dropping it would release the credits held for that outage."""
+    """Drops the history that is not needed for the time from `instant` on.
+
+    Credits are held if they rest on an outage that only a monitor saw, and forgetting the outage would
+    release them. So the history is also kept from the first such outage on.
+    """
     line, instant = history.timeline, min([instant, *history.monitors])
     first = bisect_right(line.changed_at, instant) - 1
     while first > 0 and line.states[first] == "unmeasured":
@@ -176,7 +179,6 @@ def forget_before(history: TargetHistory, instant: int) -> None:
 
 
 def state_index(history: TargetHistory, at: int) -> int | None:
-    """The index of the state that began exactly at `at`, or None."""
     ats = history.timeline.changed_at
     index = bisect_left(ats, at)
     return index if index < len(ats) and ats[index] == at else None
@@ -205,7 +207,6 @@ class CorrectionIndex:
 
 
 def index_staff_corrections(targets: Iterable[TargetHistory]) -> CorrectionIndex:
-    """The `staff_corrections` of all these targets."""
     return CorrectionIndex(one for target in targets for one in staff_corrections(target))
 
 

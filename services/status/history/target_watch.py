@@ -10,15 +10,15 @@ from services.status.history.target_history import TargetHistory
 
 
 class TargetWatch:
-    """Tracks the targets that may not be up. A target stops being up only when its report is overdue, or
-    through an event, for which `note` must be called. `histories` is the projection's own mapping, and
-    `others` are targets that may have no history."""
+    """Tracks the targets that may not be up. It notices overdue reports by itself, but `note` must be called
+    for each event about a target. `histories` is the projection's own mapping, not a copy. `others` are
+    further targets, which may have no history yet."""
 
     def __init__(self, histories: Mapping[str, TargetHistory], others: Iterable[str]) -> None:
         self._histories = histories
         self._doubtful = {*histories, *others}
         self._oldest_report = NEVER
-        """Each target that is not doubtful was reported at this instant (ms) or later."""
+        """The oldest last report (ms) of the targets known to be up. It can be too early, never too late."""
         self._reported: set[str] = set()
         self._version = ""
 
@@ -48,7 +48,7 @@ class TargetWatch:
         return set(doubtful)
 
     def list_reported(self) -> tuple[str, set[str]]:
-        """Returns a version and the set of targets that had a state at the last `list_doubtful`. The version
-        is a hash of the set, so instances with the same set agree on it."""
+        """Returns a hash and the set of targets that have ever had a state. Instances with the same set get
+        the same hash. The set is updated only when `list_doubtful` is called."""
         self._version = self._version or sha256(repr(sorted(self._reported)).encode()).hexdigest()[:32]
         return self._version, self._reported

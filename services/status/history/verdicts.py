@@ -23,9 +23,10 @@ from shared.topics import TERMS_EVENTS
 
 
 class TermsRecords(Struct):
-    """The records with terms that were read. `published` has the terms on `terms.events` by offset. `entries`
-    has each journal partition's entries with terms, each with its offset. `knows_v2` means that the release
-    that read them did not skip `TermsPublishedV2`. `known_form` is the latest form of terms that it knew."""
+    """The terms that were read from Kafka. `published` has the terms on `terms.events` by offset. `entries`
+    has each journal partition's entries with terms, each with its offset. The other fields describe the
+    release that did the reading. `knows_v2` is whether it understood `TermsPublishedV2`, and `known_form` is
+    the latest schema version of the terms that it knew."""
 
     published: dict[int, AnyTermsPublished] = {}
     entries: dict[int, list[tuple[int, bytes]]] = {}

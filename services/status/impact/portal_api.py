@@ -37,7 +37,7 @@ _Milliseconds = Annotated[int, Query(description="Milliseconds since the epoch")
 
 
 class _Customer:
-    """A copy of an account's subscriptions, made in a thread: the event loop must not wait for a lock."""
+    """A copy of an account's subscriptions. Create it in a thread: it waits for the replica's lock."""
 
     def __init__(self, replica: JournalReplica, account: str) -> None:
         with replica.reading() as histories:
@@ -87,9 +87,9 @@ def own_incident_routes(
         return {target: name_of_target(projection.state, target) or target for target in sorted(targets)}
 
     async def list_outages(incident: Incident, target: str, now: int) -> list[IncidentOutage]:
-        """The incident's outages of one target. They are costly and every open page polls, so they are cached
-        until the incident or the timeline changes, but only for a minute while the incident or an outage
-        lasts."""
+        """The incident's outages of one target. They are costly to find and every open page polls, so they
+        are cached until the incident or the timeline changes. While the incident or an outage goes on, the
+        cache also expires after a minute."""
         line = projection.state.targets[target].timeline
         scope = incident.resolved_at, incident.all_components, incident.targets, incident.outage_choices
         version = scope, line.observed_until, len(line.states), len(line.corrections)
@@ -191,7 +191,7 @@ def own_incident_routes(
     async def show_own_incident(
         incident: AnyId, language: Language = "en", customer: _Customer = of_account
     ) -> OwnIncident:
-        """An incident with all its updates. The answer is 404 if it does not concern this customer."""
+        """An incident with all its updates. Another customer's gets the same 404 as an unknown id."""
         found = next((one for one in all_incidents() if one.id == incident), None)
         if found is None or (own := await describe(found, customer, language)) is None:
             raise NotFound("this account has no such incident")

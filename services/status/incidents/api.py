@@ -123,8 +123,8 @@ def incident_routes(
         withdrawn: bool = False,
         private: bool = False,
     ) -> list[IncidentResponse]:
-        """All open incidents and those of the last `days`, newest first. With `open`, only open ones are
-        listed. `withdrawn` and `private` add such incidents, which the public must not see."""
+        """All open incidents and those of the last `days`, newest first. `open` lists only open ones.
+        `withdrawn` and `private` also list withdrawn and private incidents, which the public must not see."""
         with read_transaction(engine) as connection:
             found = all_incidents_since(connection, clock() - days * DAY)
             shown = (one for one in found if withdrawn or one.withdrawn_at is None)

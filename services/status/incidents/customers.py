@@ -19,8 +19,6 @@ _PATIENCE_S = 1.0
 
 
 class AffectedSubscription(Struct, frozen=True):
-    """A subscription, and those of its targets that are affected."""
-
     account: str
     subscription: str
     targets: frozenset[str]
@@ -29,8 +27,8 @@ class AffectedSubscription(Struct, frozen=True):
 def affected_targets(
     config: PageConfig, components: Collection[str], targets: Collection[str] = ()
 ) -> frozenset[str] | None:
-    """The given `targets`, plus all targets of each component that has no target among them. Returns None if
-    no component or target is given, which means that everything is affected."""
+    """Returns `targets` and the targets of `components`. If one of a component's targets is in `targets`, its
+    other targets are not added. Returns None if both are empty, which means that everything is affected."""
     if not components and not targets:
         return None
     component_targets = (one.targets for one in config.components if one.id in components)

@@ -12,19 +12,19 @@ NEAR_MS = HOUR
 """An outage that ended up to this long before an incident still belongs to it, because a short outage is
 often over before staff have written about it."""
 MAX_UNNOTICED_MS = 5 * MINUTE
-"""The limit on how far an outage's start is moved back for tickets. An outage is dated from the first failed
-probe, but a customer can notice it up to one probing interval earlier."""
+"""A customer can notice an outage up to one probe interval before the first failed probe. So tickets from
+shortly before an outage can be about it, but from no more than this long before."""
 
 
 def belongs_to(
     incident: Incident, named: Collection[str] | None, outage: ComponentOutage, lead_ms: int = NEAR_MS
 ) -> bool:
-    """Whether the outage belongs to the incident. Staff's last choice about the outage decides. Otherwise it
-    belongs if it hit a `named` component or target (None means all) while the incident was open, or up to
-    `lead_ms` before.
+    """Whether the outage belongs to the incident. A private incident only gets outages of its own targets.
+    Apart from that, staff's last choice about the outage decides. Without a choice, the outage must have hit
+    a `named` component or target (None means all) while the incident was open, or up to `lead_ms` before.
 
-    A notice (impact "none"), or an incident that names nothing, can stay open for days. Only outages near its
-    opening belong to it.
+    A notice (impact "none"), or an incident that names nothing, can stay open for days. It gets only outages
+    near its opening. A notice that names nothing gets only the outages that staff chose.
     """
     if incident.is_private and outage.component not in incident.targets:
         return False  # it would show the incident to other customers
@@ -44,8 +44,8 @@ def belongs_to(
 
 
 def tickets_since(incident: Incident, outage_starts: Collection[int]) -> int:
-    """The earliest time (ms) at which a ticket may be about the incident, given its outages' starts. Without
-    outages, this is an hour before the opening, because staff often learn of such incidents from tickets."""
+    """The earliest time (ms) at which a ticket may be about the incident. If the incident has no measured
+    outage, staff have often learnt of it from tickets, so the hour before its opening counts."""
     if not outage_starts:
         return incident.opened_at - NEAR_MS
     return min(incident.opened_at, min(outage_starts) - MAX_UNNOTICED_MS)

@@ -28,7 +28,8 @@ from shared.locations.monitors import (
 
 AGENT_SILENT_MS = 5 * MINUTE
 _PROBLEM_KEPT_MS = 15 * MINUTE
-"""How long a problem stays visible despite a later good report, which may be about another name."""
+"""A problem with a location's call stays visible at least this long. A later good report does not prove that
+the problem is solved, because that report may be about something else that the monitor watches."""
 
 
 class LocationViews:
@@ -43,12 +44,11 @@ class LocationViews:
         return self.heard.problem or ("" if self.heard.is_read else "the topic is still being read")
 
     def targets_of(self, name: str) -> dict[str, TargetConfigured]:
-        """The targets that are assigned to a location, by id."""
         configured = self._projection.state.configured
         return {target: one.event for target, one in configured.items() if name in one.event.locations}
 
     def steady_voters(self, target: TargetConfigured) -> list[str]:
-        """The target's locations whose "up" counts as a vote."""
+        """The target's locations that also vote while it is up. Some monitors vote only during outages."""
         state = self._projection.state
         agents = without_monitors(state.locations, target.locations)
         return [
@@ -101,7 +101,7 @@ class LocationViews:
         return RemoteLocation.model_validate(fields)
 
     def describe_fully(self, location: LocationConfigured, now: int) -> RemoteLocationDetails:
-        """The location with the names that a monitor reported, and the suggested corrections."""
+        """The location's summary, plus what its monitor has reported on and the suggested corrections."""
         alerts, targets = self.heard.alerts(location).values(), self.targets_of(location.location)
         matched = match_names({one.name for one in alerts}, location, targets)
         originals = match_names({remove_test_prefix(one.name) for one in alerts}, location, targets)

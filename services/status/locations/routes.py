@@ -61,7 +61,7 @@ def location_routes(
         return projection.state.locations[name]
 
     def reassign(location: LocationConfigured, wanted: Collection[str]) -> list[TargetConfigured]:
-        """The changed targets that give the location exactly the `wanted` targets."""
+        """Returns the target configurations to publish, so that the location has exactly `wanted`."""
         before, state = views.targets_of(location.location), projection.state
         added = [assign_target(location, one, targets, clock()) for one in sorted({*wanted} - before.keys())]
         dropped = [event for one, event in before.items() if one not in wanted]

@@ -1,4 +1,4 @@
-"""The corrections that a monitor's late and lost calls suggest. Times are in ms."""
+"""Suggests corrections of downtime when a monitor's calls arrived late or were lost. Times are in ms."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ def suggest_corrections(
     history: TargetHistory,
     now: int,
 ) -> Iterator[MissedSpan]:
-    """The spans of one target that a monitor's late or lost `alerts` missed, and that staff have not decided
-    on."""
+    """Yields the periods in which the monitor saw a state that the target's history lacks, because its calls
+    were late or lost. Periods that staff have already corrected or dismissed are left out."""
     timeline = replace(history.timeline, through=now)  # an unchanged state is confirmed only once an hour
     interval_ms = target.interval_s * SECOND
     for alert in alerts:
@@ -55,8 +55,9 @@ def suggest_corrections(
 
 
 def _date_by_history(alert: MonitorReported, target: TargetConfigured, timeline: Timeline) -> MonitorReported:
-    """The alert with each outage's time of receipt moved to when the timeline first shows that outage. Even a
-    punctual call has no effect while its name has no target, or while the monitor counts as silent."""
+    """Returns the alert as if each outage had been received only when the timeline first shows it. Even a
+    punctual call can take effect late: it is ignored while the reported name matches no target, or while the
+    monitor counts as silent."""
     usual_ms, changes = LATE_MS + target.confirm_down * target.interval_s * SECOND, []
     since = min(timeline.through - 1, *(one.received_at for one in alert.changes))
     spans = spans_between(timeline, since, timeline.through, lambda _: 0)

@@ -127,9 +127,9 @@ def maintenance_routes(
     @routes.put("/maintenance/{maintenance}", dependencies=events.in_turn(UPTIME_CHANGES))
     async def change(maintenance: AnyId, new: MaintenancePlan) -> MaintenanceResponse:
         """Changes a maintenance's texts and times. New times are announced to the audience in the request,
-        and restart any notice period in the terms. New texts alone notify nobody. The audience for the start
-        and end changes only if the request sets one or changes the times. To change components, cancel the
-        maintenance and plan another."""
+        and restart any notice period in the terms. New texts alone notify nobody. The same people as before
+        are told of the start and end, unless the request sets an audience or changes the times. To change
+        components, cancel the maintenance and plan another."""
         find_current(maintenance)
         known = times_by_target(maintenance)
         # An earlier change may have reached Kafka for only some of the targets.

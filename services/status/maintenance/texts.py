@@ -21,8 +21,8 @@ def plan_maintenance(
     connection: Connection, plan: MaintenancePlan, now: int, key: str | None
 ) -> tuple[str, int, bool]:
     """Stores a plan under a new id. Returns the id, when the plan was stored (ms), and whether it is new. A
-    repeated idempotency key, or an identical plan, returns the existing one. Raises Conflict if the key was
-    used for another request."""
+    repeated idempotency key returns the existing plan. So does an identical request, unless that plan was
+    changed or cancelled since. Raises Conflict if the key was used for another request."""
     digest = digest_request(plan)
     known = find_repeated(connection, maintenance_changes, key, digest) or _find_unchanged(connection, digest)
     if known is not None:

@@ -21,7 +21,6 @@ _COLOURS: dict[State, str] = {
 
 
 def overall_badge(site: Site, locale: Locale) -> bytes:
-    """Renders an SVG badge with the overall state of the status page."""
     state, counts = overall_state(site), count(site.components.values())
     text = locale.text("state_silent" if state == "nothing" else f"state_{state}")
     if state == "down" and counts.down < counts.total:
@@ -30,7 +29,6 @@ def overall_badge(site: Site, locale: Locale) -> bytes:
 
 
 def component_badge(component: Component, locale: Locale) -> bytes:
-    """Renders an SVG badge with the component's name and state."""
     state = component_state(component)
     name = clip(locale.label(component.name, component.id), 40)
     return _badge(name, locale.text(f"state_{state}"), state)

@@ -69,7 +69,6 @@ def newest_changes(site: Site, most: int) -> list[ConditionChange]:
 
 
 def make_feed(site: Site, locale: Locale, subjects: Sequence[Subject]) -> Feed:
-    """The feed in a language, with an entry for each subject."""
     entries = [feed_entry(subject, site, locale) for subject in subjects]
     product = locale.label(site.product, one_line(site.vendor))
     return Feed(

@@ -22,7 +22,6 @@ _format_unit = lru_cache(maxsize=1_024)(format_unit)
 
 
 def read_translations(language: Language) -> dict[str, Any]:
-    """All translations of a language, by key."""
     return locale.read_translations("services.status.pages", "translations", language)
 
 
@@ -45,7 +44,7 @@ class Locale(locale.Locale):
 
     def state(self, name: str) -> str:
         """Returns the capitalised label of a state, such as "Down". A gap in monitoring and missing reports
-        both read "No data", because only the list of changes distinguishes them for customers."""
+        both read "No data". Customers see the difference only in the list of changes."""
         text = self.text("state_silent" if name == "unmeasured" else f"state_{name}")
         return text[0].upper() + text[1:]
 
@@ -84,7 +83,7 @@ class Locale(locale.Locale):
         return _time_element(start, write(zone_name), write("UTC"))
 
     def length(self, ms: int) -> str:
-        """Words a duration to the nearest minute ("2 hours 5 minutes"), or in seconds if under a minute."""
+        """Formats a duration to the nearest minute ("2 hours 5 minutes"), or in seconds if under a minute."""
         hours, minutes = divmod((ms + MINUTE // 2) // MINUTE, 60)
         units = {"day": hours // 24, "hour": hours % 24, "minute": minutes}
         if ms < MINUTE:

@@ -50,7 +50,6 @@ class Counts(Struct, frozen=True):
 
 
 def count(components: Iterable[Component]) -> Counts:
-    """Counts components by their condition."""
     every = list(components)
     conditions = [component.condition for component in every]
     states = [component_state(component) for component in every if component.impact != "none"]
@@ -95,7 +94,7 @@ def overall_state(site: Site) -> State:
 
 
 def overall_sentence(site: Site, locale: Locale) -> str:
-    """Describes the page's state in a sentence. If just one component is down or lacks data, it is named."""
+    """Describes the page's state in a sentence. A sentence about just one component names that component."""
     state, counts = overall_state(site), count(site.components.values())
     if state not in ("down", "unmeasured"):
         return locale.text(f"overall_{state}")

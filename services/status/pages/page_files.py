@@ -84,7 +84,6 @@ class SiteFiles:
         """The values that every page shows. If one changes, all pages are rendered again."""
 
     def all(self) -> Iterator[PageFile]:
-        """Every file of the site."""
         site, default, locale = self._site, self._default, LOCALES[self._default]
         for name in ("style.css", "refresh.js"):
             yield PageFile(asset_name(name), (), partial(asset, name))
@@ -274,8 +273,8 @@ def _by_day(changes: Sequence[_Dated], zone: str) -> list[tuple[date, Sequence[_
 def _split_day(
     changes: Sequence[ConditionChange], entries: Sequence[TimelineEntry]
 ) -> Iterator[tuple[str, Sequence[ConditionChange], Sequence[TimelineEntry]]]:
-    """Splits a day's changes and entries, given the newest first, into parts with their folders. The parts
-    are numbered from the oldest, so a further change touches only the last part, which is the day's page."""
+    """Splits a busy day's changes and entries (newest first) into pages, and yields each with its folder.
+    Numbering starts at the oldest, so a new change alters only the newest page: the day's own page."""
     end, entries_end = len(changes), len(entries)
     for number in range(1, len(changes) // _PART_CHANGES):
         start = end - _PART_CHANGES

@@ -23,11 +23,12 @@ OLD_AFTER_MS = 20_000
 """A page whose "as of" is older than this is written again. Unless many components change, the writer
 comes back before any page is older than a minute."""
 FILES_AT_LEAST, _LATER_AT_LEAST = 25, 8
-"""A write that newer data has made outdated still writes 25 waiting component pages and 25 other files, so
-that no file starves. It writes only 8 other files if component pages are left waiting."""
+"""Newer data can cut a write short. So that no file starves, the write first finishes 25 waiting component
+pages and 25 other files. If more component pages are waiting, it finishes only 8 other files."""
 _FORGOTTEN_PER_S, _BUSY_OVER, _RECENT_MOST = 3, 20, 50
-"""The status page is busy while its count of recent changes is over 20. The count stops at 50, and falls by
-three each second once no page of a component is waiting. So the page is calm again within ten seconds."""
+"""The status page is busy while more than 20 recent changes of components are counted. The count never
+exceeds 50. Once all component pages are written, it falls by three per second. So the page stops being busy
+within ten seconds."""
 _TURN_S = 1.4
 """While the status page is busy, a write continues for this many seconds even if newer data has arrived. The
 next write then starts again with the front page."""

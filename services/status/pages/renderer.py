@@ -176,13 +176,13 @@ def asset_name(name: str) -> str:
 
 
 def fill_template(template: str, **context: object) -> bytes:
-    """Renders a template from `templates/` with the given variables."""
     return _environment().get_template(template).render(context).encode()
 
 
 @pass_context
 def _render_post_mortem(page: Context, text: str) -> Markup:
-    """Renders a post-mortem's Markdown. Previews bypass the cache, which would fill up with drafts."""
+    """Renders a post-mortem's Markdown. A preview (a page without a path) bypasses the cache, which would
+    otherwise fill up with drafts."""
     return render_markdown.__wrapped__(text) if page["rest"] is None else render_markdown(text)
 
 

@@ -242,7 +242,6 @@ def _incident(
 def _update(
     id: str, incident: str, status: str, body: str, at: int, edited_at: int | None = None
 ) -> dict[str, Any]:
-    """Builds the API's object for an incident or maintenance update that was posted at `at` (ms)."""
     time = format_instant(at)
     return {
         "id": id,

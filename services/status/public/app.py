@@ -34,7 +34,7 @@ def build_app(folder: Path, origin: Origin, *, secure: bool) -> ASGIApp:
 
 
 async def serve(listener: socket.socket, app: ASGIApp, *beside: Coroutine[object, object, object]) -> None:
-    """Serves `app` until SIGTERM or SIGINT, or until one of the `beside` tasks ends. Re-raises its error."""
+    """Serves `app` until SIGTERM or SIGINT, or until a `beside` task ends. Re-raises that task's error."""
     stop = asyncio.Event()
     on_stop_signal(lambda _: stop.set())
     log.info("status.public.started", port=listener.getsockname()[1])
