@@ -47,9 +47,9 @@ class IdentityProvider:
     def begin_again(
         self, query: str, secret: dict[str, str], groups_missing: bool = False
     ) -> tuple[str, dict[str, str]] | None:
-        """Like `begin`, but retries a failed sign-in with the scope `groups` toggled. Returns None if that
-        cannot help. A provider's list of scopes is only a hint: Keycloak lists other clients' scopes, and
-        Okta omits some."""
+        """Like `begin`, but after a failed sign-in: drops the scope `groups` if it was requested, and else
+        adds it. Returns None if that cannot help. The retry is needed because a provider's list of scopes is
+        unreliable: Keycloak lists other clients' scopes, and Okta omits some."""
         if secret.get("is_repeated") or "oidc_scope" in self._settings.model_fields_set:
             return None
         had_groups = "groups" in secret.get("scope", "groups").split()
@@ -184,8 +184,9 @@ class IdentityProvider:
 
 
 def _fetch_token(client: Any, configuration: dict[str, Any], **grant: str) -> dict[str, Any]:
-    """Fetches the tokens, and retries with the client's secret in the body if the client is refused.
-    Providers disagree on encoding `+` and `%` in Basic authentication, and some accept only the body."""
+    """Fetches the tokens. If Basic authentication is refused, retries with the client's secret in the body,
+    provided that the provider supports this. Providers disagree on how Basic authentication encodes `+` and
+    `%`, and some accept the secret only in the body."""
     try:
         return dict(client.fetch_token(configuration["token_endpoint"], timeout=TIMEOUT_S, **grant))
     except AuthlibBaseError as error:

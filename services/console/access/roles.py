@@ -22,8 +22,8 @@ def roles_of(claims: dict[str, Any], settings: ConsoleSettings) -> tuple[Role, .
 
 
 def groups_in(claims: dict[str, Any], claim: str) -> set[str] | None:
-    """Returns the group names in `claim`, or None if it is missing. A dotted name like `realm_access.roles`
-    selects a nested field, unless a claim has exactly that name, as a claim named by a URL may."""
+    """Returns the group names in `claim`, or None if it is missing. If no claim has exactly that name, dots
+    select a nested field, as in `realm_access.roles`. The exact name comes first because it may be a URL."""
     value: Any = claims.get(claim)
     if value is None:
         value = claims
@@ -53,7 +53,8 @@ def verified_address(claims: dict[str, Any]) -> str | None:
 
 
 def _address_and_domain(claims: dict[str, Any]) -> set[str]:
-    """Returns `name@domain` and `@domain` if the address is verified. At many providers, users type it."""
+    """Returns `name@domain` and `@domain` if the email address is verified. Many providers let users type any
+    address, so an unverified one gives nothing. A private Google account gets no `@domain`."""
     address = claims.get("email")
     # Entra has its own claim for verified addresses, and some providers send "true" as a string.
     is_verified = any(claims.get(name) in (True, "true") for name in ("email_verified", "xms_edov"))

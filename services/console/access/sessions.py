@@ -76,7 +76,6 @@ class Sessions:
         self.cookie_name = "__Host-garant" if secure else "garant"
 
     def start(self, person: Person) -> Session:
-        """A new session of `person`."""
         now = int(self._clock())
         return Session(secrets.token_urlsafe(16), person, now, now)
 

@@ -38,8 +38,8 @@ class CreditExplanations:
     def explain(
         self, credit: str, revision: int, after: int = 0, wait_s: float = 0, account: str | None = None
     ) -> ExplanationTask:
-        """Explains `revision` of a credit in the background, unless a fresh explanation exists. Waits up to
-        `wait_s` for the task to get beyond step `after`."""
+        """Explains `revision` of a credit in the background, unless a fresh explanation exists. The result
+        grows in steps. Waits up to `wait_s` until the task has completed more than `after` steps."""
         known = self._tasks.find(key := (account, credit, revision))
         return self._tasks.request(
             key,

@@ -15,7 +15,7 @@ _KEPT_MOST = 100
 
 
 class ImportTask(BackgroundTask):
-    """A running outage import, which has `published` this many of its `total` corrections."""
+    """An outage import. It has `total` corrections, and `published` counts those that are sent so far."""
 
     def __init__(self, plan: ImportPlan) -> None:
         super().__init__()
@@ -32,7 +32,7 @@ class OutageImports:
         self._tasks = BackgroundTasks[ImportTask]("import", _KEPT_MOST, at_a_time=1)
 
     def start(self, digest: str, plan: ImportPlan, status: ServiceClient) -> None:
-        """Starts publishing `plan` under its preview's `digest`, unless that import is already running."""
+        """Starts publishing `plan`, unless it is already running. The preview's `digest` identifies it."""
         self._tasks.request(
             digest, partial(ImportTask, plan), partial(self._publish, plan, status), again=True
         )

@@ -34,7 +34,6 @@ class ComparisonTask(BackgroundTask):
 
     @property
     def percent(self) -> int:
-        """The comparison's progress, from 0 to 100."""
         return 100 * self.replayed // self.events if self.events else 0
 
 
@@ -48,8 +47,9 @@ class TermsComparisons:
     def compare(
         self, draft: TermsPublished, wait_s: float = 0, *, again: bool = False, plan: str | None = None
     ) -> ComparisonTask:
-        """Starts comparing a draft with the actual terms, unless already started, and waits up to `wait_s`.
-        `again` repeats it, as the history may have grown. With `plan`, every subscription gets that plan."""
+        """Starts comparing a draft with the actual terms, or reuses an earlier comparison, and waits up to
+        `wait_s`. `again` repeats a finished comparison, because the history may have grown. With `plan`, the
+        comparison assumes that every subscription has that plan."""
         return self._tasks.request(
             encode(draft) + (plan or "").encode(),
             ComparisonTask,

@@ -19,9 +19,9 @@ def read_colleagues(
     is_local: bool,
     list_staff: Callable[[], list[StaffMember]] | None = None,
 ) -> dict[str, str]:
-    """Returns all staff names by id, including `person`'s. With `is_local` (sign-in without a password), the
-    made-up staff are included, even if support is unreachable. A caller that also needs the list of staff
-    passes `list_staff`, so that support is asked only once."""
+    """Returns all staff names by id. If support is unreachable, only `person` is known. With `is_local`
+    (sign-in without a password), the made-up staff are always known too. A caller that also needs the list of
+    staff passes `list_staff`, so that support is asked only once."""
     names = {one.id: one.name for one in LOCAL_PEOPLE} if is_local and person in LOCAL_PEOPLE else {}
     try:
         staff = list_staff() if list_staff else support.call(LIST_STAFF)

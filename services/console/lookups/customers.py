@@ -41,12 +41,11 @@ class Customers:
         return self._names[account]
 
     def has_namesake(self, account: str) -> bool:
-        """Whether another customer whose name was read has the same name."""
+        """Whether another customer has the same name as this one. Only the cached names are compared."""
         name = self.name(account)
         return name != account and len(self._accounts_by_name[name]) > 1
 
     def read_names(self, accounts: Iterable[str]) -> None:
-        """Reads the names of several accounts at once."""
         with self._reads:
             unknown = sorted(set(accounts) - self._names.keys())
             self._names |= {account: account for account in unknown}
@@ -61,8 +60,8 @@ class Customers:
             self._accounts_by_name[name].add(account)
 
     def search(self, text: str, after: str = "", limit: int = 8) -> list[Account]:
-        """Returns up to `limit` customers, following the account `after`, that have `text` in their name,
-        account, subscriptions or contacts. Also caches their names."""
+        """Returns up to `limit` customers that have `text` in their name, account, subscriptions or contacts,
+        and caches their names. For the next page, pass the last account as `after`."""
         found, _ = self.find_by_name(text)
         rows = self._support.call(LIST_ACCOUNTS, search=text, also=found, after=after, limit=limit)
         self.read_names(row.account for row in rows)

@@ -37,8 +37,9 @@ _LOSSES: dict[str, list[tuple[str, str | None, Feature | None]]] = {
         ("repeat_locations", None, None),
     ],
 }
-"""The checklist items about lost data, as (text key, database, feature). Those under "kafka" apply only if
-Kafka lost data too. An item shows if its database was restored and its feature is used (None means any)."""
+"""The checklist items about lost data, as (text key, database, feature). Items under "database" are about
+data that only a database has. Items under "kafka" apply only if Kafka lost data too. An item is shown if its
+database was restored and its feature is in use. None means any database or feature."""
 
 
 class Line(NamedTuple):

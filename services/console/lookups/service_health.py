@@ -36,7 +36,8 @@ def read_metrics(service: ServiceClient) -> list[Metric]:
 
 
 def read_counters() -> dict[str, object]:
-    """Returns values that reveal changes for which there is no Kafka event, by live update subject."""
+    """Returns a value for each live update subject, such as "emails". Some changes have no Kafka event, so
+    the console polls these values and reloads pages when one differs."""
     counted = {
         "garant_support_quarantined": "emails",
         "garant_support_outgoing_emails": "emails",
@@ -58,7 +59,7 @@ def read_counters() -> dict[str, object]:
 
 
 def _read_tight_budgets() -> object:
-    """Returns a comparable summary of the tight error budgets, in minutes so that it changes less often."""
+    """Summarises the nearly used-up error budgets, to detect changes. Whole minutes limit page reloads."""
     try:
         causes = STATUS._replace(timeout_s=_TIMEOUT_S).call(LIST_BUDGET_CAUSES, **TIGHT, limit=30)
     except OperatorError:

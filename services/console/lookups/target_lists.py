@@ -25,8 +25,8 @@ class TargetLists:
     reported_version: str = ""
 
     def renew(self, overview: Overview | None, measuring: MeasuringProblems | None) -> TargetLists:
-        """Returns the lists updated from the responses to requests that sent the current versions. An older
-        billing service has no versions, and always sends its whole list."""
+        """Returns the lists, updated from billing's `overview` and the status service's `measuring`. Request
+        both with the cached versions. An older billing has no versions, and always sends its whole list."""
         lists = self
         if overview and (overview.targets or not overview.only_changed_targets):
             dependents = dict(self.dependents) if overview.only_changed_targets else {}
@@ -46,7 +46,8 @@ class TargetLists:
         return [self.dependents[one] for one in {*self._unreported, *problems} if one in self.dependents]
 
     def sample_measuring(self, problems: Mapping[str, str]) -> dict[str, str]:
-        """Returns `problems`, plus one measured target (if there is any) that represents all the others."""
+        """Returns `problems`, plus one target with the status "measured" if any is measured. Callers only
+        need to know that such a target exists, so the others are left out."""
         measured = next((one for one in self.reported if one not in problems), None)
         return dict(problems) if measured is None else {**problems, measured: "measured"}
 

@@ -8,8 +8,8 @@ from shared.clock import Clock
 from shared.terms.zone import ask_zone
 
 _ASK_AFTER_MS = 5 * SECOND
-"""How often to ask for the zone while there are no terms. The first terms fix the zone, and only a restore
-can undo that."""
+"""How often to ask the services for the time zone while there are no terms. Once the first terms are
+published, only a restore can change the zone."""
 _CHECK_AFTER_MS = 10 * MINUTE
 
 
@@ -22,7 +22,8 @@ class ConsoleZone:
         self._ask_at = self._doubt_until = 0
 
     def read(self, chosen: str = "") -> str:
-        """Returns the zone, or `chosen` while there are no terms. Blocks now and then to ask the services."""
+        """Returns the zone. Without the setting and without terms, it is `chosen` or else the default. Blocks
+        now and then to ask the services."""
         if "zone" in self._settings.model_fields_set:
             return self._settings.zone
         now = self._clock()

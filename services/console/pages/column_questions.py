@@ -7,8 +7,8 @@ from hashlib import sha256
 
 
 class ColumnQuestions:
-    """An import's questions about columns. By header, `chosen` has the user's answers, and `undecided` has
-    sample values of each column that still needs an answer."""
+    """An import's questions about what its columns mean. `chosen` maps a column's header to the user's
+    answer. `undecided` maps the header of each unanswered column to sample values."""
 
     def __init__(self, sent: Mapping[str, str], file: bytes) -> None:
         self._file = sha256(file).digest()
@@ -20,5 +20,6 @@ class ColumnQuestions:
                 self.chosen[header] = column
 
     def name_field(self, header: str) -> str:
-        """Returns the name of a column's form field. It differs by file, so answers never carry over."""
+        """Returns the name of a column's form field. The name depends on the file, so that an answer about
+        "column 3" is never applied to a different file."""
         return f"column-{sha256(self._file + header.encode()).hexdigest()[:16]}"

@@ -1,7 +1,7 @@
 """Parses and validates what a person typed into a form.
 
-Each method reads one field. It returns None for an unusable value, and records an error message. When the
-page is rendered again, the message appears beside the field, which still has what was typed.
+Each method reads one field. For an unusable value it records an error message, and most methods return None.
+When the page is rendered again, the message appears beside the field, which still has what was typed.
 """
 
 from __future__ import annotations
@@ -84,7 +84,7 @@ class Form:
         return self.values.get("key") or secrets.token_urlsafe(16)
 
     def was_sent(self, id: str) -> bool:
-        """Whether the page's form `id` is the one that was submitted, and so should show the errors."""
+        """Whether `id` names the submitted form. Of a page's several forms, only that one shows errors."""
         return self.values.get("sent", id) == id
 
     def key_of(self, id: str) -> str:
@@ -106,7 +106,7 @@ class Form:
         return self.text(name, most, required=required)
 
     def id(self, name: str) -> str:
-        """Reads an id, such as that of an account or a subscription, and checks that events can carry it."""
+        """Reads an id, such as that of an account or a subscription, and checks its format."""
         id = self.line(name)
         if id and not _ID.fullmatch(id):
             self.refuse(name, "form_id")
@@ -153,7 +153,6 @@ class Form:
         return None if name in self.errors else number
 
     def decimal(self, name: str, *, required: bool = True) -> Decimal | None:
-        """Reads a number that may have decimals."""
         return self.read(name, read_decimal, required=required)
 
     def percent(self, name: str, *, required: bool = True) -> Decimal | None:
@@ -230,7 +229,7 @@ class Form:
             self.refuse(name, message, **values)
 
     def fits_date_field(self, name: str, type: str) -> bool:
-        """Whether an HTML input of this `type` can show the submitted value. If not, browsers drop it."""
+        """Whether a date input of this `type` can show the submitted text. Browsers drop any other text."""
         if not (typed := self.values.get(name)):
             return True
         with suppress(ValueError):

@@ -69,7 +69,8 @@ class _Subject(Struct):
 
 
 class LiveUpdates:
-    """Pushes changes to browsers. `read_counters` is polled in a thread, and returns a value by subject."""
+    """Pushes changes to browsers. `read_counters` is polled in a thread, and returns a value for each
+    subject. When a value changes, the pages that follow its subject reload."""
 
     def __init__(self, kafka: KafkaSettings, read_counters: Callable[[], Mapping[str, object]]) -> None:
         logging.getLogger("aiokafka").setLevel(logging.CRITICAL)  # it logs each failed attempt

@@ -12,7 +12,6 @@ _Row = TypeVar("_Row")
 def cut_page(
     rows: list[_Row], most: int, following: Callable[[_Row], Mapping[str, object]]
 ) -> tuple[list[_Row], str]:
-    """Returns the first `most` rows and the next page's query, which `following` builds from the last of
-    them. Pass up to `most` + 1 rows: the extra row shows that a next page exists. Without it, the query is
-    ""."""
+    """Returns the first `most` rows, and the query string of the next page or "". Pass up to `most` + 1 rows:
+    the extra row shows that a next page exists. `following` builds the query from the last returned row."""
     return rows[:most], urlencode(following(rows[most - 1])) if len(rows) > most else ""

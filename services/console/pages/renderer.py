@@ -93,8 +93,8 @@ def render_template(template: str, /, **values: Any) -> str:
 
 class _Environment(Environment):
     def getitem(self, obj: Any, argument: Any) -> Any:
-        """Looks up an API `Answer`'s attribute instead of its key. Filters like `map` and `selectattr` try
-        the key first, which would give the raw JSON, such as a date's text instead of the date."""
+        """Makes Jinja read an API `Answer` by attribute, never by key. Filters like `map` and `selectattr`
+        would try the key first, and get the raw JSON, such as a date's text instead of the date."""
         return self.getattr(obj, argument) if isinstance(obj, Answer) else super().getitem(obj, argument)
 
 

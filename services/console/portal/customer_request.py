@@ -103,7 +103,7 @@ class CustomerContext(PageContext):
 
     @cached_property
     def own_account(self) -> OwnAccount | None:
-        """The contact's account, or None if billing is unreachable. A page that has read it may set this."""
+        """The contact's account, or None if billing is down. Assign it if already read, to save a call."""
         with suppress(RequestRefused):
             return self.billing.call(GET_OWN_ACCOUNT, self.account, timeout_s=_NAMES_TIMEOUT_S)
         return None
@@ -115,7 +115,7 @@ class CustomerContext(PageContext):
 
     @cached_property
     def plans(self) -> dict[str, str | None]:
-        """Each subscription's plan, used to name it. Defaults to today's; a page may set others."""
+        """The plan to show in each subscription's name. It is today's plan unless a page assigns another."""
         return (
             {one.subscription: one.plan for one in self.own_account.subscriptions} if self.own_account else {}
         )
@@ -128,7 +128,7 @@ class CustomerContext(PageContext):
 
     @cached_property
     def target_names(self) -> dict[str, str]:
-        """The names of the account's targets, by id. A page that has a month's figures may set this."""
+        """The names of the account's targets, by id. Assign them if already read, to save a call."""
         with suppress(RequestRefused):
             return self.status.call(
                 GET_PORTAL_MONTH, self.account, "current", timeout_s=_NAMES_TIMEOUT_S

@@ -29,8 +29,6 @@ class Contact(Struct, frozen=True):
 
 
 class Session(Struct, frozen=True):
-    """A contact who has signed in."""
-
     secret: str
     contact: Contact
 

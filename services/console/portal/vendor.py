@@ -44,8 +44,8 @@ class KnownVendor:
         self._ask_at = 0
 
     def serve_file(self, name: str) -> Response:
-        """Serves the stylesheet or the logo. If `name` is of another version, which another pod may have
-        linked to, browsers must not cache the response."""
+        """Serves the stylesheet or the logo. Another pod may link to a newer version than this pod knows. If
+        `name` is not the known version, this serves the known one and forbids browsers to cache it."""
         if (file := self.read().files.get(name.rpartition(".")[2])) is None:
             return Response(status_code=404)
         cache = "public, max-age=31536000, immutable" if file.name == name else "no-store"

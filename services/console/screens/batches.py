@@ -100,7 +100,7 @@ def settle(request: StaffRequest, batch: str) -> Response:
 
 @SCREEN.post("/{batch}/cancel", Role.BILLING)
 def cancel(request: StaffRequest, batch: str) -> Response:
-    """Cancels the batch or its ticked lines, or settles it if the other system keeps its credit notes."""
+    """Cancels the batch or its ticked lines. Settles it instead if the person says that it was imported."""
     reason = request.form.choice("reason", ("not-imported", "deleted", "imported"))
     if reason == "imported":
         return settle(request, batch)

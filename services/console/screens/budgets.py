@@ -26,8 +26,8 @@ def show(
     tight: bool = False,
     after: Annotated[int, Query(ge=0)] = 0,
 ) -> Response:
-    """Lists the causes that use up error budgets or, with `cause` or `target`, the budgets that it affects.
-    `tight` keeps only the budgets that need attention, which the Today page counts."""
+    """Lists the causes that use up error budgets. With a `cause` or `target`, lists the affected budgets
+    instead. `tight` keeps only the budgets that need attention, which the Today page counts."""
     chosen = {name: value for name, value in (("cause", cause), ("target", target)) if value is not None}
     query = {**chosen, **TIGHT} if tight else chosen
     page = {"after": after, "limit": _SHOWN_MOST + 1}

@@ -157,7 +157,7 @@ def issue_final(request: StaffRequest, subscription: str) -> Response:
 
 @SCREEN.post("/next/{subscription}/waive", Role.BILLING)
 def waive(request: StaffRequest, subscription: str) -> Response:
-    """Waives the price rise that the final invoice would charge, if it is still what the person saw."""
+    """Waives the price rise on the final invoice, unless its amount has changed since the page was shown."""
     form = request.form
     body = {
         "author": request.person.id,

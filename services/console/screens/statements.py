@@ -39,7 +39,7 @@ def show(request: StaffRequest, after: str = "") -> Response:
 
 @SCREEN.post("/{action}", Role.BILLING)
 def decide(request: StaffRequest, action: Literal["send", "dismiss"]) -> Response:
-    """Sends or dismisses one correction or all, except those that have changed since the page was shown."""
+    """Sends or dismisses one corrected statement, or all. Skips any that changed since the page was shown."""
     body = {name: request.form.values.get(name) for name in ("account", "month", "outdated_by")}
     endpoint = SEND_CORRECTIONS if action == "send" else DISMISS_CORRECTIONS
     count = len(request.billing.call(endpoint, body=body).statements)

@@ -34,8 +34,8 @@ def read_conditions(now: int) -> list[ActiveCondition]:
 
 
 def condition_tasks(request: PageContext, conditions: Iterable[ActiveCondition], most: int) -> Iterator[Task]:
-    """Yields a task for the first `most` cases of each condition, with the advice on the last. Skips
-    conditions whose tickets, credits or targets Today lists one by one."""
+    """Yields a task for each of a condition's first `most` cases. The last of these tasks carries the advice.
+    Skips a condition if the Today page already lists its tickets, credits or targets one by one."""
     locale = request.locale
     for one in conditions:
         shown = [] if one.is_listed else one.cases[:most]
@@ -55,8 +55,8 @@ def condition_tasks(request: PageContext, conditions: Iterable[ActiveCondition],
 
 
 class PageConditions:
-    """Provides the warnings that the layout shows above a page: the conditions' cases that link to that page.
-    All pages share one cached answer of the services. Only the page that refreshes it waits, and briefly."""
+    """Provides the warnings above a page, one for each case of a condition that links to that page. All pages
+    share a cache of the conditions. Only the request that refreshes the cache waits, and only briefly."""
 
     def __init__(self, calls: ThreadPoolExecutor) -> None:
         self._calls, self._asked_at = calls, 0

@@ -87,7 +87,7 @@ def _are_links_paused() -> bool:
 
 @ROUTES.get("/sign-in")
 def show(request: _Visitor, after: str = "/") -> Response:
-    """Shows the form that requests a sign-in link, and explains why if an old session must sign in again."""
+    """Shows the form that requests a sign-in link. If the person's sign-in is too old, the page says so."""
     session = request.request.state.session
     step = "sign_in_old" if session and session.is_restricted(request.now) else "ask"
     step = "paused" if _are_links_paused() else step

@@ -40,7 +40,8 @@ class Picker(ABC):
 
     unknown_text = "pick_unknown"
     has_people = False
-    """Whether the search also matches contacts. Only an email address is a certain match."""
+    """Whether the search also matches customers' contacts. Only an email address then picks a customer
+    without a question."""
 
     def __init__(self, request: PageContext) -> None:
         self._request, self.is_away = request, False
@@ -73,7 +74,7 @@ class Picker(ABC):
         return {one.id: one for one in self.list_options(self.read_names(ids))}
 
     def search(self, text: str) -> dict[str, str]:
-        """Returns the matching names by id. Short names come first, as typing more cannot single them out."""
+        """Returns the matching names by id. Short names come first: one can type more to find a long name."""
         if text not in self._found:  # reading one typed name searches several times
             self._found[text] = self._search("".join(filter(str.isprintable, " ".join(text.split())))[:100])
         found = self._found[text]
@@ -92,7 +93,7 @@ class Picker(ABC):
     @staticmethod
     def hidden_field(name: str) -> str:
         """Returns the name of the hidden field that holds the ids picked in the field `name`. For targets it
-        is `picked`, because released forms send that name."""
+        is `picked`, because the forms of earlier releases send that name."""
         return "picked" if name == "targets" else f"{name}_picked"
 
     def read_one(self, name: str, *, required: bool = True, unknown: Unknown = "refuse") -> str | None:
@@ -123,15 +124,14 @@ class Picker(ABC):
         return list(dict.fromkeys(picked + left))
 
     def split(self, text: str) -> list[str]:
-        """Splits a typed list into its names or ids."""
         if self._find(text):  # a name may have a comma
             return [text]
         return [part.strip() for part in re.split("[,;\n]", text) if part.strip()]
 
     def _find(self, typed: str) -> list[str]:
-        """Returns the ids that `typed` may mean. If there is only one match, whole words may be left out, but
-        not cut: "Client 1" is not "Client 10". An id that equals its name also matches others of that
-        name."""
+        """Returns the ids that `typed` may mean. If the search has a single result, some whole words of its
+        name are enough. Parts of words are not: "Client 1" is not "Client 10". If `typed` is both the id and
+        the name of an entry, other entries with that name match too."""
         keys = spellings(typed)
 
         def is_name(name: str) -> bool:
@@ -220,7 +220,7 @@ class SubscriptionNames(Picker):
 
 class TargetOptions(Picker):
     """The picker for the targets that are configured in one of the `sources`. Only a whole name or id
-    matches, because a part may be the id of a target that does not exist yet."""
+    matches. A partial match could be wrong, as people may type the id of a target that does not exist yet."""
 
     def __init__(self, request: PageContext, status: ServiceClient, sources: Iterable[str]) -> None:
         super().__init__(request)

@@ -92,7 +92,6 @@ class RequestContext(PageContext):
 
     @cached_property
     def zone(self) -> str:
-        """The time zone of every instant and date on the page, and in its form."""
         return self.console.zone.read(self.profile.zone)
 
     @property
@@ -117,7 +116,7 @@ class RequestContext(PageContext):
 
     @cached_property
     def region(self) -> RegionResponse:
-        """The defaults for new customers. Empty if billing is down, when no customer can be added anyway."""
+        """The defaults for new customers. Empty if billing is down, but no customer can be added then."""
         return self.start(lambda: call_if_offered(self.billing, GET_REGION))() or GET_REGION.read({})
 
     @cached_property
@@ -142,7 +141,6 @@ class RequestContext(PageContext):
 
     @cached_property
     def pickers(self) -> dict[str, Picker]:
-        """The picker for each kind of thing that `ui.picker` offers, by kind."""
         return {
             "customers": CustomerNames(self, self.customers),
             "subscriptions": SubscriptionNames(self, self.billing),
@@ -167,7 +165,6 @@ class RequestContext(PageContext):
 
     @property
     def form_token(self) -> str:
-        """The CSRF token that each form must send."""
         return "" if self.session is None else self.console.sessions.form_token(self.session)
 
     @property
@@ -237,9 +234,9 @@ class RequestContext(PageContext):
         self.request.app.state.live.announce_from_thread(subject, *ids)
 
     def links(self) -> Iterator[dict[str, str]]:
-        """Yields a link for each screen and each of its tabs, in this person's language. `entry` is the
-        link's menu entry. It is empty for a screen whose feature is unused, unless the person is on that
-        screen."""
+        """Yields a link for each screen and each of its tabs, in this person's language. A link's `entry`
+        names the menu entry that it belongs to. `entry` is "" for the screen of an unused feature, unless the
+        person is on that screen."""
         for screen in read_menu():
             text, entry = read_locale(self.locale.language, screen.name).text, screen.parent or screen.name
             link = {"id": screen.name, "url": f"/{screen.name}", "name": text("screen"), "entry": entry}

@@ -39,7 +39,7 @@ def show_list(request: CustomerRequest, after: After = 0) -> Response:
 
 @ROUTES.get("/{credit:path}/explanation")
 def show_explanation(request: CustomerRequest, credit: str, after: int = 0) -> Response:
-    """The credit's explanation, loaded separately. Waits for more steps than the `after` already shown."""
+    """The credit's explanation, which grows in steps. Waits until it has more than `after` steps."""
     record = request.billing.call(GET_OWN_CREDIT, *request.own_ids(credit))
     request.add_texts("credits")
     values = add_explanation(

@@ -26,7 +26,7 @@ ROUTES = APIRouter()
 
 _TYPESETTING_S = 30.0
 _PDFS_AT_A_TIME = 3
-"""The limit for each account. Billing typesets every PDF anew, and must also issue everybody's invoices."""
+"""The limit per account. Billing typesets a PDF for each request, and needs time to issue invoices too."""
 _typesetting, _lock = Counter[str](), Lock()
 
 

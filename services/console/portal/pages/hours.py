@@ -46,8 +46,8 @@ def show_hours(request: CustomerRequest, starts_on: date, subscription: str, aft
 
 
 def _read_quota(request: CustomerContext, subscription: str, starts_on: date, day: date) -> Quota | None:
-    """The quota of the year that begins on `starts_on`, with the work up to the end of the month of `day`.
-    Raises HTTPException unless the account had the subscription in that month."""
+    """Returns the quota of the year that begins on `starts_on`. Work counts until the end of the month that
+    contains `day`. Raises HTTPException unless the account had the subscription in that month."""
     figures = ask_status(request, GET_PORTAL_MONTH, f"{day:%Y-%m}") if day <= request.today else None
     for one in figures.subscriptions if figures else ():
         if one.subscription == subscription:

@@ -37,7 +37,7 @@ def read_incidents(request: CustomerContext, month: date, figures: AccountMonth)
 
 
 def explains(incident: OwnIncident, outage: Outage) -> bool:
-    """Whether one of the incident's outages is a part of this outage of a subscription."""
+    """Whether the incident explains `outage`: it has an outage of the same target at an overlapping time."""
     return any(
         part.target in outage.targets
         and parse_instant(part.starts_at) < outage.ends_at

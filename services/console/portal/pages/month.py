@@ -43,7 +43,7 @@ def show_month(request: CustomerRequest, month: MonthName) -> Response:
 
 @ROUTES.post("/months/{month}/claims/{subscription:path}")
 def claim_period(request: CustomerRequest, month: MonthName, subscription: str) -> Response:
-    """Claims the credit that the month's uptime period may earn. Billing records one claim for it."""
+    """Claims the uptime credit for the period that contains `month`. Billing records only one claim."""
     figures = ask_status(request, GET_PORTAL_MONTH, month)
     deadlines = {one.subscription: one.claim for one in figures.subscriptions} if figures else {}
     if subscription not in deadlines:

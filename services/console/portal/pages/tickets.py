@@ -72,7 +72,7 @@ def show(request: CustomerRequest, ticket: str) -> Response:
 
 
 def word_postponements(request: CustomerContext, changes: TicketChanges | None) -> list[str]:
-    """Describes the ticket changes that gave the vendor more time. Customers see them without a click."""
+    """Describes the ticket changes that gave the vendor more time. Pages show these uncollapsed."""
     if changes is None:
         return []
     rank, name, shared = get_args(Severity).index, request.name_severity, late_locale(request.locale.language)
@@ -89,7 +89,7 @@ def word_postponements(request: CustomerContext, changes: TicketChanges | None) 
 
 
 def _read_changes(request: CustomerContext, ids: list[str]) -> dict[str, TicketChanges]:
-    """Returns the changes by ticket. If the status service is down, returns none and the page says so."""
+    """Returns the changes by ticket. If the status service is down, returns {} and the page says so."""
     return request.unless_away(lambda: ask_status(request, GET_PORTAL_CHANGES, ticket=ids)) or {}
 
 
@@ -110,7 +110,7 @@ def ask_status(request: CustomerContext, endpoint: Endpoint[_T], *ids: str, **qu
 
 
 def read_tickets(request: CustomerContext, ids: Sequence[str]) -> dict[str, OwnTicket]:
-    """Returns the first `_NAMED_MOST` of these tickets, keyed by id. Empty if support is unreachable."""
+    """Returns up to 200 of these tickets, keyed by id. Empty if support is unreachable."""
     if not (ids := list(dict.fromkeys(ids))[:_NAMED_MOST]):
         return {}
     found = request.unless_away(

@@ -46,7 +46,7 @@ _EVIDENCE_WAIT_S = 5.0
 
 @SCREEN.get("/{credit:path}/explanation")
 def show_explanation(request: StaffRequest, credit: str, after: int = 0) -> Response:
-    """The credit's explanation, loaded separately. Waits for more steps than the `after` already shown."""
+    """The credit's explanation, which grows in steps. Waits until it has more than `after` steps."""
     record = request.billing.call(GET_CREDIT, credit)
     read_month = partial(_read_month, request, record.account)
     values = add_explanation(request, record, after, may_wait=True, read_month=read_month)
@@ -124,8 +124,6 @@ def _render(request: RequestContext, record: CreditRecordResponse) -> Response:
 
 
 class CreditStep(NamedTuple):
-    """A line of a credit's history."""
-
     at: str
     kind: str
     author: str | None

@@ -1,7 +1,7 @@
 """The page that explains a credit to its customer. It needs no sign-in, but its URL cannot be guessed.
 
-The URL contains the link's number in billing, and the console's signature. So billing is asked only about
-genuine links, and a link can be switched off.
+The URL contains a link number and the console's signature. The console checks the signature first, so forged
+links never reach billing. Billing maps the number to the credit, and can switch the link off.
 """
 
 from __future__ import annotations

@@ -59,7 +59,6 @@ class Sum(Struct, frozen=True):
 
 
 def _read_sum(request: PageContext, credit: Credit, found: Explanation | None) -> Sum:
-    """The calculation of a credit, in the person's language."""
     calculation = credit.calculation
     days = calculation.get("days")
     lines = []
@@ -74,8 +73,8 @@ def _read_sum(request: PageContext, credit: Credit, found: Explanation | None) -
 
 
 def _read_limits(request: PageContext, credit: Credit, found: Explanation | None) -> Iterator[SumLine]:
-    """Yields the calculation's lines for the minimum and the cap. A link can be forwarded, so without a
-    sign-in the other credits that used the cap appear only as a sum."""
+    """Yields the calculation's lines for the minimum and the cap. Signed-in readers see each other credit
+    that counted toward the cap. A shared link can be forwarded, so its page shows only their sum."""
     locale, currency = request.locale, credit.currency
 
     def line(what: str, how: str, amount: str) -> SumLine:
@@ -101,7 +100,7 @@ def _read_limits(request: PageContext, credit: Credit, found: Explanation | None
 def _read_fee(
     request: PageContext, fee: Sequence[FeeLine], currency: str, months: Fraction = Fraction(1)
 ) -> Sum:
-    """Returns a fee's calculation, a line for each range of days, and its mean if `months` is more than 1."""
+    """Returns a fee's calculation, with a line per range of days. Adds the monthly mean if `months` > 1."""
     locale, lines = request.locale, []
     for one in fee:
         price = locale.money(format_amount(one.price), currency) + (f" / {one.months}" * (one.months > 1))
@@ -118,7 +117,7 @@ def _read_fee(
 
 
 def _describe_occasion(request: PageContext, credit: Credit, index: int) -> tuple[str, str]:
-    """Returns the label and formula for a late response, for blocks of downtime, or for one outage date."""
+    """Returns the label and formula of a credit for a late response, downtime blocks or a day's outage."""
     locale, calculation = request.locale, credit.calculation
     what, times = locale.text("sum_late"), None
     if dates := calculation.get("dates"):
@@ -259,8 +258,8 @@ def add_explanation(
     may_wait: bool = False,
     read_month: _MonthReader = lambda _: None,
 ) -> dict[str, Any]:
-    """Returns the values for `explanation.html` that explain the credit `record`. With `may_wait`, waits for
-    more steps than the `after` that the browser already has. `read_month` fetches a customer's month."""
+    """Returns the values for `explanation.html`. The explanation of `record` grows in steps. With `may_wait`,
+    waits until it has more than `after` steps. `read_month` fetches the customer's figures for a month."""
     event, wait_s = read_last_revision(record), _WAIT_S if may_wait else 0
     of_any_credit = {"record": record, "event": event, "settled": word_settlements(request, record)}
     if isinstance(event, GoodwillRevision):  # it has a reason, and nothing to replay

@@ -31,7 +31,8 @@ class GapRow(TypedDict):
 
 @takes_json
 def describe_gaps(request: RequestContext, credit: CreditResponse) -> dict[str, Any]:
-    """Returns the values for `gaps.html`: the longest `gaps` and a count of `more`, or else a `problem`."""
+    """Returns the values for `gaps.html`. `gaps` has the longest gaps, and `more` counts the rest. If the
+    gaps cannot be read, there is only `problem`, the error message."""
     kafka, dates = request.request.app.state.kafka, period_dates(credit.period)
     try:
         gaps = find_gaps(kafka, credit.account, credit.subscription, dates, request.now) if dates else []

@@ -50,8 +50,6 @@ class Mark(Struct, frozen=True):
 
 
 class Timeline(Struct, frozen=True):
-    """A timeline chart: its rows, and the marks of the time axis that they share."""
-
     rows: list[Row]
     marks: list[Mark]
 
@@ -76,7 +74,7 @@ class _Scale(Struct, frozen=True):
 
 
 def draw_timeline(request: PageContext, explained: ExplainedCredit) -> Timeline:
-    """Builds a credit's timeline. Without a sign-in targets get numbers, as a link can be forwarded."""
+    """Builds a credit's timeline. A shared link can be forwarded, so its page hides the targets' names."""
     found = explained.explanation
     periods = found.target_periods
     start = min([found.starts_at, *(one.starts_at for one in periods)])

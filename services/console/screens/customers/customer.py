@@ -212,7 +212,8 @@ def show(request: StaffRequest, account: str) -> Response:
 def _read_deciding_targets(
     request: RequestContext, account: str, present: AccountMonth | None, months: list[MonthResponse]
 ) -> dict[str, list[tuple[str, str]]]:
-    """Lists each subscription's missed periods and their deciding targets, if targets are judged apart."""
+    """Some terms judge each target separately. For subscriptions with such terms, returns each period that
+    missed the promise, together with the target that decided the result."""
     deciding = dict[str, list[tuple[str, str]]]()
     apart = {one.subscription for one in present.subscriptions if one.by_target} if present else set()
     missed = [
@@ -244,8 +245,8 @@ def _or_empty(wait: Callable[[], list[T] | None]) -> Callable[[], list[T]]:
 def _find_common_promise(
     request: RequestContext, sold: list[SubscriptionResponse], budgets: list[Budget]
 ) -> str | None:
-    """Returns the promised uptime for the subscriptions for which billing reports none. It comes from their
-    budgets or, as a last resort, from the list of targets, which is slow with thousands of them."""
+    """Returns the promised uptime to show if an older billing service does not report it. It comes from the
+    error budgets or, as a last resort, from the list of targets, which is slow with thousands of them."""
     without = {one.subscription for one in sold if "promised_percent" not in one.model_fields_set}
     promised = next((one.target_percent for one in budgets if one.subscription in without), None)
     if promised is None and without:
@@ -341,7 +342,8 @@ def _list_changes(
     targets: Sequence[str] | UnsetType | None,
     plan: str | UnsetType | None,
 ) -> str:
-    """Formats new values: "CHF 5,200.00 · shop". None means unchanged, but for `plan` the base terms."""
+    """Formats changed values, like "CHF 5,200.00 · shop". None or UNSET means that a value is unchanged. The
+    exception is `plan`, for which None means a return to the base terms."""
     locale, changes = request.locale, []
     if price:
         changes.append(locale.money(price, currency))

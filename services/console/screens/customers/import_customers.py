@@ -75,7 +75,7 @@ def download_template(request: StaffRequest) -> Response:
 
 @SCREEN.post("/subscriptions/import", Role.BILLING)
 def import_file(request: StaffRequest) -> Response:
-    """Previews the uploaded file, or imports it if the form's `seen` digest confirms that preview."""
+    """Previews the uploaded file. Imports it once the person confirms, if the preview is still the same."""
     data = request.read_file("file")
     if data is None:
         return _render(request, problem=request.locale.text("import_choose"))
@@ -169,7 +169,7 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
 
 
 def _decide(request: RequestContext, picker: TargetPicker) -> ImportChoices:
-    """Reads the import choices. By default, a subscription's first targets apply from its start."""
+    """Reads the import choices. By default, a subscription that had no targets gets them from its start."""
     sent = request.form.values
     if "all_targets" in sent:
         request.form.values = {**sent, "picked": " ".join(picker.probed), "targets": ""}
@@ -182,7 +182,8 @@ def _decide(request: RequestContext, picker: TargetPicker) -> ImportChoices:
 
 
 def _choose_currency(request: RequestContext) -> str | None:
-    """Returns the typed currency, or the installation's until the form asks. None means ask the person."""
+    """Returns the currency from the form, or the installation's if the form has no such field yet. None means
+    that the person must be asked."""
     if "currency" in request.form.values:
         return request.form.read("currency", read_currency)
     return request.billing.call(GET_CURRENCIES).currency

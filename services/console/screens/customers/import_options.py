@@ -35,13 +35,13 @@ class ValueQuestion(NamedTuple):
 
     @property
     def picker_name(self) -> str:
-        """The name of the target picker's field. It has no number, as numbers change between previews."""
+        """The picker's field name. It is made from `typed`, as question numbers change between previews."""
         return f"meant-{self.typed.encode().hex()}"
 
 
 def choose_options(request: RequestContext, columns: SheetColumns, remembered: SheetOptions) -> SheetOptions:
-    """Returns the remembered options with the form's changes applied. The form may have been shown for an
-    earlier version of the file, so it sends along its own headers and the fields guessed for them."""
+    """Returns the remembered options with the form's changes applied. The file may have changed since the
+    form was shown. So the form sends the headers that it showed, and the field that was guessed for each."""
     sent, guessed = request.form.values, columns.list_fields({})
     try:
         shown = json.decode(sent.get("guessed", ""), type=dict[str, str])

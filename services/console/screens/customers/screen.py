@@ -23,7 +23,6 @@ LANGUAGE_CHOICES = [(language, read_locale(language, "layout").name) for languag
 
 
 def address_of(account: str) -> str:
-    """The address of a customer's page."""
     return f"/customers/{quote_path(account)}"
 
 
@@ -34,7 +33,7 @@ def comes_from_stripe(request: RequestContext, id: str) -> bool:
 
 
 def unless_missing(call: Callable[[], T]) -> T | None:
-    """Returns the result of `call`, or None on a 404: an unknown customer, or a route that is too new."""
+    """Returns the result of `call`, or None on a 404: the customer is unknown, or the service is too old."""
     with ignore_refusal(404):
         return call()
     return None

@@ -224,8 +224,8 @@ def _question_promise(request: RequestContext, subscription: str, change: dict[s
 
 
 def _question_credits(request: RequestContext, credits: CreditPreview, currency: str) -> None:
-    """Asks for confirmation if a backdated change pays out. An invoice or credit note may follow within a
-    minute."""
+    """Asks for confirmation if a backdated change pays the customer more. Once the change is saved, an
+    invoice or credit note may follow within a minute."""
     if more := sum(max(one.payable, one.difference, 0) for one in credits.changes if not one.needs_claim):
         request.form.ask("plan", request.locale.money(format_amount(more), currency), "cost_question")
 
@@ -372,7 +372,7 @@ def _question_price(request: RequestContext, before: SubscriptionResponse, price
 
 
 def _question_quota(request: RequestContext, subscription: dict[str, Any], day: str) -> None:
-    """Asks for confirmation of the support hours if the quota seems meant for another currency."""
+    """Asks for confirmation if the terms' price per support hour seems meant for another currency."""
     if mismatch := fetch_quota_mismatch(request.billing, subscription, day):
         form = request.form
         form.ask("quota", str(mismatch.hours), "finding_invalid_quota", **dict(mismatch))
@@ -381,8 +381,8 @@ def _question_quota(request: RequestContext, subscription: dict[str, Any], day: 
 
 
 def _question_gap(request: RequestContext, account: str, starts_on: date) -> None:
-    """Asks for confirmation if the subscription starts shortly after the end of another whose credit lapses.
-    The form proposes today, so a successor that is entered some days late would leave a gap by mistake."""
+    """Asks for confirmation if the subscription starts shortly after an earlier one ended, so that unused
+    credit lapses. The form proposes today, so entering a successor late would leave such a gap by mistake."""
     for one in request.billing.read_all(LIST_SUBSCRIPTIONS, account=account):
         if one.ends_on and 0 < (starts_on - one.ends_on).days <= _LONGEST_GAP_DAYS:
             with suppress(RequestRefused):  # an older billing has no such route

@@ -16,7 +16,7 @@ from services.console.staff.request import RequestContext, StaffRequest
 
 @SCREEN.get("/names/{kind}")
 def list_options(request: StaffRequest, kind: str, q: str = "", first: str = "") -> Response:
-    """Renders a picker's options for the search text `q`, or the ids in `first` until something is typed."""
+    """Renders a picker's options for the search text `q`. While `q` is empty, offers the ids in `first`."""
     if (picker := request.pickers.get(kind)) is None:
         raise HTTPException(404)
     names = picker.read_names(first.split()) if first and not q else picker.search(q)

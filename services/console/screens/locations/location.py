@@ -58,7 +58,8 @@ def change(request: StaffRequest, location: str) -> Response:
 
 @SCREEN.post("/{location}/names", Role.ADMIN)
 def assign_name(request: StaffRequest, location: str) -> Response:
-    """Maps a name in a monitor's reports to an existing target, a new one without checks, or none."""
+    """Assigns a name that a monitor reports to a target, or removes the assignment. If the person asks for a
+    new target, it is created without checks."""
     form, known = request.form, TargetNames(TargetPicker(request, sources=("console",)).probed)
     name, then, target = form.values.get("name", ""), form.values.get("then"), None
     if then == "add":
@@ -73,7 +74,8 @@ def assign_name(request: StaffRequest, location: str) -> Response:
 
 @SCREEN.post("/{location}/settle", Role.OPERATIONS, Role.ADMIN)
 def settle(request: StaffRequest, location: str) -> Response:
-    """Ends the outage named in `clear` or all expired outages, or dismisses the ids in `dismiss`."""
+    """Ends outages that a monitor never reported as over: the one named in `clear`, or all expired ones. The
+    field `dismiss` names suggested corrections or untested targets to dismiss."""
     body = {"dismiss": request.form.values.get("dismiss", "").split()}
     if name := request.form.values.get("clear"):
         body["clear"] = [name]

@@ -19,7 +19,6 @@ SCREEN = Screen("locations", position=6, shortcut="l", parent="targets")
 
 
 def address_of(location: str) -> str:
-    """The URL path of a location's page."""
     return f"/locations/{quote_path(location)}"
 
 
@@ -45,7 +44,8 @@ def read_settings(request: RequestContext, picker: TargetPicker, *, is_monitor: 
 
 
 def show_token(request: RequestContext, answer: LocationToken) -> Response:
-    """Renders the only page that shows a token. A reload opens the location, where it can be replaced."""
+    """Renders the only page that shows a token. A reload opens the location's page, where an admin can
+    replace the token if it was lost."""
     address, url = address_of(answer.location.location), answer.receiver_url
     page = request.render(
         "token.html",

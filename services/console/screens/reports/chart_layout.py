@@ -45,7 +45,8 @@ class Chart(NamedTuple):
 
 
 def lay_out_chart(columns: Sequence[Column], write: Callable[[Decimal], str], least_step: Decimal) -> Chart:
-    """Places the columns. The axis starts at 0 for bars, and ends at 100 % for points. `write` labels it."""
+    """Places the columns. A bar chart's axis starts at 0. A point chart shows percentages, and its axis ends
+    at 100. `write` formats the axis labels."""
     limits = [one.limit for one in columns if one.limit is not None]
     if points := [one.point for one in columns if one.point is not None]:
         depth = 100 - min(*points, *limits)

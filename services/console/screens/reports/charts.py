@@ -19,7 +19,6 @@ _ONE, _HUNDREDTH = Decimal(1), Decimal("0.01")
 class Charts(NamedTuple):
     uptime: Chart
     credits: dict[str, Chart]
-    """A chart of credits for each currency."""
     responses: Chart
     severities: Chart
     quota: Chart

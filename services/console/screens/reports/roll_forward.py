@@ -36,8 +36,8 @@ _RECONCILIATION = {"reconciliation": ("deducted", *_DIFFERENCES, "documents", "c
 def show_roll_forward(
     request: StaffRequest, figure: str = "", currency: str = "", offset: int = 0, csv_format: str = ""
 ) -> Response:
-    """Shows the credits' roll-forward over a date range, and the rows of `figure`. `csv_format` downloads
-    it."""
+    """Shows the roll-forward of credits over a date range. With a `figure`, also lists the rows that make up
+    that figure. With a `csv_format`, downloads a file instead."""
     periods = _list_periods(month_of(request.today))
     days = {name: request.request.query_params.get(name, day) for name, day in periods["last_month"].items()}
     form = request.form = Form(days, request.locale)

@@ -32,8 +32,8 @@ def read_audience(
     targets: Sequence[str] = (),
     incident: IncidentResponse | None = None,
 ) -> Reach | None:
-    """Counts the recipients of a post about the components and targets, or about those ticked in a submitted
-    form. Returns None if the status service is of an earlier release, which notifies only subscribers."""
+    """Counts the recipients of a post about `components` and `targets`. If the form was submitted, its ticks
+    are used instead. Returns None for an older status service, which notifies only subscribers."""
     values = request.form.values
     if "asks_audience" in values:
         components, targets = read_components(request.form), read_targets(request.form)

@@ -31,9 +31,10 @@ from services.console.staff.task import call_if_offered
 
 MAX_LISTED = 200
 _GOODWILL_WITHIN_MS = 90 * DAY
-"""Goodwill is not linked to an incident, so the page shows all that was given up to this long after it."""
+"""An incident's page shows goodwill given until this long after its end, as goodwill names no incident."""
 _COST_TIMEOUT_S = 2
-"""A short timeout, as the page must open quickly in an outage. It asks again while the cost is calculated."""
+"""Short, because the page must open quickly during an outage. After a timeout, the status service goes on
+calculating the cost, and the page asks again."""
 
 
 class CustomerRow(Struct, frozen=True):
@@ -115,8 +116,8 @@ def _read_goodwill(billing: ServiceClient, since: str) -> list[BookedCreditRespo
 def _read_tickets(
     request: RequestContext, incident: IncidentResponse, impact: IncidentImpact | None
 ) -> IncidentTickets | None:
-    """Returns the affected customers' tickets up to a day after the incident, because people ask about a
-    night's outage in the morning."""
+    """Returns the affected customers' tickets, including those opened up to a day after the incident. People
+    often ask about a night's outage only the next morning."""
     if impact is None or not impact.customers or impact.tickets_since is None or incident.withdrawn_at:
         return None
     end = parse_instant(incident.resolved_at) if incident.resolved_at else request.now

@@ -111,10 +111,12 @@ def _change(
 
 
 def _read_part(request: RequestContext, incident: IncidentResponse, part: str) -> dict[Language, str]:
-    """Returns the texts of a title, update or post-mortem by language, each distinct text once.
+    """Returns the texts of a title, update or post-mortem by language, without duplicates.
 
-    Languages that staff left blank are stored as copies. If the form showed those, a name that staff delete
-    from the original would survive in them. A single text is shown in the tab of the person's language."""
+    A language that staff left blank is stored as a copy of another. The form hides these copies: otherwise, a
+    name that staff delete from the original would survive in them. If all texts are equal, the text is shown
+    in the tab of the person's language.
+    """
     parts = {update.update: update.text for update in incident.updates} | {"title": incident.title}
     parts["post-mortem"] = incident.post_mortem.text if incident.post_mortem else {}
     if (texts := parts.get(part)) is None:

@@ -40,7 +40,7 @@ _MAX_NAMED = 3
 
 @SCREEN.get("/incidents/new")
 def begin(request: StaffRequest, component: Chosen = (), target: Chosen = ()) -> Response:
-    """Shows the form for a new incident, with each `component` ticked and `target`'s outage filled in."""
+    """Shows the form for a new incident. Ticks each `component`, and prefills the outage of each `target`."""
     page = request.status.call(GET_PAGE)
     own = [one for one in page.components if not set(target).isdisjoint(one.targets)]
     # A target need not be listed if all targets of its component are affected.

@@ -37,12 +37,11 @@ def read_texts(form: Form, name: str, most: int) -> dict[str, str]:
 
 
 def read_components(form: Form) -> list[str]:
-    """The ids of the components that are ticked."""
     return _read_ticks(form, "component-")
 
 
 def read_targets(form: Form) -> list[str]:
-    """The ids of the targets that are picked beside the components, or named in a field `target-ID`."""
+    """The ids of the targets chosen in the form, either in the picker or by a checkbox `target-ID`."""
     return [*form.values.get("picked", "").split(), *_read_ticks(form, "target-")]
 
 
@@ -51,7 +50,6 @@ def _read_ticks(form: Form, prefix: str) -> list[str]:
 
 
 def address_of(incident: str) -> str:
-    """The URL path of an incident's page in the console."""
     return f"/status-page/incidents/{quote_path(incident)}"
 
 
@@ -68,8 +66,8 @@ def pick(request: RequestContext, texts: dict[Language, str]) -> str:
 
 @takes_json
 def form_values(request: RequestContext, page: PageResponse, written: Sequence[str] = ()) -> dict[str, Any]:
-    """Returns the values that form templates need: the page, the languages to offer (the vendor's and those
-    already `written`), and the language to show first, which is the person's own if it has a text."""
+    """Returns the template values for a post's form. It offers the vendor's languages, and those that are
+    already `written`. The tab of the person's own language opens first, unless only others have a text."""
     typed = request.form.values
     shown = [one for one in LANGUAGES if one in (*request.languages, *written) or f"text-{one}" in typed]
     usual = (request.locale.language, request.profile.language)

@@ -52,8 +52,8 @@ def write_lines(groups: Sequence[str], way: str) -> str:
 
 
 def find_missing(setup: SetupResponse, console: ConsoleSettings | None) -> dict[str, list[str]]:
-    """Returns the missing groups of settings for each part, such as "sends" or "portal". Mail servers count
-    as the demonstration's unless the vendor has set its own address or provider."""
+    """Returns the missing groups of settings for each part, such as "sends" or "portal". If the vendor has
+    set no address or provider, the mail servers are taken for the demonstration's and count as missing."""
     is_own, own = bool(setup.address or setup.provider), {"address": setup.address}
     parts: dict[str, Mapping[str, object]] = {
         "sends": own | {"smtp": is_own and setup.sends},

@@ -112,7 +112,6 @@ def _sum(metrics: Sequence[Metric], names: Sequence[str]) -> int | None:
 
 @SCREEN.search
 def find_service(request: RequestContext, text: str) -> Iterator[Match]:
-    """Finds services by name."""
     for service in SERVICES:
         name = request.locale.text(f"service_{service.name}")
         if matches(text, name):

@@ -31,8 +31,8 @@ _FIRST_PAGE = "web-"
 
 
 class Fold(Struct, frozen=True):
-    """A collapsible section with the fields of one check, whose names begin with `prefix`. `start` has their
-    initial values. `check` is the check's name, or empty if there is no check yet."""
+    """A collapsible section with the fields of one check. The fields' names begin with `prefix`, and `start`
+    has their initial values. `check` is the check's name, or empty if there is no check yet."""
 
     prefix: str
     kind: Literal["first_page", "page", "port", "ping"]
@@ -183,8 +183,8 @@ def _read_page(form: Form, fields: str) -> ParsedCheck | None:
 
 
 def _read_ports(form: Form, kind: str, saved: dict[str, CheckResponse]) -> dict[str, str]:
-    """Reads the port field of `kind`, and returns the checks' names by field prefix. If as many ports were
-    added as removed, each new port inherits the options of a removed one."""
+    """Reads the field with the ports of `kind`, and returns the checks' names by field prefix. If as many
+    ports were added as removed, they count as replacements: each new port keeps an old port's options."""
     typed = {f"{kind}-{port}-": port for port in _typed_ports(form.values.get(PORT_FIELDS[kind], ""))}
     added = [one for one in typed if one not in saved]
     removed = [one for one in saved if one.startswith(f"{kind}-") and one not in typed]
@@ -208,7 +208,7 @@ def _is_port(text: str) -> bool:
 
 
 def _hand_on_options(form: Form, prefix: str, source: str, start: dict[str, str]) -> None:
-    """Copies option fields from the prefix `source` to a new port's `prefix`, with `start` as the fallback.
-    The source is the replaced port's section, or the section that is shown until a port is typed."""
+    """Copies the option fields with the prefix `source` to a new port's `prefix`. Missing fields come from
+    `start`. The source is the replaced port's section, or else the section shown before any port is typed."""
     fields = {one: form.values.get(source + one, start.get(one)) for one in ("required", *COMMON_OPTIONS)}
     form.values = {**{prefix + one: text for one, text in fields.items() if text is not None}, **form.values}

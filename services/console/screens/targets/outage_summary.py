@@ -31,7 +31,7 @@ class OutageSummary(Struct, frozen=True):
 
 
 def summarize_outage(request: RequestContext, targets: Sequence[TargetResponse]) -> OutageSummary | None:
-    """Summarises the targets that are down, or returns None if none is. Omits data that is slow to fetch."""
+    """Summarises the targets that are down, or returns None if none is. Omits data that is slow or fails."""
     if not (down := [one for one in targets if one.state == "down"][:MAX_DOWN]):
         return None
     ids, components = [one.target for one in down], {name for one in down for name in one.components}

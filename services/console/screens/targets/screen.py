@@ -54,7 +54,6 @@ def _badness(result: ResultResponse) -> tuple[int, bool, float]:
 
 @takes_json
 def describe_result(locale: Locale, result: ResultResponse) -> Finding:
-    """Turns a check's result into a finding for display."""
     outcome, rtt = result.outcome, result.rtt_ms
     # An older status service puts the warning of a successful result into `error`.
     reason = result.warning or result.error or ("" if outcome == "up" else "?")
@@ -82,10 +81,9 @@ def grey_out_old(request: RequestContext, finding: Finding, interval_s: int | No
 
 
 def list_present(locations: Iterable[LocationResponse], now: int) -> list[str]:
-    """The names of those locations on Kafka that have reported lately."""
+    """The names of the `locations` that have reported within the last ten minutes."""
     return [one.location for one in locations if parse_instant(one.reported_at) > now - _PRESENT_MS]
 
 
 def address_of(target: str) -> str:
-    """The URL path of a target's page."""
     return f"/targets/{quote_path(target)}"

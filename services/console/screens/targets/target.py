@@ -144,7 +144,8 @@ def correct(request: StaffRequest, target: str) -> Response:
 
 
 def review_change(request: RequestContext, change: ObservedSpan | Event, typed: object) -> _Review:
-    """Previews a correction or an event. The digest changes with the credits, and with what was `typed`."""
+    """Previews the credits that `change` would cause. The result's digest is a hash of those credits and of
+    the `typed` input, so a confirmation is valid only for this preview."""
     credits, problem = None, ""
     try:
         credits = preview_correction(request.request.app.state.kafka, request.billing, change, request.now)

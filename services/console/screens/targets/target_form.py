@@ -109,8 +109,8 @@ def _check_is_new(request: RequestContext, name: str) -> None:
 def _read_settings(
     request: RequestContext, before: TargetDetailsResponse | None, monitors: set[str]
 ) -> dict[str, Any]:
-    """Reads the target's settings from the form. A field that was not sent keeps its value from `before`. A
-    target whose locations are all `monitors` has no checks unless it has a host."""
+    """Reads the target's settings from the form. A field that was not sent keeps its value from `before`. If
+    only `monitors` report on the target and no host is typed, the target gets no checks."""
     form = request.form
     locations = [one.removeprefix(_LOCATION) for one in form.values if one.startswith(_LOCATION)]
     has_checks = not (locations and monitors.issuperset(locations)) or form.values.get("host", "").strip()
@@ -224,7 +224,6 @@ def _render_form(
 
 
 def _first_values(target: TargetDetailsResponse | None, groups: list[tuple[str, str]]) -> dict[str, str]:
-    """Returns the initial values of the form's fields."""
     values = first_values(target) | _first_settings(target)
     if target is None:
         return values | {"name": "", "host": "", "interval": str(_INTERVALS[0]), "group": groups[0][0]}

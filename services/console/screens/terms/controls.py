@@ -144,7 +144,7 @@ class Control(Struct, frozen=True, eq=False):
 
     @property
     def kind(self) -> Kind:
-        """The parser and formatter for a single input. An optional input is blank at its default."""
+        """The parser and formatter for a single input. If the field is optional, blank means its default."""
         if self.field.is_required or self.field.kind in (kinds.CLAIM_DAYS, kinds.MONTHS):
             return self.required_kind
         return field_values.optional(self.required_kind, msgspec.to_builtins(self.field.default))
@@ -180,7 +180,6 @@ class Control(Struct, frozen=True, eq=False):
         return any(one.has_error(errors) for one in self.options + self.advanced)
 
     def labelled_choices(self, locale: Locale) -> list[tuple[str, str]]:
-        """The `choices` in the person's language."""
         return [(sent, locale.text(key)) for sent, key in self.choices.items()]
 
     def is_used(self, fields: Mapping[str, str]) -> bool:
@@ -237,4 +236,3 @@ def _join_share(parts: list[Control]) -> list[Control]:
 
 
 CONTROLS = {name: _build_control(section) for name, section in fields_of(Plan).items()}
-"""The top-level control for each section of the terms."""

@@ -46,8 +46,8 @@ class Kind(NamedTuple):
 
 
 def write_field(name: str, kind: Kind, value: Any) -> dict[str, str]:
-    """Returns the form fields for `value`. The API accepts values that cannot be typed, such as hours that
-    end when they begin. For those, a hidden field `{name}_exact` keeps both the text and the value."""
+    """Returns the form fields for `value`. Some values that the API accepts cannot be typed, such as business
+    hours from 08:00 to 08:00. For those, a hidden field `{name}_exact` keeps both the text and the value."""
     text = kind.write(value)
     with suppress(_Refused, UnreadableValue):
         if msgspec.json.encode(kind.read(text)) == msgspec.json.encode(value):
@@ -74,7 +74,6 @@ def read_field(form: Form, name: str, kind: Kind, typed: str | None = None) -> A
 
 
 def whole(least: int, most: int, reader: Callable[[str], int] = read_whole_number) -> Kind:
-    """The kind for a whole number from `least` to `most`."""
     return Kind(lambda typed: _read_number(typed, reader, least, most, "form_number"))
 
 
@@ -93,8 +92,6 @@ def decimal(least: int, most: int, reader: Callable[[str], Decimal]) -> Kind:
 
 
 def choice(*choices: str) -> Kind:
-    """The kind for a value that must be one of `choices`."""
-
     def read(typed: str) -> str:
         if typed not in choices:
             raise _Refused("form_choose")
@@ -112,7 +109,7 @@ def optional(kind: Kind, default: Any) -> Kind:
 
 
 def in_order(words: Sequence[str]) -> Kind:
-    """The kind for a subset of `words`, as checkboxes. It writes each word once, in the given order."""
+    """The kind for checkboxes that choose some of `words`. It writes each once, in the order of `words`."""
     return Kind(str.split, lambda chosen: " ".join(word for word in words if word in chosen))
 
 

@@ -29,8 +29,8 @@ _NO_PROMISES = {"zone": "UTC", "uptime": None, "outage": None, "support": None, 
 
 
 def show_mistakes(form: Form, terms: dict[str, Any], mistakes: Sequence[Mistake], locale: Locale) -> None:
-    """Adds a form error for each mistake, beside its field. If the base or plan that the form shows has no
-    mistake, the form switches to the first one that has."""
+    """Adds a form error for each mistake, beside its field. The form shows the base terms or one plan at a
+    time. If that part has no mistake, the form switches to the first part that has one."""
     shown, places = name_open_plan(form.values, terms), [_split(one.path) for one in mistakes]
     parts = [plan for plan, path in places if plan is not None or path[:1] in [(one,) for one in SECTIONS]]
     if parts and shown not in parts:
@@ -47,8 +47,8 @@ def show_mistakes(form: Form, terms: dict[str, Any], mistakes: Sequence[Mistake]
 
 
 def check_open_part(form: Form, locale: Locale) -> None:
-    """Adds form errors for the mistakes that must be fixed before the form can switch from the open base or
-    plan to another. All other mistakes wait for the review."""
+    """Checks the part that the form shows, which is the base terms or a plan. Adds form errors only for
+    mistakes that prevent switching to another part. All other mistakes wait for the review."""
     terms = read_terms(form, "")
     if form.errors:
         return
@@ -85,7 +85,7 @@ def show_refusal(form: Form, terms: dict[str, Any], refusal: RequestRefused) -> 
 
 
 def describe_warnings(warnings: Sequence[Finding], locale: Locale) -> list[str]:
-    """Returns each warning after its field's label. A warning that several plans share is listed once."""
+    """Returns each warning as "field label: text". A warning that several plans share is listed once."""
     plans = defaultdict[str, list[str | None]](list)
     for one in warnings:
         text, (_, path) = describe_finding(one, locale), _split(one.draft_path)

@@ -33,8 +33,8 @@ def read_first_terms(request: RequestContext, versions: list[TermsResponse]) -> 
 
 
 def drop_upgrade_warning(request: RequestContext, warnings: list[Finding]) -> list[Finding]:
-    """Removes the warning about an unfinished upgrade if the SLA service runs the console's version and is
-    not waiting for instances with older rules."""
+    """Removes the warning about an unfinished upgrade if the upgrade is done. It is done when the SLA service
+    runs the console's version, and no longer waits for instances with older rules."""
     others = [one for one in warnings if one.code != "needs_upgrade"]
     metrics = read_metrics(request.sla) if others != warnings else []
     builds = [one.labels.get("version") for one in metrics if one.name == "garant_build_info"]

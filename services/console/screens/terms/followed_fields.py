@@ -18,8 +18,8 @@ Followed = dict[str, list[str]]
 
 
 def find_followed(terms: dict[str, Any]) -> Followed:
-    """Returns the fields in which each plan equals the base. A plan without its own support equals it in
-    all."""
+    """Returns, for each plan, the support fields that have the same value as in the base terms. A plan
+    without its own support section matches the base in every field."""
     base = terms.get("support") or {}
     supports = {name: plan.get("support") or base for name, plan in terms.get("plans", {}).items()}
     return {name: list_followed(own, base) if base else [] for name, own in supports.items()}

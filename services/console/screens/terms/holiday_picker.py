@@ -41,7 +41,6 @@ def add_public_holidays(form: Form, today: date, language: str, home: str = "CH"
 
 
 def suggest_regions(language: str, home: str = "CH") -> list[str]:
-    """The cantons and countries that the form offers."""
     from shared.terms.drafts import public_holidays
 
     return public_holidays.suggest_regions(language, home)

@@ -1,7 +1,8 @@
-"""Gives one customer a plan of their own.
+"""Gives one customer a plan of their own. Billing assigns only published plans, so this takes two steps.
 
-Billing assigns only published plans, so this takes two steps. The published version names the subscriptions
-in `plan_changes`. Until they have their plan, the Terms screen says so and the customer's email waits."""
+First, a version with the plan is published. Then billing moves the subscriptions in that version's
+`plan_changes` to the plan. In between, the Terms screen shows a notice and the customer's email waits.
+"""
 
 from __future__ import annotations
 
@@ -73,7 +74,8 @@ def read_plan_changes(request: RequestContext, day: date, latest: TermsResponse)
 
 
 def describe_moves(request: RequestContext, terms: TermsPublished) -> Iterator[str]:
-    """Yields the review's notes on each subscription that changes plan, and on what would undo the change."""
+    """Yields the review's notes on each subscription that moves to a new plan. One of the notes warns if an
+    already scheduled change would undo the move."""
     locale, day, old_plans = request.locale, terms.effective_on, set()
     for id, plan in (terms.plan_changes or {}).items():
         one = request.billing.call(GET_SUBSCRIPTION, id)
@@ -93,7 +95,7 @@ def describe_moves(request: RequestContext, terms: TermsPublished) -> Iterator[s
 
 
 def list_unmoved(request: RequestContext, version: TermsResponse) -> Iterator[SubscriptionResponse]:
-    """The subscriptions that were never given the plan that `version` was published for."""
+    """The running subscriptions in the version's `plan_changes` that have never had their new plan."""
     for id, plan in version.plan_changes.items():
         with ignore_refusal(404):
             one = request.billing.call(GET_SUBSCRIPTION, id)

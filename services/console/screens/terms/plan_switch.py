@@ -30,8 +30,8 @@ def wants_other_part(form: Form) -> bool:
 
 
 def go_to_other_part(form: Form) -> None:
-    """Opens the base or a plan, or adds or removes a plan. Errors in the open part prevent all but
-    removal."""
+    """Opens the base terms or a plan, or adds or removes a plan. While the form has errors, the person can
+    remove the open plan but cannot switch to another part."""
     then, plan = form.values.get("then", ""), None
     if then == "remove_plan" and (removed := find_open_plan(form.values)) is not None:
         kept = {name: one for name, one in read_plans(form.values).items() if name != removed}

@@ -43,7 +43,7 @@ class ReviewRow(Struct, frozen=True):
 
 
 def fingerprint(draft: TermsPublished, preview: Preview) -> str:
-    """A hash of what the review shows. If it differs at publishing, the person reviewed something else."""
+    """A hash of what the review shows. Publishing compares it, to detect changes since the review."""
     versions = [one and one.version for one in (preview.old, preview.following)]
     return sha256(
         msgspec.json.encode([draft, versions, preview.is_retroactive, preview.customers])

@@ -25,7 +25,7 @@ Section = dict[str, Any]
 SECTIONS = tuple(CONTROLS)
 SEVERITIES = Allowances.__struct_fields__
 _WITHOUT_NUMBER = {NEXT_BUSINESS_DAY: NEXT_BUSINESS_DAY, "none": None}
-"""The options in the unit select that are complete allowances and need no number."""
+"""The options of a deadline's unit select that need no number, such as the next business day."""
 
 
 def write_section(name: str, section: Section) -> dict[str, str]:

@@ -1,5 +1,6 @@
-"""Finds the changes that existing subscriptions rule out, by asking the status service whether it would
-refuse such terms. If the service cannot tell, the form offers the change, and the review checks again."""
+"""Finds out which changes to the terms are impossible because of existing subscriptions. It asks the status
+service whether it would refuse such terms. If the service cannot tell, the form offers the change, and the
+review checks again."""
 
 from __future__ import annotations
 

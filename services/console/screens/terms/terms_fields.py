@@ -1,7 +1,7 @@
 """Converts the terms to form fields, and back. An invalid value gets an error beside its field.
 
-The form shows the base or one plan, under the same names. The other parts travel in a hidden field each, so
-that 100 plans stay within the number of fields that a form may have.
+The form shows either the base terms or one plan, and uses the same field names for both. Each part that is
+not shown is kept in a single hidden field, so that 100 plans stay within a form's limit on fields.
 """
 
 from __future__ import annotations
@@ -76,7 +76,8 @@ def read_terms(form: Form, zone: str) -> dict[str, Any]:
 
 
 def read_followed(fields: Mapping[str, str], terms: dict[str, Any]) -> Followed:
-    """Returns the keys that each plan with its own support inherits. `terms` must come from `fields`."""
+    """Returns the support fields that each plan inherits from the base. Plans without their own support
+    section are left out. `terms` must have been read from `fields`."""
     followed: Followed = _decode(fields.get("follows", "{}"), Followed)
     if (plan := name_open_plan(fields, terms)) is not None:
         followed[plan] = [key for key, one in FOLLOWABLE.items() if one.follows_base(fields)]
@@ -103,7 +104,8 @@ def find_open_plan(fields: Mapping[str, str]) -> str | None:
 
 
 def name_open_plan(fields: Mapping[str, str], terms: dict[str, Any]) -> str | None:
-    """Returns the open plan's name in `terms`, which may have renamed it, or None if the base is open."""
+    """Returns the current name of the plan in the form, which may just have been renamed. Returns None if the
+    form shows the base. `terms` must have been read from `fields`."""
     if (plan := find_open_plan(fields)) is None:
         return None
     return str(list(terms["plans"])[list(read_plans(fields)).index(plan)])

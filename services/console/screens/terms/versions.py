@@ -44,7 +44,7 @@ def show_all(request: StaffRequest) -> Response:
 
 @SCREEN.get("/versions/{version}")
 def show(request: StaffRequest, version: str, rejected: bool = False) -> Response:
-    """Shows one version of the terms. `rejected` selects a rejected version if another has the same name."""
+    """Shows one version of the terms. If several share the name, `rejected` selects the rejected one."""
     versions = request.status.call(LIST_TERMS, rejected=True)
     # A later version may have reused the name of a rejected one.
     named = [one for one in versions if one.version == version]
@@ -85,8 +85,8 @@ def _render(request: RequestContext, versions: list[TermsResponse], shown: Terms
 def _describe_holidays_end(
     request: RequestContext, shown: TermsResponse, coming: list[TermsResponse]
 ) -> dict[str | None, tuple[str, bool]]:
-    """Returns a text that says when the listed holidays run out, and whether it is time to publish more. The
-    keys are None for the base, and each plan that has its own support terms."""
+    """Returns a pair for the base (key None) and for each plan with its own support terms. The pair is a text
+    that says when the listed holidays run out, and whether it is time to publish more."""
     terms, next_terms = terms_in(shown), [(one.first_day, terms_in(one)) for one in coming]
 
     def describe(plan: str | None) -> tuple[str, bool]:
@@ -105,7 +105,6 @@ def _group_of(version: TermsResponse) -> str:
 
 
 def _describe_week(request: RequestContext, week: Week) -> list[OpenDays]:
-    """Returns the week's support hours, merging consecutive days that have the same hours."""
     return [OpenDays(*one) for one in describe_week(week, request.locale)]
 
 

@@ -53,8 +53,8 @@ def read_words(form: Form) -> dict[str, Any]:
 
 
 def list_word_inputs(fields: Mapping[str, str], profile: Profile) -> dict[str, Any]:
-    """Returns the clauses and languages that the form needs inputs for. It adds a clause if that button was
-    pressed, and any language beyond the vendor's that has a text."""
+    """Returns the clauses and languages that the form needs inputs for. Adds an empty clause if the person
+    asked for one. The languages are the vendor's, plus any other that already has a text."""
     typed = {name.rpartition(".")[2] for name, text in fields.items() if text and name.startswith(WORD_KEYS)}
     offered = Brand(language=profile.language, languages=profile.languages).offered_languages()
     languages = dict.fromkeys(one for one in (profile.language, *_LANGUAGES) if one in {*offered, *typed})

@@ -20,7 +20,7 @@ _NAMED_MOST = 5
 
 
 def name_plans(plans: Collection[str | None], text: str, locale: Locale) -> str:
-    """Prefixes `text` with the names of `plans`. None means the base, which is named only beside a plan."""
+    """Prefixes `text` with the names of `plans`. None means the base. The base alone gets no prefix."""
     if not (quoted := [locale.text("quoted", name=one) for one in dict.fromkeys(plans) if one is not None]):
         return text
     named = quoted if len(quoted) <= _NAMED_MOST else [*quoted[:_NAMED_MOST], f"… ({len(quoted)})"]

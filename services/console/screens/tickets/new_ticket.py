@@ -52,7 +52,7 @@ def show(
 
 @SCREEN.post("/new", Role.SUPPORT)
 def open_ticket(request: StaffRequest) -> Response:
-    """Opens a ticket. If the customer was typed and not picked, the form first returns to ask who called."""
+    """Opens a ticket. If the customer's name was only typed, first shows the form again to ask who called."""
     form, sent = request.form, request.form.values
     typed = sent.get("account") or sent.get("q", "")  # earlier forms had `q`, and a button `choose`
     # A caller's name is enough here, because the form comes back with the customer that it found.

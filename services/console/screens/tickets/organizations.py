@@ -27,8 +27,8 @@ _SHOWN_MOST = 50
 
 @SCREEN.get("/organizations")
 def list_organizations(request: StaffRequest, q: str = "", start: int = 0) -> Response:
-    """Lists the organizations: first those with waiting tickets, then with a suggestion, matched ones
-    last."""
+    """Lists the organizations. Those with waiting tickets come first, and then those with a suggested
+    customer. Organizations that are already matched come last."""
     customers = request.start(lambda: request.billing.call(GET_CUSTOMER_NAMES))
     rows = request.support.read_all(LIST_ORGANIZATIONS, limit=1_000)
     rows = [one for one in rows if fold_text(q) in fold_text(one.name)]

@@ -85,7 +85,8 @@ def _read_boxes(request: RequestContext, prefix: str) -> list[str]:
 
 
 def fill_templates(request: RequestContext, details: TicketDetails) -> list[tuple[str, str, str]]:
-    """Returns each reply template as (language, title, filled-in text), the customer's language first."""
+    """Returns the reply templates as (language, title, filled-in text). Only the vendor's languages are
+    included, and the customer's language comes first."""
     name = details.recipient.name if details.recipient else ""
     filled = [
         (language, text.title, _fill(text.text, name, details.ticket))

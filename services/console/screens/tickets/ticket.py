@@ -112,7 +112,7 @@ def show(request: StaffRequest, ticket: str, answered: str = "") -> Response:
 
 
 def _link_back(request: RequestContext, answered: str) -> dict[str, Any]:
-    """Returns the notice for the ticket that opens after a reply, with a link to the `answered` ticket."""
+    """After a reply, the next ticket opens. Returns that page's notice, which links back to `answered`."""
     if not is_id(answered):
         return {}
     link = Markup('<a href="{}">{}</a>').format(_address(answered), answered)
@@ -139,8 +139,8 @@ def _list_other_tickets(request: RequestContext, ticket: Ticket) -> list[Ticket]
 
 
 def _read_sender(request: RequestContext, ticket: Ticket) -> TicketSender | None:
-    """Returns the ticket's sender if they are not a contact and the person may assign the ticket, else
-    None."""
+    """Returns the sender of a ticket that has no contact, so that staff can assign it to a customer. Returns
+    None if the ticket has a contact or is withdrawn, or if the signed-in person lacks the support role."""
     if ticket.contact is not None or ticket.status == "withdrawn" or not request.person.has(Role.SUPPORT):
         return None
     if sender := call_if_offered(request.support, GET_TICKET_SENDER, ticket.ticket):

@@ -36,9 +36,9 @@ class Entry(Struct, frozen=True):
     """An email, note or change in a ticket's timeline, at the time `at` (ms).
 
     Emails have the kinds "received", "sent", "automatic" (written by a program) and "staff" (written in
-    staff's own mail program). `is_note` marks an internal email. A received email is split into `passages`,
-    each with whether it is collapsed because it quotes an earlier email. `text` joins the visible passages,
-    and `quoted` the collapsed ones. A "note" is for staff only. `source` and `id` locate an email or note in
+    staff's own mail program). `is_note` marks an internal email. A received email is split into `passages` of
+    (text, is collapsed). Quotes of earlier emails are collapsed. `text` joins the visible passages, and
+    `quoted` the collapsed ones. A "note" is for staff only. `source` and `id` locate an email or note in
     support's API. A "change" is an action by staff: `name` is its event, and `value` the new value.
     """
 

@@ -29,8 +29,6 @@ class Remedy(Struct, frozen=True):
 
 
 class RejectionWithRemedy(Rejection):
-    """A rejected event, with the screen on which to correct it and a link to that screen."""
-
     screen: str
     url: str
 

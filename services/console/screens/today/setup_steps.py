@@ -24,8 +24,8 @@ _MOVING_IN_MS = 31 * DAY
 
 
 class Step(Struct, frozen=True):
-    """A setup step, done at `url`. It can be skipped if `is_optional`. `wording` or `name` selects its
-    texts."""
+    """A setup step, which staff complete on the page `url`. They can skip it if `is_optional`. The key of its
+    texts is `wording`, or `name` if that is empty."""
 
     name: str
     icon: str
@@ -61,8 +61,9 @@ def list_steps(
     has_tickets: bool = True,
     console: ConsoleSettings | None = None,
 ) -> list[Step]:
-    """Returns the remaining setup steps in order. An argument that is None (its service is unreachable)
-    leaves its step out. The demonstration has no steps. A vendor `abroad` cannot keep the built-in terms."""
+    """Returns the remaining setup steps in order. An argument is None if its service is unreachable. Its step
+    is then left out, and without `setup` all steps are. The demonstration has no steps. A vendor `abroad`
+    must publish its own terms, because the built-in terms have the wrong time zone."""
     if setup is None or has_demo_terms(terms):
         return []
 

@@ -31,7 +31,8 @@ def find_unmeasured(dependents: Sequence[Dependents], measuring: Mapping[str, st
 
 @takes_json
 def unmeasured_tasks(request: RequestContext, unmeasured: Sequence[Unmeasured]) -> Iterator[Task]:
-    """Yields a task for each unmeasured target, linking to it if silent, else to its first customer."""
+    """Yields a task for each unmeasured target. The task links to the target if no reports arrive for it.
+    Otherwise the target does not exist, and the task links to the first affected customer."""
     locale = request.locale
     silent = [one.target for one in unmeasured if one.target and one.reason == "silent"]
     names = request.pickers["targets"].read_names(silent)  # the other targets do not exist, and have no name

@@ -298,8 +298,8 @@ def _read_measuring(
 def _put_urgent_first(
     request: StaffRequest, down: list[TargetResponse], causes: Sequence[BudgetCause]
 ) -> list[TargetResponse]:
-    """Returns the down targets of `causes`, followed by the rest of `down`. When not all outages fit on the
-    page, those with the tightest error budgets matter more than the first by name."""
+    """Returns the targets that are down, with those named in `causes` first. Not all outages may fit on the
+    page, and those that threaten an error budget matter most."""
     if names := [one.target for one in causes if one.target]:
         with ignore_refusal(422):  # an older status service has no such filter
             read = partial(request.status.call, LIST_TARGETS, state="down", target=names)
@@ -322,7 +322,8 @@ def _targets_down(
 
 
 def _budget(cause: BudgetCause, wording: BudgetWording) -> Task:
-    """Returns the task for a budget's cause. A budget that is already used up is not highlighted."""
+    """Returns the task for a cause that uses up error budgets. Nobody can save a budget that is already gone,
+    so the task is then highlighted only if the target is still down."""
     tone = "" if cause.left_ms is None and cause.down_since is None else wording.tone(cause)
     title, detail = wording.cause_title(cause), wording.cause_detail(cause)
     return Task("budgets", title, f"{address_of_cause(cause)}&tight=true", detail, tone=tone)
