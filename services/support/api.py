@@ -87,7 +87,6 @@ def build_api(
     ready: Check,
     mailbox: MailboxState | None = None,
 ) -> FastAPI:
-    """Builds support's FastAPI application. `live` and `ready` are the checks behind /live and /ready."""
     api = new_api("Garant support")
     add_health(api, live, ready, metrics.REGISTRY)
     add_conditions(api, watch_conditions(engine, settings, clock, ready, mailbox or MailboxState()))

@@ -25,7 +25,6 @@ from shared.database import open_engine, write_transaction
 
 
 def open_database(settings: SupportSettings, home: Path) -> Engine:
-    """Opens the running support service's database, for use with the other functions of this module."""
     return open_engine(settings.engine_url(home), SUPPORT_DATABASE)
 
 

@@ -31,7 +31,6 @@ from shared.database import read_transaction
 
 
 def update_gauges(engine: Engine, now: Instant, limits: SendingLimits = NO_LIMITS) -> None:
-    """Set the gauges for emails, tickets, quotas, rejections and unpublished events, as of `now`."""
     with read_transaction(engine) as connection:
         _count_emails(connection, now, limits)
         _count_tickets(connection)

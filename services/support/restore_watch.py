@@ -32,8 +32,8 @@ from shared.restore.watch import WatchedDatabase
 
 
 def describe_database(engine: Engine, clock: Clock) -> WatchedDatabase:
-    """Describes support's database for `RestoreWatch`. Support stores the staff's review of a restore, so a
-    restore is reported directly to this database."""
+    """Describes support's database for `RestoreWatch`. Staff review every restore, and that review is kept in
+    support's own database. So this service writes its restore report there directly."""
 
     def report(restore: RestoreReport) -> None:
         with write_transaction(engine) as connection:

@@ -130,12 +130,12 @@ class SupportSettings(ServiceSettings):
     imap_poll_s: float = Field(default=5.0, gt=0)
     """The number of seconds between checks for new emails."""
     imap_skip_backlog: bool = True
-    """Whether to skip emails from before the mailbox was first connected that are read, answered or old."""
+    """Whether to skip read, answered or old emails that the mailbox held at the first connection."""
     imap_backlog_days: int = Field(default=7, ge=0, le=36_500)
     """An email is skipped as old if it arrived more than this many days before the first connection."""
     mail_listen_host: str = "127.0.0.1"
-    """The address on which the SMTP and LMTP servers listen. Only our own mail server may be able to reach
-    it, because support trusts what the connecting server says."""
+    """The address on which the SMTP and LMTP servers listen. Make sure that only our own mail server can
+    reach it, because support trusts what the connecting server says."""
     smtp_listen_port: int = Field(default=0, ge=0, le=65_535)
     """The port on which support receives emails by SMTP. 0 turns the SMTP server off."""
     lmtp_listen_port: int = Field(default=0, ge=0, le=65_535)

@@ -93,12 +93,12 @@ counters = Table(
     info=PARTLY_REBUILT,
 )
 """Named counters, such as the last number given to an email, ticket or event. Numbers have no gaps, because a
-counter's row stays locked until the transaction ends. Some rows hold times: nobody is notified of events
-recorded before "notifications.begin", and the "news." rows date the last emails about new tickets and
-replies."""
+counter's row stays locked until the transaction ends. Some rows hold a time instead. Events recorded before
+the time in "notifications.begin" cause no notification. The rows whose names begin with "news." say when the
+last emails about new tickets and replies were sent."""
 HELD_UNTIL, RESTORED_AT = "restore.held_until", "restore.at"
-"""The names of two rows in `counters` that exist while staff have yet to review a restore. They hold the time
-of the last restore of any database, and of support's own database."""
+"""The names of two rows in `counters` that exist until staff have reviewed a restore. The first holds when
+any service's database was last restored, and the second when support's own database was."""
 REREAD_SINCE, REREAD_UNTIL = "reread.since", "reread.until"
 """The names of the rows in `counters` that bound the period whose emails the last restore may have lost. They
 are kept after the review of the restore, because staff may confirm it before the mailbox is read again."""
@@ -148,8 +148,8 @@ hash_keys = hash_key_table(metadata)
 OPT_OUTS = Leavers(leavers, hash_keys)
 """The people who have opted out of emails about incidents, by hashed address and hashed contact id."""
 ERASURES = Leavers(leavers, hash_keys, "erased ")
-"""The record of erasures. It holds hashes of a person's address and id, of "account ID" for a customer, and
-of the content digest for an email."""
+"""The record of what was erased, as hashes. A person is recorded by address and by id, a customer by the text
+"account ID", and an email by its content digest."""
 
 customer_domains = Table(
     "customer_domains",
@@ -444,8 +444,8 @@ participant_choices = Table(
     info=PRIMARY,
 )
 """The decisions about each participant of a ticket, keyed by the SHA-256 of the address. `gets_replies` is
-staff's choice, or NULL if they made none. Emails up to the number `left_after` do not make the person a
-participant, because the ticket has since moved to another customer, or the person was erased."""
+staff's choice, or NULL if they made none. `left_after` is set when the ticket moves to another customer or
+the person is erased. Emails up to that number then no longer make the person a participant."""
 
 raw_messages = Table(
     "raw_messages",
@@ -495,7 +495,7 @@ mailbox_backlog = Table(
     Index("mailbox_backlog_by_state", "mailbox", "state", "uid"),
     info=PRIMARY,
 )
-"""The emails that were not ingested, although their UID is below the UID in `mailbox_positions`."""
+"""The emails that were not ingested, although the position in `mailbox_positions` has moved past them."""
 
 ticket_message_ids = Table(
     "ticket_message_ids",
@@ -551,8 +551,8 @@ failed and must be read again. `listed_at` is when all organizations were last r
 TO_BE_PACKED = (
     "length(data) BETWEEN 1 AND 1500000 AND purpose <> 'sign-in' AND state IN ('accepted', 'cancelled')"
 )
-"""The SQL condition for the sent or cancelled emails that are to be compressed ("packed"). Larger emails
-would cost much time and memory for little gain, and emails with sign-in links are not kept."""
+"""The SQL condition for the sent or cancelled emails that are to be compressed ("packed"). Emails over 1.5 MB
+would cost much time and memory for little gain. Emails with sign-in links are not kept at all."""
 
 
 outgoing_emails = Table(

@@ -20,8 +20,8 @@ VISITOR_HEADER = "Garant-Visitor"
 """The header with the IP address of the visitor who sent a form. It is used for rate limiting."""
 
 FEED_PATH = "/pages"
-"""The path of the page feed, a stream of JSON lines. It sends every `File` and then `UpToDate`, and
-afterwards each batch of changed files in the same way."""
+"""The path of the page feed, a stream of JSON lines. The feed begins with every `File`, followed by
+`UpToDate`. Whenever files change, it sends those files and another `UpToDate`."""
 HEARTBEAT_S = 10.0
 """The interval between `UpToDate` messages while no file changes."""
 

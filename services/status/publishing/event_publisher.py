@@ -31,8 +31,8 @@ from shared.topics import TOPIC_OF, Topic, key_of
 
 _TIMEOUT_S = 8.0
 _TURNS = 400
-"""The most polls, 20 ms apart, while waiting for an event to be applied. A deadline in seconds would expire
-while the machine is stalled, before the consumer has had a chance to run."""
+"""How many times to poll, 20 ms apart, for an event to be applied. Polls are counted instead of seconds,
+because a deadline could pass while the machine is stalled and the consumer cannot run."""
 _SOURCE = "/garant/status"
 
 
@@ -80,8 +80,8 @@ class EventPublisher:
         return [params.Depends(turn)]
 
     async def publish(self, event: Struct) -> None:
-        """Publishes `event` on its topic. Raises Unavailable if Kafka fails, and InvalidRequest if consumers
-        cannot decode the event: on a compacted topic it would replace the last good record."""
+        """Publishes `event` on its topic. Raises Unavailable if Kafka fails. Raises InvalidRequest for an
+        undecodable event, because on a compacted topic it would replace the last good record."""
         data, headers = encode(event), {}
         try:
             decode_as(type(event), data)

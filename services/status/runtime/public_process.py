@@ -40,8 +40,8 @@ def wait_for_port(host: str, port: int, setting: str) -> None:
 
 
 async def run_public_process(listener: socket.socket, folder: Path, origin: str, public_url: str) -> None:
-    """Serves `folder` on `listener` in a child process until the task is cancelled. A killed child is
-    restarted while visitors' connections wait. Raises PublicProcessFailed if the child fails."""
+    """Serves `folder` on `listener` in a child process until the task is cancelled. If a signal kills the
+    child, visitors wait while it is restarted. Raises PublicProcessFailed if it exits with an error."""
     arguments = (str(listener.fileno()), str(folder), origin, public_url)
     with listener:
         while True:

@@ -13,8 +13,9 @@ _LONG_S = 0.02
 
 @contextmanager
 def short_collections(long_s: float = _LONG_S) -> Iterator[None]:
-    """Calls `gc.freeze` after each full garbage collection of at least `long_s`, so that later ones skip the
-    survivors. Reference counting still frees those. Only cycles leak, and error budgets have none."""
+    """Calls `gc.freeze` after each full garbage collection that takes at least `long_s` seconds. Later
+    collections then skip the objects that survived. Reference counting still frees those objects, unless they
+    are in a reference cycle. The error budgets have no cycles."""
     began = 0.0
 
     def note(phase: str, info: Mapping[str, int]) -> None:

@@ -16,8 +16,8 @@ _AFTER_FAILURE_S = 10.0
 
 
 async def despite_faults(name: str, task: Callable[..., Awaitable[None]], *arguments: object) -> None:
-    """Runs `task`, and restarts it after each failure. Only DBAPIError is raised, so that the caller can wait
-    for the database."""
+    """Runs `task`, and restarts it after each failure. A database error (DBAPIError) is passed on instead, so
+    that the caller can wait for the database."""
     while True:
         try:
             return await heed_cancellation(task(*arguments))

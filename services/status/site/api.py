@@ -10,7 +10,8 @@ from garant.client.status.page import ComponentResponse, PageResponse
 from services.status.site.config import PageConfig
 
 PublicIds = Callable[[Collection[str] | None], list[str]]
-"""Returns the ids of all components. Raises Unavailable for an unknown id while events are unread."""
+"""A function that takes the component ids that a request names, and returns the ids of all components. It
+raises Unavailable if a named id is unknown while the service is still reading events."""
 
 
 def page_routes(page: Callable[[], PageConfig]) -> APIRouter:

@@ -1,7 +1,7 @@
 """The status page's YAML configuration, which gives components public ids and names that reveal nothing.
 
-Only what the file lists is ever shown. All mistakes in the file are reported at once, each with its line, its
-path and the reason.
+The page shows only the file's components, and the targets that staff have added to one of its groups. All
+mistakes in the file are reported at once, each with its line, its path and the reason.
 """
 
 from __future__ import annotations
@@ -126,7 +126,7 @@ class PageConfig(_StrictModel):
 
     @property
     def mistakes(self) -> tuple[str, ...]:
-        """The mistakes in the current file, if its last good version is being used instead."""
+        """The mistakes that made the current file unusable. If there are any, this is an older version."""
         return self._mistakes
 
     @model_validator(mode="after")
@@ -151,11 +151,11 @@ class PageConfig(_StrictModel):
 
 
 def add_components(config: PageConfig, configured: Iterable[TargetConfigured]) -> PageConfig:
-    """Returns `config` with a component for each configured target that names a page group, unless the file
-    already shows that target. If the group does not exist, the component joins the last group.
+    """Returns `config` plus a component for each target that staff have put in a page group. A target that
+    the file already shows is skipped. If its group no longer exists, the target joins the last group.
 
-    The component gets its target's id, or an id derived from it if that is taken or unfit for a URL. The id
-    never depends on other targets, because subscriptions and badges refer to it.
+    The component gets the target's id. If the file uses that id, or it is unfit for a URL, a variant is used.
+    The id never depends on other targets, because subscriptions and badges refer to it.
     """
     added: dict[str, list[ComponentConfig]] = {}
     groups = {group.id for group in config.groups}

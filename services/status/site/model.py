@@ -133,14 +133,14 @@ class Quarter(Struct, frozen=True):
 class Month(Struct, frozen=True):
     """A component's figures for a calendar month, and the uptime promised for it, if any.
 
-    `met` is None if nothing was measured or promised, or if the promise covers a longer period. In the last
-    case `per_quarter` is set, `length` says whether the period is a quarter or a year, and the period's
-    latest month has the period's figures in `quarter`.
+    `met` is None if nothing was measured or promised. It is also None if the promise covers a whole quarter
+    or year. Then `per_quarter` is set, `length` says which of the two it is, and the period's latest month
+    has the period's figures in `quarter`.
 
-    In an open period, `met` is False only if the promise would be missed even without further downtime. Until
-    then, a period that is below the promise has `can_recover` set, and `met` is None.
+    While a period is still running, `met` is False only if the promise can no longer be kept. If the uptime
+    is too low so far but can still reach the promise, `can_recover` is set and `met` is None.
 
-    `uncounted_ms` is downtime that `figure` omits because of the terms' minimum or step for outage lengths.
+    `uncounted_ms` is downtime that `figure` omits because the terms ignore short outages or count in steps.
     """
 
     month: date
@@ -157,7 +157,8 @@ class Month(Struct, frozen=True):
     has_windows: bool = False
     length: PeriodLength = "quarter"
     period_figure: Figure | None = None
-    """The figures of the whole quarter or year. They are set only in the month that carries its verdict."""
+    """The figures of the whole quarter or year, if that is judged as a whole. Only its latest month has
+    them."""
     is_unconfirmed: bool = False
     """Whether the period is breached, and has downtime that only untrusted monitors have reported."""
     excluded: ExcludedDowntime | None = None
@@ -183,7 +184,7 @@ class ConditionChange(Struct, frozen=True):
 
 class ComponentOutage(Struct, frozen=True):
     """An outage of a component, from `starts_at` until `ends_at` (None if ongoing). `down_ms` is its length
-    so far. It omits excluded maintenance, but includes the downtime that staff have `excluded`."""
+    so far, minus excluded maintenance. Downtime that staff have `excluded` is still part of `down_ms`."""
 
     id: str
     component: str
@@ -269,7 +270,8 @@ class MaintenanceWindow(Struct, frozen=True):
     moved: bool = False
     """Whether the maintenance was rescheduled after its first announcement."""
     exclusion: Exclusion = "all"
-    """Whether the terms can exclude all maintenance time or a limited amount, or promise no uptime at all."""
+    """How much maintenance the terms can exclude from uptime. "no promise" means that they promise no
+    uptime."""
     edited_at: int = 0
     """When the maintenance was last reworded or cancelled (ms), or 0 if never."""
 
@@ -338,8 +340,9 @@ class Incident(Struct, frozen=True):
 
     @property
     def all_components(self) -> tuple[str, ...]:
-        """The former and current components. The outages, subscribers and customers of a removed (usually
-        recovered) component stay linked to the incident. Empty if it concerns everything or is private."""
+        """The incident's former and current components. When staff take a component off, usually because it
+        has recovered, its outages, subscribers and customers stay linked to the incident. The result is empty
+        if the incident concerns everything or is private."""
         # In this order, because "API and Shop (recovered)" would read as if both had recovered.
         return (*self.former_components, *self.components)
 
@@ -364,7 +367,7 @@ class Incident(Struct, frozen=True):
         return tuple(one for one in self.updates if self.classify_update(one) != "post_mortem")
 
     def with_components(self, components: Sequence[str] | None) -> Incident:
-        """Returns a copy that affects `components`, with dropped ones as former. None changes nothing."""
+        """Returns a copy that affects `components` (None: no change). The rest become former components."""
         if components is None:
             return self
         told = self.general_audiences
@@ -388,8 +391,6 @@ def mark_incidents(
 
 
 class PostedUpdate(Struct, frozen=True):
-    """An update together with its incident."""
-
     incident: Incident
     update: Update
 
@@ -486,8 +487,8 @@ class Site(Struct, frozen=True):
     sla: tuple[SlaDocument, ...] = ()
     """The public terms for the SLA page, the base terms first. Empty if there is no SLA page."""
     feed_revisions_since: int | None = 0
-    """Each change of a maintenance after this instant gets a new id in the feeds. Older entries keep the id
-    that 0.2.0 gave them, so that readers do not show them again. None until the database has been read."""
+    """From this instant on, a maintenance gets a new feed id whenever it changes. Older entries keep their
+    ids from release 0.2.0, so that feed readers do not show them again. None until the database is read."""
     keys: tuple[PublicKey, ...] = ()
     """The public keys that verify signed evidence, the current key first."""
     brand: Brand = Brand()
@@ -505,7 +506,6 @@ class Site(Struct, frozen=True):
         return self.written_at if self.consumed_until is None else min(self.written_at, self.consumed_until)
 
     def members(self, group: Group) -> list[Component]:
-        """The components of a group."""
         return [self.components[name] for name in group.components if name in self.components]
 
     def month_at(self, ms: int) -> date:

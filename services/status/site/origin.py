@@ -28,7 +28,7 @@ _ENCODER = msgspec.json.Encoder()
 
 class PageFeed:
     """Streams the files of `folder` to the public processes that copy them. It sends nothing while `has_page`
-    returns False, so that a page without data cannot replace a better copy."""
+    returns False. Otherwise a page saying that nothing is known could replace a copy with real data."""
 
     def __init__(self, folder: Path, has_page: Callable[[], bool]) -> None:
         self._folder, self._has_page = folder, has_page
@@ -45,7 +45,6 @@ class PageFeed:
         self._changed = asyncio.Event()
 
     def close(self) -> None:
-        """Ends all streams."""
         self._is_closed = True
         self.note_change()
 

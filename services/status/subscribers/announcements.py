@@ -48,12 +48,14 @@ class Announcement(Struct, frozen=True):
         return self.kind in ("incident", "maintenance")
 
     def concerns(self, chosen: Sequence[str] | None, since: int) -> bool:
-        """Whether to send this news to somebody who subscribed at `since` (ms) to `chosen` (None: all)."""
+        """Whether a subscriber gets this news. `since` is when they subscribed (ms), and `chosen` is the
+        components that they follow, or None for all."""
         return is_chosen(self.components, chosen) and (self.at is None or self.at > since)
 
 
 def is_chosen(components: Sequence[str], chosen: Sequence[str] | None) -> bool:
-    """Whether a subscriber to `chosen` (None: all) gets news about `components` (empty: everything)."""
+    """Whether somebody who follows the `chosen` components gets news about `components`. If `chosen` is None,
+    the person follows all of them. If `components` is empty, the news is for everybody."""
     return chosen is None or not components or not set(chosen).isdisjoint(components)
 
 

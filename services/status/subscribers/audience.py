@@ -52,8 +52,8 @@ def audience_routes(
     ) -> Audience:
         """Counts who would be notified of a post about these components and targets. A customer counts if
         they use any of them between `starts_at` and `ends_at`, which both default to now. Customers of
-        `former` components count too. For an update of an `incident`, so does everybody whom the incident has
-        concerned so far. The response is quicker if `with_contacts` is false."""
+        `former` components count too. If the post updates an `incident`, everybody whom that incident has
+        concerned so far also counts. The response is quicker if `with_contacts` is false."""
         config, start = page(), starts_at or clock()
         check_components(component, [one.id for one in config.components])
         named, general_audiences = component + former, tuple[str, ...]()

@@ -29,12 +29,13 @@ from shared.locales.locale import LANGUAGES, Language
 CUSTOMERS = "customers"
 """The `recipient` of customer posts in `notifications`, and the prefix of their keys in `announced`."""
 _NEVER_DUE = 2**62
-"""A `due_at` that never comes, so that the column only orders customer posts. If the posts were due, an
-instance of an earlier release would delete them as emails to an unknown subscriber."""
+"""Customer posts get a `due_at` above this value, which only orders them and never comes. An instance of an
+earlier release would take a due post for an email to an unknown subscriber, and delete it."""
 
 
 class AffectedPart(Struct, frozen=True):
-    """A component that a post affects, with its affected targets, or an affected target on its own."""
+    """One thing that a post affects: a component with its affected targets, or a single target that belongs
+    to none of the post's components."""
 
     name: Texts
     targets: frozenset[str]
@@ -98,8 +99,8 @@ def name_own_parts(post: CustomerPost, targets: set[str]) -> dict[Language, tupl
 def find_customer_posts(
     site: Site, private: Sequence[Incident], found: Sequence[Announcement]
 ) -> dict[str, Announcement]:
-    """Returns the posts that may have to go to customers, by their keys in `announced`. Unlike in the
-    subscribers' `found`, even old updates are included, because staff asked for them to be sent."""
+    """Returns the posts that may have to go to customers, by their keys in `announced`. `found` is the news
+    for subscribers, which omits old updates. Customers get those too, as staff asked for it."""
     posts = {
         f"{CUSTOMERS}/{news.key}": news
         for news, update in announce_updates((*site.incidents, *private))

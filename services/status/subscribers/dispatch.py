@@ -53,9 +53,9 @@ _CHECK_EVERY_S = 1.0
 
 
 class Dispatcher:
-    """Queues notifications for the news on the status page. The keys of all announcements are in the
-    database. The last page's keys are cached, so that a page without news needs no query. `private` returns
-    the private incidents, which no page has. Without `find_parts`, customers are not notified."""
+    """Queues notifications for the news on the status page. The database has the keys of all announcements.
+    The latest page's keys are also in memory, so that a page without news needs no query. `private` returns
+    the private incidents, which are on no page. Without `find_parts`, customers are not notified."""
 
     def __init__(
         self,
@@ -165,7 +165,6 @@ def _first_subscribed_at(connection: Connection) -> int | None:
 def _queue(
     connection: Connection, site: Site, fresh: list[Announcement], messages: list[PacedMessage], now: Instant
 ) -> None:
-    """Queues a call for each webhook and an email for each subscriber that the news concerns."""
     queue_calls(connection, site, fresh, now)
     for message in messages:
         queue_chat_message(connection, site, message, now)
@@ -190,8 +189,8 @@ def _queue(
 
 
 def _withdraw(connection: Connection, ids: list[str]) -> list[str]:
-    """Deletes outdated notifications, and returns the ids of the emails that support has to drop: these
-    `ids`, and those that the deleted notifications would have replaced."""
+    """Deletes the outdated notifications `ids`, and returns the ids of the emails that support must drop.
+    These are `ids`, plus any earlier emails that the deleted notifications were meant to replace."""
     deleted = delete(notifications).where(notifications.c.id.in_(ids)).returning(notifications.c.body)
     return ids and ids + [id for body in connection.scalars(deleted) for id in body["replaces"]]
 

@@ -200,7 +200,6 @@ def build_forms(
 
 
 def _language(request: Request) -> Language:
-    """The language that the path begins with."""
     first = request.url.path.split("/")[1]
     return next(language for language in LANGUAGES if language == first)
 

@@ -227,7 +227,7 @@ def _find_address(
 
 
 async def _hand_over(support: SupportClient, emails: Sequence[dict[str, Any]]) -> dict[str, str]:
-    """Sends emails to support, and returns by id each `NotificationState`'s state or "refused: REASON"."""
+    """Sends emails to support. Maps each id to the state that support reports, or to "refused: REASON"."""
     states: dict[str, str] = {}
     answers = _send_batch(support, QUEUE_STATUS_NOTIFICATIONS, emails, lambda batch: {"notifications": batch})
     async for email, answer in answers:

@@ -32,14 +32,14 @@ _CHANGES_MOST = 50  # support takes so long to write longer emails that an incid
 
 
 def change_body(site: Site, group: tuple[Announcement, ...], language: Language) -> dict[str, Any]:
-    """Builds the notification for a group of announcements that go into one email."""
     post = {"post": group[0].key} if group[0].is_post else {}
     return _body(site, language, _about(site, group, language)) | post
 
 
 def reworded(body: dict[str, Any], title: Texts, text: Texts) -> dict[str, Any]:
-    """Returns a post's notification with the given title and text, or unchanged if `title` is empty. A
-    post-mortem's notification keeps its paragraphs, as an earlier release of support prints only those."""
+    """Returns a post's notification with the given title and text. An empty `title` changes nothing. For a
+    post-mortem, the text goes into the field `post_mortem`. The field `paragraphs` then stays as it is,
+    because an earlier release of support prints only that field."""
     title_now, text_now = (in_every_language(one)[body["language"]] for one in (title, text))
     wording = {"title": _clip(title_now), "paragraphs": _paragraphs(text_now)} if title else {}
     if title and body["about"].get("is_post_mortem"):
@@ -108,8 +108,9 @@ def _about(site: Site, group: tuple[Announcement, ...], language: Language) -> m
 
 
 def _length_to_tell(site: Site, change: ConditionChange) -> int | None:
-    """Returns the length (ms) of the outage that the change ends. Returns None if another ended in the hour
-    before, which rate limiting may have hidden, as this length would then understate the downtime."""
+    """Returns the length (ms) of the outage that `change` ends, if any. Returns None if an earlier outage
+    ended within an hour before this one began. Rate limiting may have kept the earlier outage from being
+    announced, and the last length alone would then understate the downtime."""
     if (length := outage_ms(site, change)) is None:
         return None
     began, outages = change.at - length, site.components[change.component].outages

@@ -43,8 +43,9 @@ class PacedMessage(Struct, frozen=True):
     checkpoints: Checkpoints
 
     def select(self, chosen: Sequence[str] | None, since: int) -> tuple[tuple[Announcement, ...], set[int]]:
-        """Returns the changes for a recipient who subscribed at `since` to `chosen` (None: all), and the
-        numbers of the messages that they supersede. "A and B are down" is superseded only by news of both."""
+        """Returns the changes that a subscriber gets, and the numbers of the earlier messages that are now
+        outdated. For example, "A and B are down" is outdated only once there is news of both A and B. The
+        subscriber has followed the `chosen` components (None: all) since `since`."""
         ids = set(self.previous_numbers if chosen is None else chosen)
         wanted = {id: one for id, one in self.changes.items() if id in ids and one.concerns(None, since)}
         still_needed = {self.previous_numbers.get(id, 0) for id in ids - wanted.keys()}
@@ -88,8 +89,9 @@ def find_messages(
 
 
 def _change_to_tell(changes: Sequence[ConditionChange], told_until: int, now: int) -> ConditionChange | None:
-    """Returns the change to announce: the latest, or while the component flaps, the outage that began the
-    flapping. Flapping ends after `SETTLED_MS` in one state, or once the component was announced as up."""
+    """Returns the change to announce, normally the latest. While the component keeps going down and up
+    ("flaps"), it is the outage at which the flapping was detected. Flapping ends after `SETTLED_MS` in one
+    state, or once the component was announced as up."""
     outage_starts: list[int] = []
     flapping = None
     for following, change in enumerate(changes, 1):

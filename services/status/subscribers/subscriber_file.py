@@ -53,14 +53,14 @@ _COLUMNS = {name: in_any_order(headers) for name, headers in _HEADERS.items()}
 _HARMLESS = re.compile(
     r"(page.access.user.)?id|(display.)?phone.(number|country)|skip.confirmation.notification"
 )
-"""Statuspage's columns that are safe to ignore. Otherwise the phone country NO would be read as "no"."""
+"""Statuspage's columns that are safe to ignore. Their cells can mislead: the country NO is not a "no"."""
 _DECIDING = re.compile(
     r"quarant|unsubscr|bounce|suppress|opt(ed)?.?(in|out)|confirmed|(?<!inter)active|component|subscribed|(en|dis)abled"
     r"|delet|remov|cancel|blocked|paused|consent|spam|complain|^(sms|slack|webhook|no|false)$"
     r"|ab(ge)?meld|abbestell|aktiv|gesperrt|komponent|desinscri|desabonn|actif|resili|composant|disiscri|attiv"
     r"|kundig|ausgetret|\bquitte|\b(stop|do not|no longer|keine|nicht mehr|ne plus|ne pas|non piu)\b"
 )
-"""Matches words which suggest that an unknown column says who wants which emails, and must not be ignored."""
+"""Matches words like "unsubscribed". An unknown column with such a word may say who wants which emails."""
 _ABOUT_STATE = re.compile(r"stat(us|ut|o)\b|\betat\b")
 """Matches a header such as "Newsletter status". Such a column stops the import, whatever its values."""
 _YES_WORDS = ("yes", "true", "ja", "wahr", "oui", "vrai", "si", "vero", "ok", "x", *"✓✔☑✅")
@@ -69,8 +69,8 @@ _YES = (*_YES_WORDS, "1", "y", "j")
 _NO = (*_NO_WORDS, "", "0", "n", "null", "none", "nil", "n/a", "-")
 _ANSWER = re.compile(rf"\W*({'|'.join((*_YES_WORDS, *_NO_WORDS))}|on$|off$|[✗✘×☒❌])(?!\w)")
 _CODE = re.compile(r".|\W+|-1|[01][.,]0+|4\d{4}([.,]\d+)?")
-"""Matches a cell that may encode yes or no, such as 1, Y, * or a spreadsheet's date number. An unknown column
-is suspect only if all of its cells are such codes."""
+"""Matches a cell that may encode yes or no, such as 1, Y, * or a spreadsheet's date number. Such codes make
+an unknown column suspect if the column holds nothing else."""
 _ZERO_DATE = re.compile(r"(0000-00-00|00\W01\W1900|1\W0\W1900|1899-12-30|30\W12\W1899)?[ T]?(00:00(:00)?)?")
 """How databases and spreadsheets write that there is no date."""
 _MARKS = frozenset("ynjo01*")
@@ -214,7 +214,7 @@ def _split_components(cell: str, known: Mapping[str, str]) -> list[str]:
 
 
 def _find_obstacle(row: Row) -> tuple[SkipReason, str] | None:
-    """Returns why the row must be skipped and the value that shows it, or None if the row can be imported."""
+    """Returns why the row's person gets no emails and the cell that shows it, or None if no cell says so."""
 
     def list_cells(column: str) -> Sequence[str]:
         cells = (row.cells[column], *row.alternatives.get(column, ())) if column in row.cells else ()

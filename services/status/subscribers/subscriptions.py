@@ -134,9 +134,9 @@ def find_request(connection: Connection, token: str, now: Instant) -> Row[Any] |
 
 
 def unsubscribe(connection: Connection, now: Instant, **by: str) -> bool:
-    """Deletes the subscriber given by the keyword `unsubscribe_token` or `subscriber`, and returns whether
-    there was one. A token shows that the person made the request, so support then also stops the incident
-    emails that the address gets as a customer's contact."""
+    """Deletes a subscriber, and returns whether there was one. Pass `unsubscribe_token` or `subscriber`. A
+    token shows that the person asked to leave. In that case support also stops the incident emails that the
+    same address gets as a customer's contact."""
     c = subscribers.c
     which = [c[name] == value for name, value in by.items()]
     row = connection.execute(select(c.subscriber, c.address).where(*which)).one_or_none()

@@ -36,7 +36,6 @@ class WebhookAddressRefused(InvalidRequest):
 
 
 async def system_lookup(host: str) -> list[str]:
-    """Resolves a host name to IP addresses with the system's resolver."""
     found = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
     return list(dict.fromkeys(str(entry[4][0]).partition("%")[0] for entry in found))
 

@@ -67,7 +67,7 @@ def announcement_chat_body(
     *others: Announcement,
     format: WebhookFormat = "slack",
 ) -> str:
-    """Returns a chat message worded like the announcement's feed entry. `others` are merged into it."""
+    """Returns a chat message worded like the feed entry. `others` add components that changed alike."""
     locale, subject = LOCALES[language], announcement.subject
     if isinstance(subject, Correction):
         components, periods = merge_corrections(site, (announcement, *others))
@@ -129,8 +129,8 @@ def _plain_text(text: str) -> dict[str, Any]:
 
 
 def _without_links(text: str) -> str:
-    """Breaks up links and mentions with zero-width spaces. The text is sanitised first, because removing a
-    character afterwards could join a mention again."""
+    """Breaks up links and mentions with zero-width spaces. Unwanted characters are removed first. Removing
+    them afterwards could join two harmless pieces into a mention."""
     return _MENTION_OR_LINK.sub(lambda found: found[0] + _ZERO_WIDTH_SPACE, displayable(text))
 
 

@@ -59,7 +59,7 @@ _GONE = 410
 _TRY_LATER = (408, 429)
 _CONTENT_REFUSED = (400, 413, 422)
 _ATTEMPTS_IF_REFUSED = 3
-"""A call whose content is rejected this many times is given up if later calls are waiting behind it."""
+"""From this attempt on, a call whose content is rejected is given up if later calls are waiting behind it."""
 _CHAT_ERROR = re.compile(rb'([a-z_]{1,60})\Z|\{"id":"([a-z_.]{1,100})"|\{"error":\{"code":"([A-Za-z]{1,60})"')
 """Extracts the error code from a response of Slack, Mattermost or Teams. Nothing else is kept."""
 _WORKFLOW_OFF = "(WorkflowTriggerIsNotEnabled)"
@@ -212,8 +212,9 @@ def _pace_teams(
 
 
 def _retry_pause_ms(call: QueuedCall, now: Instant) -> int:
-    """The pause after a failed attempt. The call's age limits it, because each new call of the webhook causes
-    an extra attempt, and a burst of those must not lead to a pause of hours."""
+    """The pause after a failed attempt. It grows with the attempts, but only as far as the call's age allows.
+    Each new call for the webhook triggers an extra attempt of this one, so a burst of new calls would
+    otherwise lead to a pause of hours."""
     pauses_over = sum(end <= now - call.created_at for end in accumulate(RETRY_PAUSES_MS[:-1]))
     return RETRY_PAUSES_MS[min(call.attempts, pauses_over)]
 

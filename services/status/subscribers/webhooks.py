@@ -209,8 +209,8 @@ def is_waiting_for(hook: str) -> ColumnElement[bool]:
 
 
 def queue_test(connection: Connection, hook: str, now: Instant) -> str:
-    """Queues a test call, and restarts the webhook if it was stopped. Returns the call's id. Raises NotFound
-    for an unknown webhook."""
+    """Queues a test call, whatever the webhook subscribes to, and restarts the webhook if it was stopped.
+    Returns the call's id. Raises NotFound for an unknown webhook."""
     if connection.execute(update(webhooks).where(webhooks.c.hook == hook).values(stopped=None)).rowcount == 0:
         raise _not_found(hook)
     announcement = f"{TEST_PREFIX}{secrets.token_hex(10)}"

@@ -26,8 +26,8 @@ def has_checks(checks: Iterable[Check]) -> bool:
 def merge_checks(
     asked: list[ProbeCheck], before: TargetConfigured | None
 ) -> tuple[tuple[Check, ...], tuple[CheckOptions, ...]]:
-    """Converts the requested checks to the checks and options of a `TargetConfigured` event. A check without
-    options keeps those in `before`, as some clients know nothing of options. Raises InvalidRequest."""
+    """Converts the requested checks for a `TargetConfigured` event. Some clients know nothing of options, so
+    a check that is sent without any keeps the options that it had `before`. Raises InvalidRequest."""
     if not asked:
         return (Check(MONITOR_CHECK, required=True),), ()
     kept = {one.check: one for one in before.options} if before else {}
@@ -54,7 +54,8 @@ def merge_checks(
 
 
 def _check_nothing_is_lost(asked: list[ProbeCheck], before: TargetConfigured) -> None:
-    """Raises InvalidRequest if a client unaware of options would lose them by changing a path or port."""
+    """Raises InvalidRequest if a check would lose its options unnoticed. That happens when a client changes
+    the check's path or port, and sends no options at all."""
     names, known = {one.check for one in asked}, {one.check for one in before.checks}
     lost = [one.check for one in before.options if one.check not in names and _options_of(one)]
     if lost and names - known and all(one.options is None for one in asked):

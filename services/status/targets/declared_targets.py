@@ -20,8 +20,8 @@ _SAVE_EVERY_S = 5.0
 
 
 async def keep_declared_targets(engine: Engine, projection: PageProjection, beat: Callable[[], None]) -> None:
-    """Loads the saved declarations into `projection`, and then saves its changes to them, until the task is
-    cancelled or the database fails."""
+    """Loads the saved declarations into `projection`. Then saves every declaration that changes there, until
+    the task is cancelled or the database fails."""
     saved = await asyncio.to_thread(_read, engine)
     for event in saved.values():
         projection.note_declaration(event)

@@ -143,7 +143,7 @@ class LatestResults:
 
 
 def find_ahead(last_slots: Mapping[str, int], known: Mapping[str, int], now: int) -> dict[str, int]:
-    """Maps each target whose last slot (probe time, ms) is in the future to that slot. Agents may be a few
-    minutes ahead. A target in `known`, the previous result, is kept until the clock reaches its slot."""
+    """Maps each target whose last probe time (ms) is over 10 minutes in the future to that time. `known` is
+    the previous result. Its targets stay in the new result until the clock has reached their times."""
     waiting = {target: slot for target, slot in known.items() if slot > now}
     return waiting | {target: slot for target, slot in last_slots.items() if slot > now + MAX_CLOCK_AHEAD}

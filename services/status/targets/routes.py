@@ -101,7 +101,8 @@ def target_routes(
     @routes.get("/probing")
     async def probing() -> ProbingResponse:
         """Returns the locations that publish directly to Kafka, the status page's groups, and the number of
-        targets by state. Locations that staff added are left out, so that no target gets one by default."""
+        targets by state. Locations that staff added are left out, so that they are never a target's
+        default."""
         states, listed = dict.fromkeys(Condition, 0), views.list_targets(clock())
         for view in listed:
             states[view.condition] += 1

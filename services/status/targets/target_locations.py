@@ -8,8 +8,8 @@ from services.status.targets.latest_results import LatestResults
 
 
 def kafka_locations(state: ProjectionState, results: LatestResults) -> dict[str, int]:
-    """Maps each location that publishes directly to Kafka to its latest probe time (ms). A location that
-    staff added and then removed is not included because of its last results."""
+    """Maps each location that publishes directly to Kafka to its latest probe time (ms). Locations that staff
+    added are left out. After such a location is removed, its leftover results are ignored too."""
     return {
         name: slot
         for name, slot in results.locations.items()

@@ -75,7 +75,6 @@ class TargetViews:
         self._listed: tuple[object, list[TargetView]] = None, []
 
     def find(self, target: str, now_ms: int) -> TargetView | None:
-        """Returns the view of a target, or None if the target is unknown."""
         state = self._projection.state
         history, configured = state.targets.get(target), state.configured.get(target)
         declared = state.declared.get(target)
@@ -143,8 +142,9 @@ class TargetViews:
         return [name for name in measured if name not in self._projection.ahead_since]
 
     async def watch_clock(self, on_change: Callable[[], None], clock: Clock) -> None:
-        """Keeps `PageProjection.ahead_since` and its gauge up to date until cancelled. After the clock is set
-        back, the SLA service silently ignores results until the clock passes the last decided slot."""
+        """Watches for targets with results from the future, until cancelled, and updates `ahead_since` in the
+        projection and its gauge. This happens after the clock was set back. The SLA service then silently
+        ignores new results until the clock passes the last probe time that it has judged."""
         ahead: dict[str, int] = {}
         while True:
             now = clock()
@@ -156,8 +156,9 @@ class TargetViews:
             await asyncio.sleep(2)
 
     def _is_probed(self, declared: TargetDeclared | None, results: Results, now_ms: int) -> bool:
-        """Guesses whether agents still probe a target, since they never report that they have stopped. A
-        declared target counts as probed until its locations have reported for a while without it."""
+        """Guesses whether agents still probe a target. Agents never report that they have stopped. So a
+        target that they declared counts as probed until its locations have reported only other targets for a
+        while."""
         last = max((one.slot for one in results.values()), default=0)
         if declared is None:
             return last > now_ms - _PROBED_MS
@@ -207,7 +208,6 @@ def _is_overruled(configured: ConfiguredTarget, declared: TargetDeclared | None)
 
 
 def page_components(projection: PageProjection, target: str) -> Iterable[str]:
-    """The components of the status page that depend on the target."""
     return [one.id for one in projection.config.components if target in one.targets]
 
 

@@ -171,8 +171,8 @@ def _check_date(judged: list[JudgedTerms], event: TermsPublished, now: int) -> N
 
 
 def _check_built_in(judged: list[JudgedTerms], event: TermsPublished) -> None:
-    """Raises RequestValidationError if terms other than the first deny that the built-in terms applied, or if
-    they take the built-in terms' name after that was denied."""
+    """Raises RequestValidationError if `event` contradicts the first terms about the built-in terms. Only the
+    first terms can say that those never applied. If they say so, no version may take the built-in name."""
     first = next((one.event for one in judged if _may_count(one)), event)
     if first.built_in_applied and not event.built_in_applied:
         raise _wrong_field(
@@ -211,8 +211,8 @@ def _read_publications(engine: Engine) -> dict[str, Row[Any]]:
 def _responses(
     judged: list[JudgedTerms], now: int, published: dict[str, Row[Any]]
 ) -> list[tuple[TermsPublished | None, TermsResponse]]:
-    """Returns the event and the API response for each of `judged`. The time before the first version gets an
-    entry without an event, which has the built-in terms or a version that promises nothing."""
+    """Returns the event and the API response for each of `judged`. One more entry, without an event, covers
+    any time before the first version. It shows the built-in terms, or else terms that promise nothing."""
     versions = accepted_terms(judged).as_promised()
     today = local_date(now, versions.zone)
     found: list[tuple[TermsPublished | None, dict[str, Any]]] = []

@@ -42,9 +42,9 @@ def unconfirmed_routes(
 
     @routes.get("/unconfirmed-outages")
     async def list_unconfirmed(target: Text = "", subscription: Text = "") -> list[UnconfirmedOutage]:
-        """Lists the downtime that no correction covers and that only untrusted monitors reported, or whose
-        report has expired. It can be filtered by `subscription` or `target`. To confirm such downtime,
-        correct it to down."""
+        """Lists unconfirmed downtime: only untrusted monitors reported it, or its report has expired. Time
+        that a correction covers is left out. The list can be filtered by `subscription` or `target`. To
+        confirm such downtime, correct it to down."""
         consumer.check_caught_up()
         targets = await asyncio.to_thread(read_targets, subscription) if subscription else [target]
         return [

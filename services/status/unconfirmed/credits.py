@@ -25,10 +25,10 @@ from shared.requests.status.locations import CreditTotal
 def rest_on_monitors(
     histories: Mapping[int, History], spans: Sequence[ReportedSpan], credits: Sequence[CreditTotal]
 ) -> Iterator[bool]:
-    """Yields for each credit whether its total may depend on the unconfirmed downtime in `spans`.
+    """Yields for each credit whether its total might be smaller without the unconfirmed downtime in `spans`.
 
-    Only the corrections in `histories` count. So a total stays in doubt after a correction has removed its
-    outage, while the revision that lowers the credit has not reached billing yet.
+    Only the corrections in `histories` count. After a correction removes an outage, billing has the old total
+    until the revision that lowers it arrives. That old total stays in doubt.
     """
     reported = {span.target: span.starts_at for span in reversed(spans)}  # each target's earliest start
     shared: dict[object, tuple[Mapping[str, Timeline], dict[Any, Any]]] = {}

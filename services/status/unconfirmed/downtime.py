@@ -19,16 +19,16 @@ from services.status.history.target_history import TargetHistory
 from shared.calendar import local_date
 
 LoneVotes = Mapping[tuple[str, int], tuple[int, Collection[str]]]
-"""The outages in which, some time after their start, only monitors still voted down. The key is the target
-and the outage's start. The value is the time since which that was so, and the monitors."""
+"""The outages that agents saw at first, but that later only monitors reported. Maps (target, start of the
+outage) to (when an agent last saw the outage, the monitors that still reported it)."""
 Expired = Collection[tuple[str, int, str]]
-"""The outages that a monitor stopped repeating, each as the target, the outage's start and the monitor."""
+"""The outages whose report expired because a monitor stopped repeating it: (target, start, monitor)."""
 
 
 class ReportedSpan(NamedTuple):
-    """Downtime that only the locations in `monitors` reported. As for credits, it ends no later than the
-    target's last observation. The span of an expired outage includes the unmeasured time after it, in which
-    the outage may have continued."""
+    """Downtime that only the locations in `monitors` reported. It ends no later than the target's last
+    observation, which is how credits count downtime too. The span of an expired outage includes the
+    unmeasured time after it, in which the outage may have continued."""
 
     target: str
     starts_at: int
@@ -39,8 +39,9 @@ class ReportedSpan(NamedTuple):
 def find_reported_spans(
     state: ProjectionState, lone: LoneVotes, now: int = 0, expired: Expired = ()
 ) -> list[ReportedSpan]:
-    """Returns all downtime that only monitors reported, including corrected time, in order for each target.
-    If `now` is given, an ongoing outage lasts until then, as it does in the figures of an open period."""
+    """Returns each target's downtime, in order, that rests only on untrusted monitors or an expired report.
+    Corrected time is included. If `now` is given, an ongoing outage lasts until then, as in the figures of an
+    open period."""
     concerned = {target for target, _ in lone}
     spans: list[ReportedSpan] = []
     for target, history in state.targets.items():

@@ -1,7 +1,7 @@
 """Marks a customer's outages, verdicts and rights to terminate as under review (ADR 0012).
 
-A result is under review if it would be different had the doubtful time been up. Doubtful time is unconfirmed
-downtime, unless staff have released its credit, and unmeasured time while billing holds its period's credit.
+A result is under review if it would change had the doubtful time been up. Unconfirmed downtime is doubtful
+until staff release its credit. Unmeasured time is doubtful while billing holds the credit for its period.
 """
 
 from __future__ import annotations
@@ -95,7 +95,7 @@ def _released_times(view: SubscriptionView, reviews: CreditReviews) -> Iterator[
 def review_month(
     history: History, shown: SubscriptionMonth, view: SubscriptionView | None, month: date, now: int
 ) -> SubscriptionMonth:
-    """Returns `shown` with results marked as under review if they differ in the `without_doubts` view."""
+    """Marks each result in `shown` as under review if it differs in `view`, where doubtful time is up."""
     if view is None:
         return shown
     certain = subscription_month(replace(history, targets=view.targets), view.subscription, month, now)
@@ -145,5 +145,4 @@ def _review_uptime(shown: Uptime | None, certain: Uptime | None) -> Uptime | Non
 
 
 def mark_review(result: _Result, is_under_review: bool) -> _Result:
-    """A copy of `result` that says whether it is under review."""
     return result.model_copy(update={"is_under_review": is_under_review})

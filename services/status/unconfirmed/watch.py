@@ -1,9 +1,9 @@
 """Detects outages that only external monitors still report, and outages whose report has expired.
 
-Monitors are left alone with an outage when the agents die, or when the agents see the target up but the
-monitor's recovery call was lost, so that a tie keeps the target down. Only the latest results show this, so
-it is stored in the database. Expiries are stored too, because the history shows only those that left a target
-unmeasured.
+The first kind arises when the agents die. It also arises when the agents see the target up again, but the
+monitor's recovery call was lost: the tied vote keeps the target down. Only the latest results show such an
+outage, so it is stored in the database. Expired reports are stored too, because the history shows only those
+that left a target unmeasured.
 """
 
 from __future__ import annotations
@@ -118,7 +118,7 @@ class MonitorWatch:
         return self._results.is_read
 
     async def read_spans(self) -> list[ReportedSpan]:
-        """Evaluates the latest votes, and returns all downtime that only monitors have reported."""
+        """Evaluates the latest votes. Returns the downtime that only untrusted or expired reports show."""
         state, before, rows, expired = self._projection.state, self._seen_until, [], []
         self._seen_until, self._questions = {}, defaultdict(dict)
         for target, configured in state.configured.items():
@@ -146,7 +146,7 @@ class MonitorWatch:
         return find_reported_spans(self._projection.state, self._lone, now, self._expired)
 
     def spans_until_now(self) -> list[ReportedSpan]:
-        """Returns the downtime that only monitors reported, from the votes last read, without a query."""
+        """Like `read_spans`, but uses the votes that were read last, and so needs no database."""
         # Add a minute, because an ongoing outage grows before the caller computes its figures.
         return self._find_spans(self._clock() + MINUTE)
 
@@ -166,7 +166,7 @@ class MonitorWatch:
         return replace(site, components=components)
 
     async def read_unconfirmed(self, subscription: str = "") -> list[ReportedSpan]:
-        """Returns the downtime that only monitors reported and nobody confirmed, corrected or excluded."""
+        """Like `read_spans`, but leaves out the time that staff have confirmed, corrected or excluded."""
         return list(
             leave_out_corrected(await self.read_spans(), self._projection.state.targets, subscription)
         )
@@ -185,9 +185,9 @@ class MonitorWatch:
         return any((span.target, at, monitor) in self._expired for at in changes for monitor in span.monitors)
 
     async def find_conditions(self) -> list[Finding]:
-        """Returns the problems to report to staff: targets with unconfirmed outages that have ended, monitors
-        whose open outages are in doubt, and billing not asking about credits. Billing would hold no credits
-        if it had never reached this service."""
+        """Returns the problems to report to staff: targets with unconfirmed outages that have ended, and
+        monitors whose open outages are in doubt. It also reports if billing does not ask about credits,
+        because billing holds back no credit until it has reached this service once."""
         is_unasked = self.has_monitors and self._clock() - self.asked_at > _ASKED_WITHIN_MS
         ended = Counter(one.target for one in await self.read_unconfirmed() if not self.is_lasting(one))
         return [
@@ -197,7 +197,7 @@ class MonitorWatch:
         ]
 
     def _ask(self, monitor: str, targets: dict[str, int]) -> ConditionCase:
-        """Builds the alert case for a monitor's open outages. It escalates daily and when they double."""
+        """The alert about a monitor's open outages. It escalates daily and when their number doubles."""
         stage = len(targets).bit_length() + max(self._clock() - min(targets.values()), 0) // DAY
         listed = ", ".join(sorted(targets)[:10])
         return ConditionCase(subject=monitor, value=len(targets), stage=stage, detail=listed)

@@ -1,12 +1,11 @@
 """Keeps the pages up to date. They are written at once when something changes, and at least every minute.
-
 Changes that come close together are written together. The pages of an earlier run are kept until the new
 pages would be at least as current.
 
 An instance that cannot read events writes a placeholder page, which says that nothing is known. That is
 better than no page, but worse than another instance's real page. `has_page` tells the two apart, even after a
-restart. A placeholder replaces a real page, and counts as one, only to retract a text that staff have edited
-or withdrawn.
+restart. A placeholder replaces a real page only if that page shows a text that staff have since edited or
+withdrawn. The placeholder then counts as a real page.
 """
 
 from __future__ import annotations
@@ -47,8 +46,8 @@ _PAUSE_S = 0.5
 PATIENCE_S = 10.0
 """How long a new process waits for all events before it writes what it knows."""
 _SOURCES_FILE = ".sources"
-"""A file in the page folder that lists what the pages were made from: "events", "texts" or both. If the file
-is missing, both are assumed."""
+"""A file in the page folder that lists what the pages were made from: "events", "texts", both or neither. If
+the file is missing, both are assumed."""
 
 
 class PageWriter:
@@ -79,7 +78,6 @@ class PageWriter:
         self.failure: str | None = None
 
     def request_write(self) -> None:
-        """Asks for the pages to be written soon."""
         if self._changed_at is None:
             self._changed_at = time.monotonic()
         self._wake.set()
@@ -224,7 +222,7 @@ class PageWriter:
 
 
 def _read_sources(folder: Path) -> frozenset[str]:
-    """Returns what the pages in `folder` were made from: "events", "texts" or both."""
+    """Returns which of "events" and "texts" the pages in `folder` were made from."""
     try:
         return frozenset((folder / _SOURCES_FILE).read_text().split())
     except (OSError, UnicodeDecodeError):

@@ -135,7 +135,6 @@ def contact_routes(engine: Engine, clock: Clock, settings: SupportSettings | Non
 
 
 def contact_import_routes(engine: Engine, clock: Clock) -> APIRouter:
-    """Build the route that imports contacts in bulk."""
     routes = APIRouter(tags=["people"])
 
     @routes.post("/contact-imports")

@@ -54,7 +54,7 @@ def keep_company_domains(
 
 def add_domain(connection: Connection, settings: SupportSettings, account: str, domain: str) -> bool:
     """Add a normalised domain to a customer, and return whether it is new. Raises Conflict for the vendor's
-    own domains and those of public providers, and InvalidRequest if `account` is `NO_CUSTOMER`."""
+    or a public provider's domain, and InvalidRequest for the account of tickets without a customer."""
     if account == NO_CUSTOMER:
         raise InvalidRequest(f"the account {account} is not a customer; choose a customer's account")
     if not keep_company_domains(connection, settings, [domain]):

@@ -1,5 +1,5 @@
-"""Matches tagged addresses, such as anna+shop@, to contacts. Unless a contact has the exact address, it
-belongs to the contact with the untagged address. This applies only to tickets, not to signing in."""
+"""Matches tagged addresses to contacts. For example, anna+shop@ belongs to the contact with anna@, unless
+some contact has exactly anna+shop@. This applies only to tickets. Signing in needs the exact address."""
 
 from __future__ import annotations
 

@@ -123,7 +123,6 @@ class ImapFolder:
             self._client.socket().shutdown(socket.SHUT_RDWR)
 
     def close(self) -> None:
-        """Close the connection and release its resources."""
         self.cut()
         with contextlib.suppress(OSError, IMAPClientError):
             self._client.shutdown()
@@ -216,7 +215,7 @@ class ImapFolder:
 
     def find_other(self, uid: int) -> int:
         """Return the UID of another email near `uid`, or `uid` itself if there is none. The choice is random,
-        because the chosen email may be damaged too."""
+        so that a second damaged email is not picked every time."""
         near = self._client.search(["UID", f"{max(1, uid - _UIDS_AT_ONCE)}:{uid + _UIDS_AT_ONCE}"])
         return int(random.choice([one for one in near if one != uid] or [uid]))
 

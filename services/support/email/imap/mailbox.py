@@ -33,7 +33,7 @@ log = structlog.get_logger()
 _ATTEMPTS = 3
 """The number of attempts to fetch an email before it is passed to the handler without its content."""
 _LONGEST_OUTAGE_S = 3600.0
-"""For this many seconds, a failed fetch does not count as an attempt if other emails fail as well."""
+"""While the server delivers no email at all, failed fetches do not count as attempts, up to this long (s)."""
 _LONGEST_BACKOFF_S = 900.0
 _BACKOFF = re.compile(r"Backoff Time: (\d{1,9}) milliseconds")
 """Matches the time to wait in the error message with which Microsoft throttles a client."""
@@ -128,7 +128,6 @@ class _Receiver:
             self.folder.cut()
 
     def run(self) -> None:
-        """Receive emails until `stop` is called."""
         pause_s = 1.0
         while not self.stopping.is_set():
             try:
@@ -152,7 +151,6 @@ class _Receiver:
         self.state.connected, self.state.error = False, None
 
     def receive_new(self, folder: ImapFolder) -> None:
-        """Fetch the emails that `choose` selects, and pass each to `handle`."""
         uidvalidity = folder.select()
         self.state.connected = True
         for entry in self.choose(folder, uidvalidity):

@@ -54,7 +54,6 @@ class _Reader:
         self._invitations: set[str] = set()
 
     def read(self, raw: bytes, part: Part, depth: int) -> _Text:
-        """The text of a MIME part, including the parts that are nested in it."""
         if depth > _DEPTH_MOST or self._bytes_left <= 0:
             return _Text()
         if part.kind.startswith("multipart/"):
@@ -148,8 +147,9 @@ def _join(texts: list[_Text]) -> _Text:
 
 
 def _choose(alternatives: list[_Text]) -> _Text:
-    """Choose the first alternative that has every word of the last, which is what mail programs show. The
-    first, plain text, reads better, but may be incomplete or a stub ("Please view this as HTML")."""
+    """Choose among the alternative versions of a text. Mail programs show the last one. The first, usually
+    plain text, reads better here, but may be incomplete or a stub ("Please view this as HTML"). So the result
+    is the first version that has every word of the last one."""
     texts = [one for one in alternatives if one.text.strip()]
     if not texts:
         return _Text()

@@ -97,7 +97,6 @@ class _Page:
             self._blank = text[-1].isspace()
 
     def start(self, name: str, attributes: str) -> None:
-        """Handle an opening tag."""
         self._break(name)
         match name:
             case "br":
@@ -126,7 +125,6 @@ class _Page:
                 self._add(f"[{alt}]")
 
     def end(self, name: str) -> None:
-        """Handle a closing tag."""
         self._break(name)
         match name:
             case "br":
@@ -155,7 +153,7 @@ class _Page:
             self._lists[-1] = number + 1
 
     def _start_row(self) -> None:
-        """Begin a table row. A table with one row is only layout, so "|" is added once there is a second."""
+        """Begin a table row. Columns get a "|" only once a second row appears, as one row is mere layout."""
         table = self._tables[-1]
         table.rows += 1
         if table.rows == 2:

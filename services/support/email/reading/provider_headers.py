@@ -1,7 +1,7 @@
 """Find the sender authentication results that Microsoft 365 and Google Workspace add to an email.
 
-The number of their Received headers varies, so it cannot be a setting. Instead, the headers are read from the
-top down to the "border", the hop at which the email entered the provider. The sender can forge the rest.
+These providers add a varying number of Received headers, so no setting can give that number. Instead, headers
+are read from the top down to the "border", where the email entered the provider. Those below can be forged.
 """
 
 from __future__ import annotations
@@ -92,8 +92,8 @@ def is_from_own_microsoft_tenant(headers: Headers) -> bool:
 
 
 def _is_inside_microsoft(received: str) -> bool:
-    """Whether a Received header records a hop within Microsoft, and not the hop at which the email entered.
-    The host after `by` decides, because a sender can choose the name after `from`."""
+    """Whether a Received header records a hop within Microsoft, and not the hop at which the email entered. A
+    sender can choose the host after `from`, so the host after `by` is checked too."""
     hop = _MICROSOFT_HOP.match(received)
     return hop is not None and ".protection." not in hop["by"].lower()
 

@@ -62,7 +62,8 @@ def authenticate_sender(headers: Headers, sender: str | None, settings: SupportS
 
 
 def provider_to_read(settings: SupportSettings) -> str:
-    """The mail provider whose authentication headers are read, or "" if the settings describe a server."""
+    """The mail provider whose authentication headers are read. It is "" if there is no provider, or if
+    settings such as `authserv_id` describe a mail server of our own."""
     names_another_server = settings.authserv_id.lower() not in ("", AUTHSERV_IDS.get(settings.mail_provider))
     says_where = settings.authserv_id and (settings.received_hops > 1 or settings.auth_results_below_received)
     return "" if names_another_server or says_where else settings.mail_provider

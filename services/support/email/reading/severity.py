@@ -37,7 +37,7 @@ def parse_severity(
     subject: str, recipients: Iterable[str], our_address: str, own_names: Collection[Mapping[str, str]] = ()
 ) -> Severity | None:
     """Return the severity that an email names, or None. The first severity in brackets at the start of the
-    subject wins, and then the part after the + in our own address. `own_names` are the vendor's names for the
+    subject wins. Otherwise a recipient like support+down@ decides. `own_names` are the vendor's names for the
     severities in each language; both "P1" and "Critical" match "P1 – Critical". A word that names two
     severities means the more urgent one."""
     own = ((its[one], one) for one in SEVERITIES for its in own_names if one in its)
