@@ -117,9 +117,9 @@ def _find_restored_report(connection: Connection, own_id: str) -> int:
 
 
 def _start_history(ticket: DeskTicket, received_at: int, default: events.Severity) -> DeskTicket:
-    """Returns a new ticket with histories of severity and kind that begin at its receipt. Its first deadline
-    may have passed, and a later severity would not move it, so severities are chosen as for a moved
-    ticket."""
+    """Returns a new ticket with its histories of severity and kind cut to begin at `received_at`. The first
+    deadline may have passed already, and then a later change of severity would not move it. So a severity
+    that was lowered again is dropped, and an answered ticket starts with its severity at the response."""
     responded_at = min((at for at in ticket.responses if at >= received_at), default=None)
     first, *later = _begin_at(received_at, ticket.severities or [(0, default)])
     before = [one for one in later if responded_at is None or one[0] < responded_at]
@@ -137,14 +137,15 @@ def _begin_at(start: int, history: list[tuple[int, _Value]]) -> list[tuple[int, 
 
 
 def _unseen(row: Row[Any], history: list[tuple[int, _Value]], seen_at: int) -> list[tuple[Instant, _Value]]:
-    """The changes in `history` after `seen_at`, and always the current value, which overrides staff's."""
+    """The changes in `history` after `seen_at`, the time of the last applied report. The help desk's current
+    value is always included, so it overrides a value that staff have set in Garant."""
     changes = [one for one in history[:-1] if one[0] > max(seen_at, row.received_at)] + history[-1:]
     return [(Instant(max(at, row.received_at)), value) for at, value in changes]
 
 
 def _response_events(row: Row[Any], ticket: DeskTicket, seen_at: int) -> list[events.FirstResponseSent]:
-    """An event for the earliest new response, if any. After the first response, such an event only makes the
-    ticket wait for the customer."""
+    """A FirstResponseSent event for the earliest new response, if any. If the ticket has an earlier response
+    already, the event only marks the ticket as waiting for the customer."""
     new = [
         at
         for at in ticket.responses

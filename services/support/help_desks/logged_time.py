@@ -74,8 +74,9 @@ def reconcile_work(
 
 
 def _find_difference(in_desk: int, here: int, by_staff: list[int]) -> int:
-    """The minutes to add to Garant's total (`here`) to match the help desk's. Staff may have repeated their
-    changes in the desk, so any desk total between the totals with and without those changes gives 0."""
+    """The minutes to add to Garant's total (`here`) to match the help desk's. `by_staff` are staff's changes
+    in Garant, which they may or may not have repeated in the desk. Say staff lowered 60 minutes to 45: then
+    any desk total from 45 to 60 gives 0."""
     least = here - sum(max(one, 0) for one in by_staff)
     return max(in_desk - _most(here, by_staff), 0) + min(in_desk - least, 0)
 

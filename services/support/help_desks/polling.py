@@ -55,7 +55,7 @@ class TicketSource(Protocol):
 
     url: str
     first_day: date | None
-    """The day from which tickets are imported. If it is None or later, the time of the first poll is used."""
+    """The day from which tickets are imported. If it is None or after the first poll, import starts then."""
 
     def list_changes(self, cursor: str | None, since: int) -> tuple[list[str], str | None, bool]:
         """A page of the changed tickets that were created from `since` (ms) on: their numbers, the next
@@ -96,7 +96,7 @@ async def poll_help_desks(
 def poll_desk(
     engine: Engine, settings: SupportSettings, desk: str, source: TicketSource, clock: Clock
 ) -> None:
-    """Applies all changed tickets of one help desk. A ticket that fails is retried by the next poll."""
+    """Applies a help desk's changed tickets. A failed ticket blocks no other; the next poll retries it."""
 
     def store(**values: object) -> None:
         with write_transaction(engine) as connection:
@@ -140,8 +140,8 @@ def poll_desk(
 
 
 def _is_uncertain(connection: Connection, id: str | None, ticket: DeskTicket) -> bool:
-    """Whether staff should check the ticket, whose id in Garant is `id`. This includes a ticket for which the
-    help desk gives another time of receipt than the recorded one, because the recorded time never changes."""
+    """Whether staff should check the ticket, whose id in Garant is `id`. One reason is a guess about who
+    wrote. Another is that the help desk now gives a different time of receipt, which Garant cannot change."""
     if id is None or ticket.is_deleted:
         return ticket.is_uncertain
     row = get_ticket(connection, id)
@@ -170,8 +170,8 @@ def _read_position(
 
 
 def list_polls(connection: Connection, settings: SupportSettings, now: int) -> list[PollStatus]:
-    """The polling status of each help desk in use. A desk that has never worked fails at its first
-    problem."""
+    """The polling status of each help desk in use. A desk is failing if no poll has succeeded for ten
+    minutes. A desk that has never been polled successfully is failing as soon as it has a problem."""
     return [
         PollStatus(
             desk=desk.name,

@@ -12,7 +12,8 @@ from services.support.settings import SupportSettings
 
 
 class HelpDesk(Struct, frozen=True):
-    """A supported help desk. Its package `name` has `diagnosis.diagnose` and, if polled, `source.Source`."""
+    """A supported help desk. `name` is its package, whose module `diagnosis` must define `diagnose`. If the
+    desk is polled, the module `source` must define the class `Source`."""
 
     name: str
     title: str
@@ -20,7 +21,6 @@ class HelpDesk(Struct, frozen=True):
     is_polled: bool = False
 
     def load(self, module: str) -> ModuleType:
-        """Imports a module from this help desk's package."""
         return import_module(f"{__package__}.{self.name}.{module}")
 
 
@@ -31,5 +31,4 @@ HELP_DESKS = (
 
 
 def desks_in_use(settings: SupportSettings) -> list[HelpDesk]:
-    """The help desks that the settings switch on."""
     return [desk for desk in HELP_DESKS if desk.is_on(settings)]

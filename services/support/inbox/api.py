@@ -87,7 +87,7 @@ def quarantine_routes(engine: Engine, settings: SupportSettings, clock: Clock) -
 
     @routes.get("/accounts")
     def list_accounts() -> list[QuarantinedAccount]:
-        """List the customers with a quarantined email from the last 24 hours, by its unverified sender."""
+        """List the customers with a quarantined email from the last 24 hours. Senders may be forged."""
         with read_transaction(engine) as connection:
             return list_quarantined_accounts(connection, clock() - DAY)
 

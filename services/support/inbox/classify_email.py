@@ -119,8 +119,9 @@ def _kind_of_machine(email: ReceivedEmail) -> str:
 def _joinable_tickets(
     email: ReceivedEmail, context: EmailContext, settings: SupportSettings
 ) -> list[ReferencedTicket]:
-    """The referenced tickets that the sender may join: their account's, those they take part in, and those
-    they opened without being a contact. A customer's domain gives no access to other people's tickets."""
+    """The referenced tickets that the sender may join. A contact may join the account's tickets. Anybody may
+    join a ticket that they take part in, or that they opened without being a contact. Writing from a
+    customer's domain gives no access to other people's tickets."""
 
     def is_joinable(ticket: ReferencedTicket) -> bool:
         if _is_of_account(context, ticket):
@@ -181,8 +182,8 @@ def _note(why: str, ticket: ReferencedTicket) -> Decision:
 
 
 def _classify_reaction(email: ReceivedEmail, context: EmailContext, settings: SupportSettings) -> Decision:
-    """Classify an emoji reaction, which never opens, reopens or answers a ticket. A customer's reaction joins
-    its ticket like any email, because it may be the "yes" that staff are waiting for."""
+    """Classify an emoji reaction. It is kept with its ticket, but never opens, reopens or answers one. A
+    customer's reaction joins the ticket like any email, because it may be the "yes" that staff wait for."""
     if is_staff(email.sender, settings):
         ticket = _first(context.tickets)
     elif (ticket := _find_internal_discussion(email, context, settings)) is None and (

@@ -1,4 +1,4 @@
-"""Checks on emails in the mailbox whether the settings locate our mail server's authentication results."""
+"""Checks that the settings find our mail server's authentication results in the mailbox's emails."""
 
 from __future__ import annotations
 

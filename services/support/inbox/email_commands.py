@@ -164,9 +164,9 @@ def _record_decision(
 def split_email(
     connection: Connection, settings: SupportSettings, message: int, severity: Severity | None, clock: Clock
 ) -> tuple[str, bool]:
-    """Move an email that joined a ticket to a ticket of its own, received when the email was. Returns the
-    ticket's id and whether it is new. The ticket belongs to the sender, since staff may have added the email
-    to another customer's ticket. Raises NotFound, or InvalidRequest if the email has not joined a ticket."""
+    """Move an email out of the ticket that it joined, into a new ticket with the email's time of receipt.
+    Returns that ticket's id and whether it is new. It is opened for the sender, since the old ticket may be
+    another customer's, chosen by staff. Raises NotFound, or InvalidRequest if the email joined no ticket."""
     lock_inbox(connection)
     row = get_message(connection, message)
     if row.state == "opened" and row.reason == _SPLIT:

@@ -1,4 +1,4 @@
-"""Look up what an email is classified by: who wrote it, which tickets it refers to, whether it is a copy."""
+"""Look up the facts for classifying an email: its sender, the tickets it refers to, and any earlier copy."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from services.support.tickets.ticket_events import follow_move, get_ticket, lock
 from shared.database import lock_name
 
 _TO_CUSTOMER = re.compile(r"<(?:acknowledgement|uncovered|reply|copy)\.(T-\d+)[.@]")
-"""Finds the ticket id in the Message-ID of an email to a customer, which a restored database may lack."""
+"""Finds the ticket id in the Message-ID of our email to a customer, in case a restore has lost that email."""
 
 
 class ReferencedTicket(Struct, frozen=True):
@@ -61,7 +61,7 @@ class ReferencedTicket(Struct, frozen=True):
     answers_unknown_email: bool = False
     answered_subject: str = ""
     predates_outage: bool = False
-    """Whether the email came during an outage of the subscription, and the ticket was closed before it."""
+    """Whether the email came during an outage of the subscription that began after the ticket's closing."""
 
 
 class EmailContext(Struct, frozen=True):
@@ -160,8 +160,8 @@ def _predates_outage(connection: Connection, ticket: ReferencedTicket, at: int) 
 
 
 def _find_received_email(connection: Connection, ticket: str, message_id: str) -> Row[Any] | None:
-    """The lower-case sender and the subject of the ticket's email with this Message-ID, unless it is a note
-    or an answer by staff."""
+    """Find the received email with this Message-ID in the ticket, and return its lower-case sender and its
+    subject. Notes and answers by staff are not searched."""
     c = messages.c
     query: Select[Any] = select(func.lower(c.sender).label("sender"), c.subject).order_by(c.message)
     is_it = (c.ticket == ticket) & (c.message_id == message_id) & c.state.in_(BY_CUSTOMER) & ~c.is_note

@@ -115,8 +115,9 @@ def _ingest(
 def _protect_sign_in_links(
     connection: Connection, email: ReceivedEmail, handled: HandledEmail, now: int
 ) -> HandledEmail:
-    """Revoke the sign-in links that an email quotes, because staff can read it. A copy of our own email or an
-    automatic reply is stored without content instead: it comes with every link, so nobody could sign in."""
+    """Revoke the sign-in links that a received email quotes, because staff can read the email. A copy of our
+    own email or an automatic reply may come back for every link, so revoking would lock people out. Such an
+    email is stored without its content instead."""
     if not (quoted := find_quoted_links(connection, email.fetched.raw, email.parsed.text, now)):
         return handled
     if handled.state in ("sent-by-us", "automatic"):
@@ -128,7 +129,6 @@ def _protect_sign_in_links(
 def _handle_email(
     connection: Connection, settings: SupportSettings, email: ReceivedEmail, number: int, clock: Clock
 ) -> HandledEmail:
-    """Decide what becomes of email `number`, and do it, in the caller's transaction."""
     names = email.sender, email.content_digest, *email.parsed.recipients
     # An email can be much older than an erasure only after a restore, when the mailbox is read again.
     erased = {name for name, at in ERASURES.find(connection, names).items() if at > email.received_at}
@@ -161,7 +161,6 @@ def apply_decision(
     decision: Decision,
     clock: Clock,
 ) -> HandledEmail:
-    """Do what was decided about email `number`."""
     ticket, message_id = decision.ticket, email.parsed.message_id
     contact = context.contact if email.authenticated_domain or decision.state == "opened" else None
     if decision.state == "opened":

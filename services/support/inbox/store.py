@@ -52,7 +52,6 @@ def store_message(
     handled: HandledEmail,
     clock: Clock,
 ) -> None:
-    """Store the email as it was received, and what became of it."""
     parsed, place = email.parsed, email.fetched
     row = {
         "message": number,

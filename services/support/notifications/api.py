@@ -86,7 +86,7 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.post("/notifications/customers")
     def queue_for_customers(body: CustomerNotifications) -> QueuedEmails:
-        """Email the contacts of some accounts about an incident or maintenance. Each gets a post once."""
+        """Email some accounts' contacts a post about an incident or maintenance. Nobody gets it twice."""
         with write_transaction(engine) as connection:
             return queue_customer_emails(connection, settings, body, clock())
 
@@ -228,7 +228,7 @@ def statement_routes(engine: Engine, settings: SupportSettings, clock: Clock) ->
 
     @routes.post("/statement-emails")
     def queue_statement(body: StatementEmail) -> QueuedEmails:
-        """Email a statement to the contacts who read its language. Each contact gets each month once."""
+        """Email a month's statement to the contacts who read its language. Nobody gets it twice."""
         with write_transaction(engine) as connection:
             return queue_statement_emails(connection, settings, body, clock())
 

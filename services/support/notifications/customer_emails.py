@@ -41,7 +41,8 @@ from shared.terms.credit_periods import split_credit_id
 log = structlog.get_logger()
 
 MOST_WAITING = 50
-"""The most statement and credit emails that may wait at once, so that they do not delay news of an outage."""
+"""While this many statement and credit emails are due, no more are queued. Otherwise news of an outage would
+have to wait behind a month's statements."""
 _BUSY = QueuedEmails(queued=0, is_busy=True)
 
 

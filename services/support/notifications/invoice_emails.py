@@ -54,7 +54,7 @@ def queue_invoice_email(
 
 
 def _cancel_earlier(connection: Connection, number: str, latest: str) -> None:
-    """Cancels the document's earlier emails that are waiting, refused or bounced."""
+    """Cancels the document's earlier undelivered emails, so they leave the work list and are not retried."""
     c = outgoing_emails.c
     connection.execute(
         update(outgoing_emails)

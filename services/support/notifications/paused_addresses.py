@@ -49,8 +49,8 @@ def find_paused(
 
 
 def resume_address(connection: Connection, address: str, at: int) -> bool:
-    """Stop counting the bounces of the emails that were written to the address until `at` (ms). Returns
-    whether there were any."""
+    """Make earlier bounces no longer count towards pausing the address. This applies to the emails written up
+    to `at` (ms). Returns whether any of them had bounced."""
     bounced = update(outgoing_emails).where(_c.state == "bounced", _c.created_at <= at)
     own = bounced.where(func.lower(_c.recipient) == address.lower())
     return connection.execute(own.values(resumed_at=at)).rowcount > 0

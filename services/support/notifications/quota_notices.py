@@ -1,7 +1,7 @@
 """Decide which changes of a quota the customer is emailed about, so that every such email is true.
 
-Each threshold that is crossed or restored causes a notification. The notifications of one subscription year
-wait until the latest is due. Then at most one becomes a warning, and at most one retracts earlier warnings.
+A notification is made whenever usage crosses a threshold or falls back below it. Those of one subscription
+year wait until the latest is due. Then at most one becomes a warning, and at most one retracts warnings.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _Notices = list[tuple[Row[Any], events.QuotaWarned]]
 
 
 class QuotaUnsettled(Exception):
-    """Raised when the quota has changed again. The notice waits `until` an instant (ms) for corrections."""
+    """The quota has changed again. The notification waits until `until` (ms), as staff may correct that."""
 
     def __init__(self, until: int) -> None:
         super().__init__("waits for corrections of the latest work")

@@ -64,7 +64,6 @@ def list_ticket_emails(connection: Connection, settings: SupportSettings) -> lis
 
 
 def switch_ticket_emails(connection: Connection, address: str, *, is_on: bool) -> None:
-    """Store whether the address wants emails about new tickets and replies."""
     row = {"digest": digest_of(address.lower())}
     if is_on:
         connection.execute(delete(ticket_email_opt_outs).filter_by(**row))
@@ -73,8 +72,9 @@ def switch_ticket_emails(connection: Connection, address: str, *, is_on: bool) -
 
 
 def receives_alerts(connection: Connection, address: str, now: int) -> bool:
-    """Whether alerts reach `address`. False if an alert was refused, bounced or is being deferred, and no
-    later one has arrived. After a bounce, a later alert counts only if it has not bounced for an hour."""
+    """Whether alerts reach `address`. False if an alert was refused, bounced or deferred for over an hour,
+    and the relay has accepted no later alert. After a bounce, that later alert must also be an hour old,
+    since it may still bounce too."""
     c = outgoing_emails.c
     theirs = select(c.state, c.created_at).where(c.recipient == address.lower(), c.purpose == "alert")
     is_put_off = (c.state == "waiting") & (c.deferred_at < now - HOUR)

@@ -93,7 +93,7 @@ def _queue(
 
 
 def _find_obstacle(connection: Connection, notification: StatusNotification, now: int) -> str | None:
-    """Why the subscriber gets no email, or None. A new sign-up overrides earlier opt-outs and bounces."""
+    """Why the subscriber gets no email, or None. A confirmed sign-up overrides older opt-outs and bounces."""
     address, signed_up_at = notification.to, notification.signed_up_at or 0
     if any(at >= signed_up_at for at in read_opt_outs(connection, address).values()):
         return "opted_out"
@@ -109,9 +109,9 @@ def contact_email_id(post: str, contact: str) -> str:
 
 
 def _choose_id(connection: Connection, post: str, notification: StatusNotification) -> str:
-    """The id of a subscriber's email about a post. A subscriber who is also a contact shares the id of the
-    contact's email, so only one of the two is sent. A second subscription of that contact gets its own
-    email."""
+    """The id of a subscriber's email about a post. A subscriber may also be a customer's contact. Then both
+    emails get the same id, so only the first is sent. If that person has subscribed twice, the second
+    subscription gets an email of its own."""
     if contact := find_by_address(connection, notification.to):
         id, c = contact_email_id(post, contact.contact), outgoing_emails.c
         holder = connection.scalar(select(c.contact).where(c.id == id))

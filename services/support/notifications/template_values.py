@@ -43,8 +43,8 @@ def quota_values(
     is_corrected: bool = False,
 ) -> dict[str, Any]:
     """The template values for a quota email about the year from `since` to the day before `until`. `renews`
-    says that another year with a quota follows. `response_times` adds that response times stay as they are.
-    `is_corrected` says that the email retracts a warning."""
+    means that another year with a quota follows. With `response_times`, the email says that response times
+    stay as they are. With `is_corrected`, the email retracts a warning."""
     locale, left = email_locale(language), quota_minutes - used_minutes
     share = used_minutes * 100 // quota_minutes if quota_minutes else None
     return {

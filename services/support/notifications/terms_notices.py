@@ -35,7 +35,7 @@ class TermsUnknown(Exception):
 
 
 class PlanAwaited(Exception):
-    """The terms were published for a subscription of this account that does not have its new plan yet."""
+    """The new terms give one of the account's subscriptions a new plan, but that change has not arrived."""
 
 
 class CustomerPlan(Struct, frozen=True):

@@ -84,9 +84,9 @@ def announce_tickets(engine: Engine, settings: SupportSettings, clock: Clock) ->
 
 
 def _find_free_slot(connection: Connection, now: int) -> str | None:
-    """Returns the counter in which to store the time of the next email, or None if no email may be sent now.
-    Five counters hold the times of the last five emails, and the oldest is reused. Urgent tickets have their
-    own counters, so that a busy half hour does not delay the first report of an outage."""
+    """Pace the emails about news. Five counters hold the times of the last five emails. Returns the counter
+    with the oldest time, for the next email to overwrite, or None if no email may be sent now. Urgent tickets
+    have five counters of their own, so that a busy half hour does not delay the first report of an outage."""
     opened = connection.execute(_NEW_TICKETS).all()
     waiting_since = [row.at for row in (*opened, *connection.execute(_NEW_REPLIES))]
     if not waiting_since or 0 <= now - min(waiting_since) < _GATHER_MS:
@@ -100,7 +100,7 @@ def _find_free_slot(connection: Connection, now: int) -> str | None:
 
 
 def _choose_tickets(connection: Connection, opened: Sequence[Row[Any]], now: int) -> _Found:
-    """Yield news for the new tickets that wait for staff, except tickets that only continue a moved one."""
+    """Yield news for the new tickets that wait for staff. A known ticket that was only moved is not news."""
     earlier = select(_t.moved_to).where(~_t.is_news)
     moved = {
         row.moved_to for row in select_in(connection, earlier, _t.moved_to, (one.ticket for one in opened))

@@ -50,7 +50,6 @@ _RETRY_RECIPIENT_MS = MINUTE
 _RETRY_TERMS_MS = 2 * SECOND
 
 Values = Callable[[Language], dict[str, Any]]
-"""A function that returns a template's values in a given language."""
 IsReleased = Callable[[str], bool]
 """Whether the notice of new terms with this id may be written; see `NoticeGate`."""
 

@@ -1,4 +1,5 @@
-"""Handles a cancellation that is read before its subscription's start, because it is in another partition."""
+"""Handles a cancellation that is read before its subscription's start. That can happen if two producers put
+the events into different partitions."""
 
 from __future__ import annotations
 
@@ -15,8 +16,8 @@ from shared.settings import KafkaSettings
 
 
 def store_missing_starts(engine: Engine, kafka: KafkaSettings, events: Sequence[tuple[object, int]]) -> None:
-    """For each cancellation in `events` of an unknown subscription, stores the subscription's start if Kafka
-    has an earlier one. Each event comes with its record's timestamp (ms). Raises like `read_topic`."""
+    """If one of `events` cancels an unknown subscription, looks for its earlier start event in Kafka and
+    stores it. Each event comes with its record's timestamp (ms). Raises like `read_topic`."""
     started, cancelled_at = set[str](), dict[str, int]()
     for event, timestamp in events:
         if isinstance(event, SubscriptionStarted):

@@ -60,8 +60,8 @@ class KnownOutages:
         )
 
     def find_incident(self, subscription: str | None, at: int) -> TicketIncident | None:
-        """The incident that concerned the subscription at `at` (ms). Of several, it is the newest one that
-        was open then, or else the one that was opened next."""
+        """The incident that a ticket of the subscription belongs to if received at `at` (ms), or None. If
+        several match, the last one opened by `at` wins, or else the first one opened after `at`."""
         own = self._incidents.get(subscription or "", ())
         found = (one.about for one in own if one.span[0] <= at < one.span[1])
         return min(found, key=lambda one: (one.opened_at > at, abs(one.opened_at - at)), default=None)

@@ -16,12 +16,12 @@ from services.support.tables import quotas, subscriptions, work_entries
 from shared.calendar import local_date, term_of
 
 _FULL = 1e9
-"""The used share for sorting a quota of zero minutes that has logged work, so that it comes first."""
+"""Stands in for used / included minutes if work is logged on a quota of 0, so that this quota sorts first."""
 
 
 @lru_cache
 def _latest_years(*columns: str, limit: int | None) -> Select[Any]:
-    """The query for the latest quota year of each subscription. Bind `today` and each of `columns`."""
+    """The query for each subscription's latest quota year. Its parameters are `today` and the `columns`."""
     of_wanted = [quotas.c[name] == bindparam(name) for name in columns]
     latest = (
         select(quotas.c.subscription, func.max(quotas.c.year_starts_on).label("year"))

@@ -50,9 +50,9 @@ def is_about_resolution(event: object) -> bool:
 def apply_deadline_event(
     connection: Connection, settings: SupportSettings, event: DeadlineEvent, clock: Clock
 ) -> AcknowledgementResult | None:
-    """Store a deadline, or whether it was met, on the event's ticket. The first response deadline for the
-    ticket's current severity also triggers the acknowledgement. Returns the acknowledgement's result, or None
-    if the event triggered none or the ticket was not opened here."""
+    """Store a deadline, or whether it was met, on the event's ticket. The ticket is acknowledged as soon as a
+    response deadline for its current severity arrives, or it is known to have none. Returns the result of the
+    acknowledgement, or None if the event triggered none or the ticket was not opened here."""
     ticket = connection.execute(select(tickets).where(tickets.c.ticket == event.ticket)).one_or_none()
     if ticket is None or ticket.account != event.account:
         return None  # other programs may publish ticket events, too
@@ -85,7 +85,6 @@ def drop_deadline(
 
 
 def _ticket_values(event: DeadlineEvent, ticket: Row[Any]) -> dict[str, Any]:
-    """The columns of the ticket that the event changes."""
     match event:
         case events.ResponseDue():
             unanswered = ticket.response in ("waiting", "at-risk")

@@ -140,8 +140,9 @@ def _list_replies(connection: Connection, ticket: str, since: int) -> Sequence[R
 def _find_own_addresses(
     connection: Connection, settings: SupportSettings, account: str, named: set[str]
 ) -> set[str]:
-    """The addresses in `named` that belong to the customer: its contacts, and other people in their domains
-    or in the customer's added domains. Another customer's contacts and our staff are excluded."""
+    """The addresses in `named` that belong to the customer. These are its contacts, and anybody in a
+    contact's domain or in a domain added to the customer. Our staff never count, and neither do another
+    customer's contacts in the same domain."""
     of_contacts = select(addresses.c.address).join(contacts)
     known = set(connection.execute(of_contacts.where(contacts.c.account == account)).scalars())
     former = select(contacts.c.former_addresses).where(contacts.c.account == account)

@@ -96,12 +96,11 @@ def join_words(text: str) -> str:
 
 
 def has_words(text: str) -> ColumnElement[bool]:
-    """The SQL condition for rows of `ticket_words` that contain every word of `text`, even inside a longer
-    word.
+    """The SQL condition for rows of `ticket_words` that contain every word of `text`, even as part of a word.
 
     A number must match a whole word, or a ticket's number would be found in many other tickets. The index
-    needs three characters, including spaces, so one letter must match a whole word, and two letters must
-    begin one.
+    needs three characters, so short words are padded with spaces. One letter therefore matches only a whole
+    word, and two letters only the start of a word.
     """
     words = _split_words(text)[:_SEARCHED_MOST]
     spelled = {word for spelling in spellings(text) for word in _split_words(spelling)}

@@ -189,12 +189,12 @@ def _leave_people_behind(
 
 
 def _read_severities(connection: Connection, ticket: Row[Any]) -> list[tuple[int, events.Severity]]:
-    """The ticket's initial severity and each later raise, as pairs of start time (ms) and severity.
+    """The severities to replay on a moved ticket: the initial one and each raise, with start times (ms).
 
     A severity that was lowered again is left out: with its outdated deadline, the new ticket could be overdue
-    as soon as it is opened. An answered ticket has only the severity that it had when it was answered.
-    Replaying a raise would not move a first deadline that has passed by now, so a late response would count
-    as in time.
+    as soon as it is opened. An answered ticket gets only the severity that it had at the response. Its first
+    deadline may have passed by now, and a replayed raise would not move a passed deadline. A late response
+    would then count as in time.
     """
     c = ticket_events.c
     its_events = select(c.event).where(c.ticket == ticket.ticket).order_by(c.sequence)
@@ -215,7 +215,8 @@ def _read_severities(connection: Connection, ticket: Row[Any]) -> list[tuple[int
 
 
 def keep_raises(history: list[tuple[int, events.Severity]]) -> list[tuple[int, events.Severity]]:
-    """Drop the severities that were later lowered. The lower severity inherits their start time (ms)."""
+    """Reduce a history of (start time in ms, severity) to its raises. For example, "down" at 9:00 that was
+    lowered to "serious" at 10:00 becomes "serious" at 9:00."""
     kept: list[tuple[int, events.Severity]] = []
     for since, severity in history:
         while kept and SEVERITIES.index(kept[-1][1]) <= SEVERITIES.index(severity):

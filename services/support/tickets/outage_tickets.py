@@ -45,8 +45,9 @@ _FIRST_LINES_LENGTH = 240
 
 
 def note_outages(connection: Connection, report: RecentOutages, clock: Clock) -> None:
-    """Store the outage report, and mark each ticket of its period with what was down. A recent ticket whose
-    severity was only assumed is raised to `down` as of now, which can only bring its deadline forward."""
+    """Store the outage report, and note on each ticket from its period what was down. A recent ticket that
+    came during an outage is also raised to `down` as of now, if nobody had chosen its severity. The raise can
+    only bring its deadline forward."""
     lock_inbox(connection)  # otherwise a ticket that is being opened and this report could miss each other
     store_outages(connection, report)
     known, now, c = KnownOutages(connection), clock(), tickets.c

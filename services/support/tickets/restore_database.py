@@ -45,7 +45,7 @@ log = structlog.get_logger()
 _TICKET = re.compile(r"T-(\d+)")
 _SKIPPED_TICKETS = 10_000
 """How many ticket numbers `garant archive align` skips. If Kafka was restored too, the last numbers used are
-unknown. Reusing one would send a reply on its old thread to another customer."""
+unknown. If a new ticket reused one, a reply to the lost ticket would end up with another customer."""
 
 
 def restore_at_start(kafka: KafkaSettings, engine: Engine, clock: Clock) -> None:
@@ -92,7 +92,8 @@ def restore_database(
 ) -> list[str]:
     """Resynchronises the database with Kafka, and returns the lines of a report. With `publishes_again`,
     events that Kafka lacks are published again, and no instance of support may be running. Raises NotAligned
-    if the database is newer than Kafka, and the errors of `read_topic`."""
+    if the database has consumed events that Kafka lacks, or contradicts Kafka. The errors of `read_topic` are
+    passed on too."""
     with read_transaction(engine) as connection:
         check_consumed(kafka, connection, positions, "support")
     published = list(read_published(kafka, EVENT_OUTBOX))

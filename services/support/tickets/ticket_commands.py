@@ -49,9 +49,9 @@ def assign_ticket(connection: Connection, ticket: str, assignee: str | None, clo
 
 
 def awaits_assignee(connection: Connection, ticket: Row[Any], author: str | None, sender: str = "") -> bool:
-    """Whether a handed-over ticket still awaits its assignee after a colleague's reply, such as "Max will
-    look into it". `author` or, for an email, `sender` is who replied. `ticket` is the row before the
-    reply."""
+    """Whether a ticket that was handed over still waits for its assignee after a reply. It does if only a
+    colleague has replied, such as with "Max will look into it". `author` is the staff id of who replied, or
+    `sender` their address if they replied by email. `ticket` is the row from before the reply."""
     if ticket.waiting_for_customer or ticket.assignee in (None, ticket.assigned_by):
         return False
     is_other_sender = sender and find_person(connection, ticket.assignee)[1] not in (None, sender)

@@ -296,7 +296,6 @@ def update_ticket(connection: Connection, ticket: str, **values: object) -> None
 
 
 def event_with_key(connection: Connection, key: str | None) -> events.Event | None:
-    """The event that was recorded under the idempotency key, or None."""
     if key is None:
         return None
     lock_name(connection, f"key {key}")

@@ -128,8 +128,8 @@ def mark_without_support(engine: Engine, settings: SupportSettings, ticket: str,
 
 def drop_built_in_deadlines(engine: Engine, settings: SupportSettings, clock: Clock) -> None:
     """Drop deadlines that came from the built-in terms, once support knows that those terms never applied.
-    This affects tickets received before the first terms take effect, or published to Kafka before those terms
-    were."""
+    This affects tickets that were received before the vendor's first terms take effect, and tickets that
+    reached Kafka before those first terms did."""
     with read_transaction(engine) as connection:
         versions = accepted_terms(connection)
         if versions.is_promised(BUILT_IN_VERSION):

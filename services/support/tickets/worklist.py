@@ -37,9 +37,9 @@ _STUCK_MS = 5 * MINUTE
 
 
 def read_open_tickets(connection: Connection, now: int) -> OpenTickets:
-    """The open tickets at `now` (ms): first those that are overdue or at risk, then the others by when they
-    are due, then the answered ones, beginning with those whose resolution is overdue or at risk. Tickets
-    that are set aside are left out."""
+    """The open tickets at `now` (ms), except those that are set aside. Unanswered and answered tickets are
+    listed separately. Each list begins with the tickets that are overdue or at risk. The other unanswered
+    tickets follow in the order of their deadlines."""
     (waiting, answered), in_view = _read_open_rows(connection, now), ~is_set_aside(now)
     return OpenTickets(
         now=now,
@@ -117,8 +117,8 @@ def _is_undelivered(now: int) -> ColumnElement[bool]:
 
 
 def read_undelivered(connection: Connection, now: int = 0) -> list[ListedEmail]:
-    """Our undelivered emails, and replies that are stuck at `now` (ms), the newest first. Emails to
-    subscribers of the status page are left out, because staff need not act on them."""
+    """Our undelivered emails, and replies that are stuck at `now` (ms), the newest first. Emails without an
+    account, such as those to subscribers of the status page, are left out: staff need not act on them."""
     query = select(*(outgoing_emails.c[name] for name in ListedEmail.model_fields)).where(
         _is_undelivered(now)
     )

@@ -61,7 +61,6 @@ def referenced_ticket_ids(connection: Connection, parsed: ParsedEmail) -> list[s
 
 
 def find_linked_ticket(connection: Connection, message_id: str) -> str | None:
-    """The ticket that an email belongs to."""
     query = select(ticket_message_ids.c.ticket).where(
         ticket_message_ids.c.digest == message_id_digest(message_id)
     )
@@ -76,17 +75,16 @@ def link_message(connection: Connection, message_id: str, ticket: str) -> None:
 
 
 def link_automated_thread(connection: Connection, parsed: ParsedEmail, ticket: str) -> None:
-    """Link an automated email's thread to a ticket, replacing any earlier link. Once a closed ticket can no
-    longer be reopened, the next email opens a new ticket, and later emails must join the new ticket."""
+    """Link an automated email's thread to a ticket, replacing any earlier link. If the thread's ticket has
+    been closed for too long to reopen, the next email opens a new ticket. Later emails must join that one."""
     if digest := automated_thread_digest(parsed):
         upsert(connection, ticket_message_ids, {"digest": digest, "ticket": ticket})
 
 
 def automated_thread_digest(parsed: ParsedEmail) -> str | None:
-    """Return a digest of an automated email's sender, subject and first reference; None for a person's email.
-
-    Jira's emails about one issue all refer to a Message-ID that no email has, and never to each other.
-    """
+    """Return a digest that identifies an automated email's thread; None if a person wrote the email or it has
+    no sender or references. References alone do not connect such emails: Jira's emails about one issue never
+    refer to each other. They all refer to one Message-ID that no email has."""
     if parsed.automatic is None or not parsed.sender or not parsed.references:
         return None
     parts = (parsed.sender.lower(), strip_subject(parsed.subject), parsed.references[0])

@@ -30,7 +30,7 @@ _RULES: tuple[tuple[_Cause, str], ...] = (
 
 
 def find_cause(reason: str) -> _Cause:
-    """The cause in the stored `reason` of a refused or bounced email. "authentication" means that the
-    vendor's DNS records do not vouch for the email."""
+    """Classify why an email was refused or bounced, given the `reason` stored with the email. The cause
+    "authentication" means that the vendor's DNS records (such as SPF or DKIM) do not vouch for the email."""
     text = " ".join(word for word in reason.lower().split() if not _NAMES.search(word))
     return next((cause for cause, pattern in _RULES if re.search(pattern, text)), "other")

@@ -134,9 +134,9 @@ def _find_message_id(text: bytes) -> str | None:
 def _parse_free_text(
     raw: bytes, headers: Headers, about: Bounce, machine: tuple[str, str] | None
 ) -> list[Bounce]:
-    """Parse a bounce that follows no standard. The email counts as a bounce only if a mail system wrote it or
-    it reports a failure, because the return address also gets automatic replies, and replies from people
-    whose mail program ignores Reply-To."""
+    """Parse a bounce that follows no standard. Our return address gets more than bounces: automatic replies,
+    and replies from people whose mail program ignores Reply-To. So an email counts as a bounce only if a mail
+    system wrote it or it reports a failure."""
     kind, because = machine or ("", "")
     is_from_exim = headers.first("x-failed-recipients") is not None
     if kind in ("auto-reply", "report") and not is_from_exim:

@@ -19,8 +19,8 @@ _BASE64_LINES = re.compile(rb"^((?:[A-Za-z0-9+/]{76}\r\n)++)", re.MULTILINE)
 
 
 def compress_email(email: bytes, base: bytes | None = None) -> bytes:
-    """Compresses an email, or any bytes, against `base`: an earlier result of this function that has no base
-    itself. The result reveals nothing of `base` that is not also in `email`."""
+    """Compresses an email, or any bytes, as its difference from `base`. `base` must be another email that
+    this function compressed without a base. The result reveals nothing of `base` that `email` lacks."""
     parts = _BASE64_LINES.split(email)
     parts[1::2] = map(b64decode, parts[1::2])
     compressor = ZstdCompressor(_LEVEL, _make_dictionary(base), write_checksum=True)

@@ -52,12 +52,11 @@ async def deliver_emails(
     restores: RestoreWatch | None = None,
 ) -> None:
     """Deliver the outbox's emails until cancelled. If instances share a PostgreSQL database, only one sends.
-
     `progress` is called in each round, for the liveness check. Database errors are raised.
 
     A restored database may hold emails to people who have left since the backup. So nothing is sent until
-    `restores` has tried to compare the database with Kafka. While Kafka is unreachable, bulk emails go out
-    only if they were written after the start, and not at all if a restore is already known.
+    `restores` has tried to compare the database with Kafka. While Kafka is unreachable, bulk emails from
+    before this call are held back. If a restore is already known, newer bulk emails are held back too.
     """
     started_at = clock()
     if restores is not None:

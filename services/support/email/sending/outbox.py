@@ -155,9 +155,9 @@ def select_due_emails(
     bulk_limit: int | None = None,
     held_until: int = 0,
 ) -> list[DueEmail]:
-    """Return the next emails to send, except those `in_progress`. Bulk emails come last, within `limits`, and
-    only until `bulk_limit` emails are chosen in all. Bulk emails are held back if they were written before a
-    restore that awaits review, or up to `held_until` (ms)."""
+    """Return up to `limit` emails to send next, except the ids in `in_progress`. Bulk emails come last. They
+    are added only as `limits` allow, and only while the result has fewer than `bulk_limit` emails. A bulk
+    email is held back if it was written by `held_until` (ms), or before a restore that awaits review."""
     due = sorted(_find_first_of_each_purpose(connection, now, limit, in_progress, held_until))
     chosen = [row.id for row in due if row.purpose not in BULK][:limit]
     most = limit if bulk_limit is None else min(limit, bulk_limit)
@@ -226,7 +226,6 @@ def record_result(connection: Connection, email: DueEmail, result: SmtpResult, n
 
 
 def is_own_message(connection: Connection, message_id: str) -> bool:
-    """Whether we have sent an email with this Message-ID."""
     row = connection.execute(select(_columns.id).where(_columns.message_id == message_id)).first()
     return row is not None
 

@@ -30,9 +30,11 @@ MOST_DEPENDANTS = 99
 NO_DATA = dict.fromkeys(("data", "packed", "base", "series"))
 """The columns of an email whose text is erased."""
 _MOST_GROWTH = 15
-"""A base is also full once its dependants total this many times its size, as after a new logo or layout."""
+"""A base gets no more dependants once they total this many times its size. That happens soon after a change
+of logo or layout, which makes every difference large."""
 _ROLLOUT_S = 600.0
-"""The wait before packing starts on PostgreSQL. An older release that cannot unpack may still run."""
+"""The wait before packing starts on PostgreSQL. During an upgrade, instances of an older release may still be
+running, and they cannot read packed emails."""
 _CHECK_EVERY_S = 10.0
 _LOCK = "packed emails"
 _LANGUAGE = re.compile(rb'<html lang=3D"([a-z]{2})')

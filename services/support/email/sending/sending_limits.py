@@ -45,10 +45,10 @@ def is_held(also_until: int = 0) -> ColumnElement[bool]:
 
 
 def compute_budget(limit: int, confirmations: int, others: int, *, for_confirmations: bool) -> int:
-    """How many more bulk emails may go out under `limit`, given the counts of emails already sent.
+    """How many more bulk emails may go out under `limit`. `confirmations` and `others` count the emails sent.
 
-    Sign-up `confirmations` have their own share of the limit, because anybody can trigger them. The rest of
-    the limit is reserved for replies, and for emails that people send from the mailbox themselves.
+    Bulk email may use only a share of the limit. Sign-up confirmations have a separate share, because anybody
+    can trigger them. The rest is kept for replies, and for emails that people send from the mailbox by hand.
     """
     share, small_share = (
         max(1, limit * percent // 100) for percent in (_BULK_PERCENT, _CONFIRMATION_PERCENT)

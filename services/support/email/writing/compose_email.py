@@ -30,7 +30,7 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 class HeaderInjection(ValueError):
-    """Raised for a value that would inject a header or is invalid in one. The message omits the value."""
+    """A value would inject a header or is invalid in one. The message names the header, not the value."""
 
 
 class AttachedFile(Struct, frozen=True):
@@ -113,7 +113,6 @@ def _body(email: Email, headers: list[tuple[str, list[str]]]) -> bytes:
 
 
 def media_type(file_name: str) -> str:
-    """The media type of a file, by the end of its name."""
     kind, compression = guess_type(file_name, strict=False)
     if kind is None or compression or kind.startswith("message/"):  # an email in an email cannot be base64
         return "application/octet-stream"

@@ -38,8 +38,6 @@ FOOTER_MARK = "\n\n--\n"
 
 
 class RenderedEmail(Struct, frozen=True):
-    """The readable parts of an email: its subject, and its body as plain text and as HTML."""
-
     subject: str
     text: str
     html: str

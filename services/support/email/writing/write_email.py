@@ -44,6 +44,5 @@ def write_email(
 
 
 def vendor_values(settings: SupportSettings) -> dict[str, str]:
-    """The template values that describe the vendor: its name, product, URLs and support address."""
     values = settings.model_dump(include={"vendor", "product", "terms_url", "portal_url"})
     return values | {"support_address": settings.address}

@@ -39,7 +39,7 @@ _REACHES_CUSTOMER = {
 """The article types that reach the customer, by their first word. Notes do not, not even public ones, because
 nobody is notified of them. Zammad uses the same rule for its first response."""
 _SAME_CHANGE_MS = 1_000
-"""How far apart two times may be that Zammad has set in one change of a ticket."""
+"""Two of a ticket's timestamps count as set by the same change if they are at most this far apart."""
 
 
 def signature_matches(body: bytes, signature: str | None, secret: str) -> bool:

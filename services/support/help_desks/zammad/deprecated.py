@@ -1,4 +1,4 @@
-"""Released names about Zammad that Garant itself no longer uses."""
+"""Zammad constants and functions from earlier releases, which Garant itself no longer uses."""
 
 from __future__ import annotations
 

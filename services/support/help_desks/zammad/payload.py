@@ -62,7 +62,7 @@ def _optional(given: Any) -> Any:
 
 
 def _article(given: Any) -> Any:
-    """Return None for a missing article, which a custom payload fills with unrendered variables."""
+    """Return None if there is no article. A custom payload then sends one made of `#{...}` placeholders."""
     return None if not given or (isinstance(given, dict) and is_unrendered(given.get("id"))) else given
 
 
@@ -80,7 +80,7 @@ _MAKING_GOOD = {
 
 
 class _PayloadPart(BaseModel):
-    """The base of the payload's models. A null field counts as missing, but null custom fields are kept."""
+    """The base of the payload's models. Null fields are dropped, except custom ones, to show they exist."""
 
     @model_validator(mode="before")
     @classmethod
@@ -123,14 +123,14 @@ class ZammadTicket(_PayloadPart):
 
     @property
     def has_unreadable_field(self) -> bool:
-        """Whether an unreadable field was ignored, so that lost deliveries cannot be recovered from it."""
+        """Whether a field that helps to recover lost deliveries was unreadable, and so was ignored."""
         return self._has_unreadable_field
 
     @model_validator(mode="wrap")
     @classmethod
     def _pass_over_unreadable(cls, given: Any, read: ModelWrapValidatorHandler[Self]) -> Self:
-        """Validate a ticket, ignoring unreadable fields that only serve to recover lost deliveries. Refusing
-        the whole delivery would lose it, because Zammad soon gives up."""
+        """Validate a ticket. Fields that only help to recover lost deliveries are ignored if unreadable.
+        Refusing the delivery instead would lose all of it, because Zammad soon stops retrying."""
         try:
             return read(given)
         except ValidationError as error:

@@ -25,7 +25,7 @@ from services.support.help_desks.zendesk.translation import COMMENTS, identify_t
 from services.support.settings import SupportSettings
 
 _EXPORT_PAUSE_S = 12.0
-"""The pause between pages of the export. It uses half of an account's ten export requests a minute."""
+"""The pause between pages of the export. That makes five requests a minute, half of what Zendesk allows."""
 _HEAD_START_S = 300
 """How much earlier than needed the export starts. Zendesk refuses a start within the last minute, and our
 clock may be ahead."""
@@ -44,7 +44,7 @@ class Source:
         self._deleted: dict[str, DeskTicket] = {}
 
     def list_changes(self, cursor: str | None, since: int) -> tuple[list[str], str | None, bool]:
-        """Implements `TicketSource.list_changes`. Zendesk holds back the last minute for a later poll."""
+        """Implements `TicketSource.list_changes`. Changes of the last minute appear only in a later poll."""
         if self._has_more:
             self._wait(_EXPORT_PAUSE_S)
         path = "incremental/tickets/cursor"

@@ -30,7 +30,7 @@ _SECONDS = re.compile(r"[0-9]{1,7}")
 
 class _Message(Struct, frozen=True):
     """A message in a ticket. `side` is "user", "agent", or "note" for an agent's text that is not a response.
-    `other_side` is the alternative if the side is uncertain, and otherwise empty."""
+    If the author's role is only a guess, `other_side` is the other possible side; otherwise it is empty."""
 
     at: int
     author: str
@@ -39,7 +39,6 @@ class _Message(Struct, frozen=True):
 
 
 def to_ms(moment: datetime) -> int:
-    """Converts a datetime to milliseconds since the epoch."""
     return int(moment.timestamp() * 1_000)
 
 
@@ -114,8 +113,9 @@ def _find_handover(audits: list[Audit]) -> tuple[int, set[str]]:
 
 
 def _split_messages(messages: list[_Message], start: int) -> tuple[list[int], list[int]]:
-    """Returns two sorted lists of times (ms): the customer's messages, and the agents' responses since the
-    first of them. A message that the customer wrote to a bot before `start` counts as written at `start`."""
+    """Returns the sorted times (ms) of the customer's messages, and of the agents' responses since the
+    customer first wrote. A customer's message from before `start`, such as one to a bot that later handed the
+    ticket over, counts as written at `start`."""
     asked = sorted(max(one.at, start) for one in messages if one.side == "user")
     return asked, sorted(one.at for one in messages if one.side == "agent" and asked and one.at >= asked[0])
 
@@ -154,7 +154,8 @@ def _list_messages(
 
 
 def _list_states(ticket: ZendeskTicket, audits: list[Audit]) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Yields the time (ms) and the status, priority and tags after each audit, then any newer state."""
+    """Yields the time (ms) of each audit, with the ticket's status, priority and tags after that audit. If
+    the ticket was updated after its last audit, its current values follow."""
     now = {"status": ticket.status, "priority": ticket.priority, "tags": ticket.tags}
     changes = [(audit, name, event) for audit in audits for name in now for event in _changes(audit, name)]
     fields = now | {name: event.previous_value for _, name, event in reversed(changes)}

@@ -127,8 +127,8 @@ def _read_connection(connection: Connection, name: str) -> Row[Any] | None:
 
 
 def _find_connected_at(connection: Connection, name: str) -> int | None:
-    """When the folder was first read (ms), or None. For a release that did not record this, it is the time at
-    which the first email was ingested."""
+    """When the folder was first read (ms), or None. Earlier releases did not record that time. For a folder
+    that they read, the result is when its first email was ingested."""
     if (known := _read_connection(connection, name)) is not None:
         return int(known.connected_at)
     c = messages.c
@@ -151,9 +151,9 @@ def _find_under_other_name(connection: Connection, entries: Sequence[FolderEntry
 def _find_before_upgrade(
     connection: Connection, settings: SupportSettings, entries: Sequence[FolderEntry], now: int
 ) -> int | None:
-    """When the folder's first email arrived, if an earlier release may have watched the folder while it was
-    empty, and otherwise None. Such a folder has no old emails, and none from before that release first ran.
-    Only one folder can qualify."""
+    """Guess when a folder was connected that an earlier release watched while it was empty, leaving no
+    record. The guess is when the first email arrived (ms). It is None if the folder has an old email, or one
+    from before that release first ran. Only one folder can qualify."""
     c = mailbox_connections.c
     started = connection.scalar(delete(mailbox_connections).where(c.mailbox == "").returning(c.connected_at))
     # That release could log in only with a password.

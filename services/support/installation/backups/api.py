@@ -53,8 +53,8 @@ def backup_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.delete("/backups/review", status_code=204, response_class=Response)
     def confirm_review(discard_news: bool = False) -> None:
-        """Confirm that the changes since the backup have been redone. Sign-in links and the waiting bulk
-        emails are sent again. `discard_news` drops the waiting emails about incidents and maintenance."""
+        """Confirm that the changes since the backup have been redone. Sign-in links resume, and the held bulk
+        emails go out. `discard_news` drops the held emails about incidents and maintenance."""
         with write_transaction(engine) as connection:
             end_review(connection, discard_news=discard_news)
 

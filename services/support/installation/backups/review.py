@@ -38,7 +38,8 @@ DUMPED_AT = "restore.dumped_at"
 """The counter that holds the time of the restored backup. Only `garant restore` sets it. While it is set,
 customers get no sign-in links."""
 _DATABASE = "restore.database."
-"""The prefix of each restored database's counter, which is 1 if Kafka is known to be intact, else 0."""
+"""Each service whose database was restored has a counter, named by this prefix and the service. Its value is
+1 if Kafka is known to be intact, else 0."""
 
 
 def start_review(connection: Connection, now: int) -> None:
@@ -82,8 +83,8 @@ def end_review(connection: Connection, *, discard_news: bool) -> None:
 
 
 def are_links_paused(connection: Connection, *, for_staff: bool = False) -> bool:
-    """Whether sign-in links are paused until a restore is reviewed. Staff links pause after every restore of
-    support's database, or a removed admin could return and confirm the review."""
+    """Whether sign-in links are paused until a restore is reviewed. Links for staff pause after every restore
+    of support's database. Otherwise a removed admin, who is back in the backup, could confirm the review."""
     return bool(read_counter(connection, counters, RESTORED_AT if for_staff else DUMPED_AT))
 
 
@@ -105,7 +106,6 @@ def note_for_review(connection: Connection, action: str, now: int, **ids: str) -
 
 
 def read_review(connection: Connection) -> RestoreReview | None:
-    """Returns the review of the last restore, or None if no review is open."""
     if not is_review_open(connection):
         return None
     rows = connection.execute(select(counters).where(counters.c.name.startswith("restore.")))

@@ -72,7 +72,7 @@ def _draw(svg: bytes) -> bytes | str:
 
 
 def _find_omission(root: ElementTree.Element) -> str:
-    """Why the SVG must be refused because Typst would silently omit a part of it, or "" if it would not."""
+    """Finds parts of the SVG that Typst would silently omit. Returns the reason to refuse it, or ""."""
     for element in root.iter():
         tag = element.tag.rpartition("}")[2]
         if tag in ("foreignObject", "flowRoot") and "".join(element.itertext()).strip():

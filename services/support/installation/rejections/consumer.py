@@ -36,7 +36,7 @@ log = structlog.get_logger()
 _CLIENT = "garant-support-rejections"
 _RETRY_S = 5.0
 _LOOKUP_WAIT_MS = 20
-"""The fetch wait of journal lookups. The entries exist already, and a longer wait would delay others."""
+"""How long a journal lookup waits for data. The entries exist already, and waiting delays other requests."""
 _NEAR = 1_000
 """Journal entries whose offsets differ by less than this are read in one range."""
 
@@ -88,8 +88,8 @@ def _identify(record: KafkaRecord) -> LastRecord:
 
 
 async def _find_start(reader: TopicReader, partition: TopicPartition, last: LastRecord | None) -> int:
-    """The offset after the last stored record. If the topic does not have that record, Kafka was restored or
-    replaced, and the topic's first offset is returned."""
+    """The offset at which to resume reading: the one after `last`, the last stored record. If the topic lacks
+    that record, Kafka was restored or replaced, so reading starts at the topic's first offset."""
     first, end = await _read_bounds(reader, partition)
     if last is not None and first <= last.offset < end:
         there = [_identify(one) async for one in reader.read_range(partition, last.offset, last.offset + 1)]

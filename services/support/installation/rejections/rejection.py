@@ -24,7 +24,7 @@ _UNSTORABLE = re.compile("[\x00\ud800-\udfff]")
 
 
 class NewRejection(Struct, frozen=True):
-    """A rejection to store, made `at` an instant (ms). `source` is None for an imported journal event."""
+    """A rejection to store. `at` is its time (ms). `source` is None for events imported into the journal."""
 
     digest: str
     kind: RejectionKind

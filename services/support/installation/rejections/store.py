@@ -23,7 +23,6 @@ class LastRecord(NamedTuple):
 
 
 def read_last_records(engine: Engine) -> dict[str, LastRecord]:
-    """How far each topic was read."""
     with read_transaction(engine) as connection:
         rows = connection.execute(select(rejection_offsets))
         return {row.topic: LastRecord(row.offset, row.digest) for row in rows}

@@ -1,7 +1,7 @@
 """The links by which contacts and staff sign in: each is emailed on request, lasts an hour and works once.
 
-Anybody can ask for a link to any address. So that this neither floods a mailbox nor locks its owner out, a
-request is ignored only while an earlier link to that address is still good, and no request ends another link.
+Anybody can ask for a link to any address, so requests are limited to keep the mailbox from being flooded. The
+limits must not lock its owner out. So they apply only while a good link exists, and no request ends a link.
 """
 
 from __future__ import annotations
@@ -25,12 +25,12 @@ from services.support.tables import outgoing_emails, sign_in_links, staff_links
 
 LINK_MS = HOUR
 _GOOD_MS = LINK_MS - 10 * MINUTE
-"""The age up to which a link counts as good, meaning that there is still enough time to use it."""
+"""A link is "good" up to this age, because it still leaves enough time to use it."""
 _PAUSE_MS = MINUTE
 _UNUSED_A_DAY = 3
-"""After this many unused links in a day, an address gets another only once its last is nearly expired."""
+"""After this many unused links in a day, an address gets no more while it still has a good link."""
 _UNUSED_IN_ALL = 200
-"""While this many good links are unused in all, no address that has a good link gets another."""
+"""While all addresses together have this many good, unused links, an address that has one gets no other."""
 _SEARCHED_BYTES = 2_000_000
 
 _TABLES = (sign_in_links, staff_links)
@@ -110,6 +110,7 @@ def find_quoted_links(connection: Connection, raw: bytes, text: str, now: int) -
 
 
 def revoke_links(connection: Connection, digests: list[str]) -> None:
-    """Revokes sign-in links. They still count as unused, or each bounce would allow another email."""
+    """Revokes sign-in links. They still count towards the limit on unused links. Otherwise each bounce, which
+    revokes the link that it quotes, would allow another email."""
     for table in _TABLES:
         connection.execute(update(table).where(table.c.digest.in_(digests)).values(revoked=True))

@@ -43,7 +43,7 @@ def staff_routes(engine: Engine) -> APIRouter:
 
     @routes.put("/{person:path}")
     def put(person: StaffPath, body: StaffDetails) -> StaffMember:
-        """Record who uses the console. This gives no access, and does not change people who were invited."""
+        """Store a console user's details, unless the user was invited by email. This gives no access."""
         with write_transaction(engine) as connection:
             upsert(
                 connection, staff, {"person": person, **body.model_dump(exclude_unset=True)}, ~staff.c.invited
@@ -116,7 +116,8 @@ def staff_access_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.post("/sessions", status_code=201)
     def start_session(body: bodies.StaffLinkUse) -> StaffSession:
-        """Exchange a sign-in link's secret for a session's, once. Answers 409 in the wrong browser."""
+        """Exchange a sign-in link's secret for a session's secret. Each link works once. Answers 409 if the
+        link is bound to another browser."""
         with write_transaction(engine) as connection:
             return staff_access.start_session(connection, body, clock())
 

@@ -41,7 +41,8 @@ def get_invited(connection: Connection, person: str) -> StaffMember:
 
 
 def invite(connection: Connection, body: Invitation) -> StaffMember:
-    """Gives access to an address. People known from an identity provider keep their id. Raises Conflict."""
+    """Gives an address access to the console. Somebody already known from an identity provider keeps their
+    id. Raises Conflict if the address has access already, unless `body.force` is set."""
     lock_name(connection, "staff")
     address = body.address.lower()
     known = max(find_staff(connection, email=address), key=lambda one: one.invited, default=None)
@@ -84,7 +85,7 @@ def find_due_link(connection: Connection, asked: StaffLinkRequest, now: int) -> 
 
 
 def send_link(connection: Connection, settings: SupportSettings, asked: StaffLinkRequest, now: int) -> None:
-    """Queues an email with a sign-in link, unless the address is not invited or has had enough links."""
+    """Emails an invited address a sign-in link, unless it has had enough links or links are paused."""
     lock_name(connection, "staff")
     if row := find_due_link(connection, asked, now):
         to = Recipient(asked.address.lower(), "", asked.language, None)

@@ -14,7 +14,6 @@ from shared.requests.support.tickets import PutSignature
 
 
 def signature_routes(engine: Engine) -> APIRouter:
-    """The routes that read and change a person's signature."""
     routes = APIRouter(prefix="/signatures", tags=["tickets"])
 
     @routes.get("/{person:path}")

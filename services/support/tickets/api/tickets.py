@@ -1,7 +1,7 @@
 """The routes that open tickets, record what happens to them, and read them.
 
 Routes that record an event answer 201 if the event is new, and 200 if it was known. A request for a moved
-ticket is applied to its successor, unless it could affect something unintended there.
+ticket is applied to its successor. Requests that could do harm there, such as a withdrawal, get a 409.
 """
 
 from __future__ import annotations
@@ -74,7 +74,6 @@ def _logged_work(connection: Connection, ticket: Ticket, entry: str) -> LoggedWo
 
 
 def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
-    """The routes that open, change and show tickets."""
     routes = APIRouter(prefix="/tickets", tags=["tickets"])
 
     def answer(connection: Connection, ticket: str, response: Response, is_new: bool) -> Ticket:
@@ -88,7 +87,6 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
         at: int | None,
         make_event: Callable[[str, str, Instant], events.TicketEvent],
     ) -> Ticket:
-        """Record the event that `make_event` makes from account, ticket and instant."""
         with write_transaction(engine) as connection:
             row = lock_current_ticket(connection, ticket)
             event = make_event(row.account, row.ticket, clock() if at is None else Instant(at))
@@ -229,9 +227,9 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
 
     @routes.post("/{ticket}/merge", status_code=201)
     def merge(ticket: TicketId, body: bodies.MergeTickets, response: Response) -> Ticket:
-        """Merge two tickets, and answer with the ticket that stays: the one whose first response is due
-        first, or else the older one. The other ticket is withdrawn, and its emails, notes and work move
-        over."""
+        """Merge two tickets, and answer with the ticket that stays. That is the one whose first response is
+        due first, or else whose resolution is due first, or else the older one. The other ticket is
+        withdrawn, and its emails, notes and work move over."""
         with write_transaction(engine) as connection:
             stays, is_new = merge_tickets(connection, ticket, body.ticket, clock)
             return answer(connection, stays, response, is_new)
