@@ -1,4 +1,4 @@
-"""Stores a note in a database that it was restored. The note stays until support has opened a review."""
+"""The note in a database that says it was restored. The note stays until support has opened a review."""
 
 from __future__ import annotations
 

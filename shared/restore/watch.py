@@ -50,7 +50,7 @@ class _Leaver(Struct, frozen=True):
 
 
 class _Mark(Struct, frozen=True):
-    """A table's mark on the topic: the table had this many `rows` up to `at` (ms), its latest row's time."""
+    """Says that a table had `rows` rows up to the time `at` (ms), which was the time of its newest row."""
 
     at: int
     rows: int
@@ -82,9 +82,10 @@ def report_to(support: SupportClient) -> Callable[[RestoreReport], Awaitable[obj
 class RestoreWatch:
     """Compares a database with the `restore.leavers` topic to detect a restore, then keeps the topic current.
 
-    `tried` is set after the first attempt to compare, and `compared` once an attempt has succeeded or the
-    broker has refused the topic. `is_restored` says whether a restore was known before the comparison. The
-    report waits for `is_caught_up`, as a service may also detect a restore while it reads its own events.
+    `tried` is set after the first attempt to compare. `compared` is set once an attempt has succeeded or the
+    broker has refused the topic. `is_restored` says whether a restore was known before the comparison. A
+    service may also detect a restore while it reads its own events. Support is therefore told of a restore
+    only once `is_caught_up` returns True.
     """
 
     def __init__(
@@ -104,8 +105,9 @@ class RestoreWatch:
         self.tried, self.compared, self.is_restored = asyncio.Event(), asyncio.Event(), False
 
     async def run(self, beat: Callable[[], None] = lambda: None) -> None:
-        """Compares, then publishes changes until the task is cancelled. Raises database errors, and
-        DatabaseBehind if the database is restored meanwhile, so that the service restarts."""
+        """Compares the database with the topic, then publishes changes until cancelled. Raises database
+        errors. Raises DatabaseBehind if the database is restored while in use, so that the service
+        restarts."""
         problem = ""
         while True:
             beat()
@@ -130,7 +132,7 @@ class RestoreWatch:
                 await asyncio.sleep(_REFUSED_RETRY_S if is_refused and await self._report() else _RETRY_S)
 
     async def wait(self, beat: Callable[[], None]) -> None:
-        """Waits until the database was compared. Returns earlier if Kafka is down and no restore is known."""
+        """Waits until `compared` is set. If Kafka is down, it waits only if a restore is already known."""
         while not (self.compared.is_set() or (self.tried.is_set() and not self.is_restored)):
             beat()
             await asyncio.sleep(0.1)
@@ -140,8 +142,9 @@ class RestoreWatch:
             return read_unreported(connection, self._tables, self._database.service)
 
     def _compare(self) -> None:
-        """Records any restore, reapplies the leavers that the database lacks, and queues those that Kafka
-        lacks."""
+        """Compares the database with the topic, and records a restore if one shows. People whom only the
+        topic lists as leavers are erased or unsubscribed again. Leavers that the topic lacks are queued for
+        it."""
         service, c = self._database.service, self._table.c
         with read_transaction(self._engine) as connection:
             # The marks of another database, which has another key, say nothing about this one.
@@ -207,8 +210,8 @@ class RestoreWatch:
         return True
 
     async def _publish(self, beat: Callable[[], None]) -> None:
-        """Publishes changed leavers and marks to the topic, forever. Marks are held back until any restore is
-        reported, because the report says whether the topic had marks."""
+        """Publishes changed leavers and marks to the topic, forever. The report of a restore says whether the
+        topic had any marks, so no new marks are published until that report is sent."""
         writes, topic = WriteWatch(self._engine), self._kafka.topic(LEAVERS)
         arguments = {"bootstrap_servers": self._kafka.bootstrap, **aiokafka_arguments(self._kafka)}
         published, is_reported = dict[str, _Mark](), False
@@ -258,8 +261,8 @@ class RestoreWatch:
             return sorted(rows)  # all writers lock the rows in this order
 
     def _note_published(self, rows: Sequence[Row[Any]]) -> None:
-        """Flags the rows as published. A row that has changed meanwhile is published again, because our
-        record may have arrived after another instance's newer one."""
+        """Flags the rows as published. If a row has changed since it was read, it is left to be published
+        again. Another instance may have sent the change, and our older record may have arrived after it."""
         c = self._table.c
         with write_transaction(self._engine) as connection:
             for row in rows:
@@ -269,7 +272,7 @@ class RestoreWatch:
 
 
 def _is_refusal(error: Exception) -> bool:
-    """Whether the error concerns the leavers topic itself, so waiting for Kafka or a login cannot help."""
+    """Whether the leavers topic itself is unusable, as opposed to Kafka being down or refusing the login."""
     if isinstance(error, (PermissionMissing, *PERMISSION_ERRORS)):
         return True
     return not isinstance(error, (BrokerUnreachable, BrokerRefused, KafkaError, *UNREACHABLE))

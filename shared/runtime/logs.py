@@ -38,7 +38,7 @@ def configure(level: int | None = None) -> None:
     """Sets up this process's logging to standard error. `level` defaults to `GARANT_LOG_LEVEL`.
 
     Libraries' warnings and errors are logged in the same format. Kafka's consumers are silenced, because they
-    complain about cancelled fetches when they close. Raises UnknownLogLevel, but only after the setup.
+    complain about cancelled fetches when they close. Sets up logging even if it then raises UnknownLogLevel.
     """
     wanted = _LEVELS.get(os.environ.get(LEVEL, "").strip().lower() or DEFAULT)
     level = level or wanted or logging.INFO

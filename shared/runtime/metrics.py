@@ -48,7 +48,7 @@ def register_process_metrics(registry: CollectorRegistry, component: str, **labe
 
 
 def register_leavers_gauge(registry: CollectorRegistry) -> Gauge:
-    """Adds `garant_leavers_unprotected`, for a service that keeps a list of the people who have left."""
+    """Adds `garant_leavers_unprotected`, for a service that keeps a list of erased or unsubscribed people."""
     what = "1 while Kafka refuses restore.leavers, so that a restore would bring back people who have left."
     return Gauge("garant_leavers_unprotected", what, registry=registry)
 

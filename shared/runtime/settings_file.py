@@ -19,15 +19,15 @@ from shared.user_input.text_files import TextUnreadable, decode_text
 
 SETTINGS_FILE = "garant.env"
 _LOADED = "_GARANT_SETTINGS_FILE"
-"""Tells child processes which file their environment already holds."""
+"""The variable that names the settings file already loaded, so that child processes do not read it again."""
 _ASSIGNMENT = re.compile(r"\s*(?:export\s+)?(\w+)\s*=([^\0]*)")
 _VALUE = re.compile(
     r"""(?:\s*('[^']*'(?:"'"'[^']*')*|"[^"]*")|(?!\s*['"“”„‘’]|[^#]*\s[A-Z_]+=)(.*?))(?:\s+#.*|\s*)"""
 )
 _APOSTROPHE = "'\"'\"'"  # how shells write an apostrophe inside single quotes
 _NAME = re.compile(r"(GARANT_|AWS_|OTEL_|PG|SSL_CERT_)[A-Z0-9_]+|(?i:(https?|no)_proxy)|FORWARDED_ALLOW_IPS")
-"""The variable names that the file may set. The default home is in the current folder, so the file must not
-be able to set PATH or LD_PRELOAD."""
+"""The variable names that the file may set. By default the file is found below the current folder, which may
+be somebody else's. So it must not be able to set PATH or LD_PRELOAD."""
 
 
 class SettingsFileInvalid(OperatorError):
@@ -36,8 +36,8 @@ class SettingsFileInvalid(OperatorError):
 
 def load_settings_file() -> None:
     """Adds the settings file's variables to the environment, unless they are already set. Raises
-    SettingsFileInvalid. A service that `garant up` restarts inherits the values that `garant up` read, so a
-    half-edited file cannot stop it."""
+    SettingsFileInvalid. A service that `garant up` starts inherits the values and does not read the file, so
+    a half-edited file cannot keep it from restarting."""
     path = home_folder().absolute() / SETTINGS_FILE
     if os.environ.get(_LOADED) == str(path):
         return

@@ -19,7 +19,7 @@ STOP_WITHIN_S = 25.0
 
 _deadlines: list[threading.Timer] = []
 stop_handlers: ContextVar[list[Callable[[], object]]] = ContextVar("stop_handlers")
-"""The callbacks that replace SIGTERM for a service outside the main thread, which receives no signals."""
+"""A service outside the main thread receives no signals. It is stopped by calling these callbacks."""
 
 
 def on_stop_signal(stop: Callable[[int], object]) -> None:

@@ -7,13 +7,14 @@ from collections.abc import Collection
 from shared.topics import SLA_STATE
 
 UNFINISHED = "unfinished-upgrade"
-"""The topic name and the database schema version that mark a `garant platform upgrade` as unfinished."""
+"""While `garant platform upgrade` is unfinished, a topic has this name, and databases this schema version."""
 _GUIDE = "see docs/operations/upgrade-from-format-1.md"
 CONVERT = f"Convert the installation once with `garant platform upgrade`; {_GUIDE}."
 _FINISH = f"Run `garant platform upgrade` again, as before, until it shows the totals; {_GUIDE}."
 _OLD_TOPIC = "sla.promises.state"
 _OLD_TABLES = {"billing": "subscription_facts", "support": "ticket_facts", "status": "hook_calls"}
-"""For each service, a table that only format 1 has. Schema ids cannot tell: both formats began with 0001."""
+"""For each service, a table that exists only in the old data format (format 1). The schema version cannot
+tell the formats apart, because both began with 0001."""
 
 
 def describe_unconverted_topics(names: Collection[str], prefix: str) -> str | None:

@@ -18,7 +18,8 @@ _NOTICE_MS = 14 * DAY
 _PEM = re.compile(rb"-----BEGIN CERTIFICATE-----([A-Za-z0-9+/=\s]+)-----END CERTIFICATE-----")
 _SYSTEM_BUNDLES = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/cert.pem", "/etc/ssl/cert.pem")
 _MOST_HANDPICKED = 20
-"""A CA bundle with more certificates is assumed to be the public roots, perhaps plus the vendor's."""
+"""A CA bundle with more certificates than this is assumed to be a copy of the public root certificates,
+perhaps with the vendor's own added."""
 
 
 def parse_certificates(pem: bytes) -> list[x509.Certificate]:
@@ -39,11 +40,11 @@ def parse_certificates(pem: bytes) -> list[x509.Certificate]:
 def select_authorities(
     bundle: Sequence[x509.Certificate], servers: Sequence[x509.Certificate], now: int
 ) -> list[x509.Certificate]:
-    """The authorities in `bundle` whose expiry would break a connection.
+    """Returns the authorities in `bundle` whose expiry would break a connection.
 
-    A renewal with the same name and key replaces the old certificate. If the bundle has the issuers of the
-    `servers`, only they and their own issuers count. Otherwise any authority may be the one in use, so all
-    count, except expired leftovers beside a valid one.
+    A certificate is ignored if `bundle` has a renewal with the same name and key. If `bundle` has the issuers
+    of all `servers`, returns their chains up to the roots. Otherwise any authority may be in use, so returns
+    all unexpired ones. If all have expired, returns the one that expired last.
     """
     current = [one for one in bundle if not any(_renews(other, one) for other in bundle)]
     if servers and all(any(_has_issued(one, server) for one in current) for server in servers):
@@ -60,11 +61,10 @@ def expires_at(certificate: x509.Certificate) -> int:
 
 
 def find_first_expiry(certificates: Iterable[x509.Certificate], now: int) -> tuple[int, bool]:
-    """Returns (expiry in ms, is_overdue) for the first certificate to expire, preferring overdue ones.
-
-    A renewal is overdue 14 days before the expiry. Short-lived certificates, which are commonly renewed with
-    a third of their life left, are overdue only in the last quarter of their life.
-    """
+    """Returns (the earliest expiry in ms, whether a renewal is overdue). If some certificates are overdue,
+    only those are considered. A certificate is overdue in its last 14 days, or in the last quarter of its
+    life if that is shorter. The quarter spares short-lived certificates a false alarm, as they are commonly
+    renewed with a third of their life left."""
     ends, overdue = [], []
     for one in certificates:
         ends.append(end := expires_at(one))

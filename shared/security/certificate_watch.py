@@ -50,11 +50,9 @@ _latest: list[Expiry] = []
 
 
 def read_expiries(sources: Sequence[CertificateSource], now: int, shown: dict[str, bytes]) -> list[Expiry]:
-    """Returns when each source's certificates expire. A failing source is skipped, as its client reports it.
-
-    `shown` caches each server's last certificate (PEM) by address. The handshake fails once a certificate has
-    expired, and the cache keeps the warning alive.
-    """
+    """Returns when each source's certificates expire. Skips a source that cannot be read, because the client
+    that uses it reports the error. `shown` caches each server's last certificate (PEM) by address. Once a
+    certificate has expired, the handshake fails, and only this cache keeps the warning alive."""
     if not sources:
         return []
     from shared.security import certificate_expiry as rules  # imported late, as `cryptography` takes memory
@@ -104,8 +102,7 @@ def list_expiring() -> list[Expiry]:
 
 
 def report_expiring(scope: Scope) -> dict[str, dict[str, str]]:
-    """Returns the /ready field that lists expiring certificates, or {} if none or if the caller may be
-    public."""
+    """Returns the /ready field with the expiring certificates, if any. Public callers always get {}."""
     expiring = {one.name: format_instant(one.at) for one in list_expiring()}
     return {"expiring_certificates": expiring} if expiring and not may_be_public(scope) else {}
 

@@ -46,8 +46,8 @@ def is_local_url(url: str) -> bool:
 
 
 def is_proxied(scope: Scope) -> bool:
-    """Whether a request shows signs of a proxy. Unless the request arrived on loopback, only forwarding
-    headers count, because a service mesh adds X-Forwarded-Proto to direct calls."""
+    """Whether a request has forwarding headers or other signs of a proxy. X-Forwarded-Proto and HTTP/1.0
+    count as signs only on loopback. Elsewhere, a service mesh adds X-Forwarded-Proto even to direct calls."""
     headers = Headers(scope=scope)
     if any(name in headers for name in _FORWARDING_HEADERS):
         return True
@@ -56,8 +56,8 @@ def is_proxied(scope: Scope) -> bool:
 
 
 def is_from_this_machine(scope: Scope) -> bool:
-    """Whether a browser's request was made on this machine, or at the other end of a tunnel to it. A proxy
-    that leaves no other trace still shows its public name in the Origin of a form."""
+    """Whether a browser's request was made on this machine, or through a tunnel to it. Checks the Origin
+    header too: when a form is posted, Origin reveals the public name of a proxy that adds no headers."""
     headers = Headers(scope=scope)
     names = f"//{headers.get('host', '')}", *headers.getlist("origin")
     return _arrived_on_loopback(scope) and not is_proxied(scope) and all(map(is_local_url, names))
@@ -78,7 +78,7 @@ def refuse_public(scope: Scope) -> Response | None:
 
 @cache
 def _log_first_refusal() -> None:
-    """Logs the advice on refused proxy requests once, since Prometheus shows only a refusal's HTTP status."""
+    """Logs once how to fix a refused request. Prometheus would show the 403, but not the advice in it."""
     log.warning("http.proxy.refused", what=_REFUSAL)
 
 

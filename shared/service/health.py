@@ -43,8 +43,9 @@ def _format_date(second: int) -> bytes:
 
 
 class Server(uvicorn.Server):
-    """A uvicorn server with connection limits. It leaves signals to the service, which shuts down in order.
-    Unlike uvicorn's own, it does not poll ten times a second, but stops as soon as `should_exit` is set."""
+    """A uvicorn server with connection limits. The service handles signals itself, to shut down in order.
+    uvicorn checks `should_exit` ten times a second; this server sleeps until it is set, then stops at
+    once."""
 
     def __init__(self, config: uvicorn.Config) -> None:
         ProxySettings()  # a wrong value stops the service here, instead of failing requests later

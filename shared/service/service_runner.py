@@ -23,8 +23,8 @@ _STOP_S = 15
 _FINISH_S = 10
 """How long open HTTP requests may take to finish when the service stops."""
 _THREADS = 32
-"""The size of the thread pool: enough for a task to send an alert or a heartbeat while all other tasks
-compute or wait. Python's default on one core is five."""
+"""The size of the thread pool. It must leave a thread free for an alert or a heartbeat, even while all other
+tasks compute or wait. Python's default on one core is only five."""
 
 Task = Coroutine[Any, Any, None]
 """A background task that runs for as long as the service does."""

@@ -35,8 +35,9 @@ def read_host(text: str) -> str:
 
 
 def check_of_address(address: WebAddress, scheme: str = "", path: str = "") -> ParsedCheck | None:
-    """Returns the check that probes exactly this address, or None for a bare host. `scheme` and `path` are
-    defaults for an address that lacks them. A port with neither gets a TCP check. Raises UnreadableValue."""
+    """Returns the check that probes exactly this address, or None for a bare host. `scheme` and `path` fill
+    in what the address lacks. A plain host:port gets a TCP check unless `scheme` is given. Raises
+    UnreadableValue."""
     if not (address.scheme or address.port or address.path):
         return None
     if not (address.scheme or scheme or address.path):

@@ -21,7 +21,7 @@ MAX_PATH_LENGTH = 2_000
 """The maximum length of a check's path after percent-encoding, including the query string."""
 _MAX_NAMED_PATH_LENGTH = 150
 _AFTER_KIND = {"host": "()()", "port": r":(\d{1,5})()", "page": r":(\d{1,5})?(/.*)"}
-"""The pattern that follows the kind in a check's name, by subject. Its groups are the port and the path."""
+"""Patterns for the rest of a check's name, like the ":443" of "tcp:443". They capture the port and path."""
 
 
 class ParsedCheck(NamedTuple):

@@ -15,8 +15,8 @@ from shared.terms.versions import TermsVersions
 _PERIOD = re.compile(r"([2-8][0-9]{3}|19[0-9]{2})(?:-(0[1-9]|1[0-2])|-Q([1-4]))?")
 _MAX_DATED_AHEAD = timedelta(days=92)
 _MAX_DATED_BACK = timedelta(days=31)
-"""How long before a credit's period a settling document may be dated. For example, an invoice written in
-January and dated 31 December can deduct January's goodwill."""
+"""A document that settles a credit may be dated this long before the credit's period begins. For example, an
+invoice written in January and dated 31 December can deduct January's goodwill."""
 
 
 def split_credit_id(credit: str) -> tuple[str, str, str]:
@@ -62,7 +62,7 @@ def credit_day(period: str, zone: str) -> date | None:
 
 def limit_document_dates(period: str, zone: str, today: date) -> tuple[date, date]:
     """Returns the earliest and the latest date allowed for a document that settles a credit of `period`. Any
-    other date is assumed to be a typing error, such as typing last year in January."""
+    other date is assumed to be a typo, as when somebody still writes the old year in January."""
     arose_on = credit_day(period, zone)
     return arose_on - _MAX_DATED_BACK if arose_on else date.min, today + _MAX_DATED_AHEAD
 
@@ -75,8 +75,9 @@ def is_for_month(period: str, month: date, zone: str) -> bool:
 
 
 def is_credit_promised(terms: TermsVersions, period: str, starts_on: date) -> bool:
-    """Whether the vendor really promised the terms that judge this period (see `TermsVersions.is_promised`).
-    The credit's own version cannot tell, as backdated terms that pay the same amount cause no revision."""
+    """Whether the vendor promised the terms that judge this period, as opposed to built-in terms that never
+    applied. The version stored with a credit may be outdated: backdated terms do not revise a credit if they
+    pay the same amount."""
     dates = period_dates(period)
     try:
         day = dates[0] if dates else local_date(parse_instant(period), terms.zone)

@@ -1,7 +1,7 @@
 """Keeps a service's copy of `terms.events` up to date.
 
-Every instance reads the topic, without a consumer group: it is small, and a group could not begin without
-the permission to read it. While it cannot be read, the service works with the terms that it has.
+The topic is small, so every instance reads all of it. No consumer group is used, as a group cannot start
+without permission to read the topic. While the topic is unreadable, the service uses its stored terms.
 """
 
 from __future__ import annotations
@@ -28,8 +28,8 @@ log = structlog.get_logger()
 
 _RETRY_S = 5.0
 _WAIT_MS = 8_000
-"""How long a fetch waits. Terms are rare and the broker answers as soon as any arrive, so polling more often
-would only waste idle time."""
+"""How long a fetch waits for new terms. Terms are rare, and the broker answers as soon as any arrive. A
+shorter wait would only keep an idle service busy."""
 
 
 def catch_up_with_terms(kafka: KafkaSettings, engine: Engine, table: Table) -> None:

@@ -12,8 +12,7 @@ _NOTICE = timedelta(days=90)
 
 
 def find_last_holiday(terms: Terms, plan: str | None) -> date | None:
-    """Returns the date of the last holiday of `plan`, if it has any. A `plan` of None means the base
-    terms."""
+    """Returns the date of the last listed holiday of `plan`, if any. None stands for the base terms."""
     holidays = support.holidays if (support := terms.for_plan(plan).support) else ()
     return max((date_and_hours(one)[0] for one in holidays), default=None)
 
@@ -21,8 +20,9 @@ def find_last_holiday(terms: Terms, plan: str | None) -> date | None:
 def need_more_holidays(
     last: date, plan: str | None, coming: Sequence[tuple[date, Terms]], today: date
 ) -> bool:
-    """Whether it is time to publish more holidays after `last`, the last one listed. A list is good until the
-    end of its last year. `coming` has a (first day, terms) pair for each version that is not in force yet."""
+    """Whether the list of holidays, whose last date is `last`, runs out within 90 days. A list covers the
+    whole year of `last`. False if a coming version takes over in time, with later holidays or without
+    support. `coming` has (first day, terms) for each version that is not in force yet."""
     soon = today + _NOTICE
     is_continued = any(
         (first_day - date(last.year, 12, 31)).days <= 1

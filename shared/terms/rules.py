@@ -39,8 +39,9 @@ class PeriodTime(Protocol):
 def judged_period(
     terms_on: TermsOn, month: date, starts_on: date, lengths: tuple[PeriodLength, ...] = LONGER_PERIODS
 ) -> CalendarPeriod:
-    """Returns the period over which a month's uptime is judged. This is the year or quarter if the terms on
-    its first day in service say so, else the month. `lengths` may omit lengths that no terms use."""
+    """Returns the period over which the uptime of `month` is judged: its year, its quarter, or the month. The
+    terms on the year's first day (or on `starts_on`, if later) decide whether it is judged by year, and
+    likewise for the quarter. `lengths` may omit lengths that no terms use."""
     for length in lengths:
         period = period_containing(month, length)
         uptime = terms_on(max(period.first, starts_on)).terms.uptime
@@ -52,8 +53,8 @@ def judged_period(
 def terms_of_month(
     terms_on: TermsOn, month: date, starts_on: date = date.min, has_quarters: bool = True
 ) -> TermsVersion:
-    """Returns the terms that judge a month: those in force on the first day in service of its month, quarter
-    or year. If all terms are known to judge by month, `has_quarters=False` saves lookups."""
+    """Returns the terms that judge `month`: those in force when its judged period begins, or on `starts_on`
+    if that is later. If all terms are known to judge by month, `has_quarters=False` saves lookups."""
     first = judged_period(terms_on, month, starts_on).first if has_quarters else month
     return terms_on(max(first, starts_on))
 
@@ -64,8 +65,9 @@ def excludes_maintenance(rule: Maintenance, notice_ms: int) -> bool:
 
 
 def excluded_is_up(uptime: UptimeTerms | None) -> bool:
-    """Whether excluded time counts as measured and up. It does, unless the terms subtract excluded
-    maintenance. If the terms exclude no maintenance, excluded time comes only from explicit exclusions."""
+    """Whether excluded time counts as measured and up. False if there is no uptime promise, or if the terms
+    leave maintenance out of the period. True under terms that exclude no maintenance, where excluded time
+    comes only from explicit exclusions."""
     return uptime is not None and (uptime.maintenance.counts_as_up or not uptime.maintenance.excluded)
 
 
@@ -103,7 +105,8 @@ def tiers_above(rule: Tiers, percent: Decimal) -> list[Tier]:
 
 
 def block_allowance(measured_ms: int, percent: Decimal) -> int:
-    """Returns `allowed_downtime` rounded up (ms). Downtime is in whole ms, so no count of blocks changes."""
+    """Returns `allowed_downtime` rounded up to whole ms. Downtime is in whole ms too, so the rounding never
+    changes how many blocks of downtime earn a credit."""
     return -(-allowed_downtime(measured_ms, percent) // 1)
 
 
@@ -113,9 +116,9 @@ def exceeds_allowance(measured_ms: int, down_ms: int, percent: Decimal, by_ms: i
 
 
 def time_in_blocks(rule: Blocks, allowed_ms: int, down_ms: int, counted_ms: int) -> int:
-    """Returns the downtime (ms) that the rule divides into blocks. `counted_ms` is `down_ms` without the long
-    outages, which earn their own credits. Long outages use up the allowance first, in the customer's
-    favour."""
+    """Returns the downtime (ms) to divide into blocks that each earn a credit. `counted_ms` is `down_ms`
+    without the long outages, which earn their own credits. If the rule pays only for downtime beyond
+    `allowed_ms`, the long outages use up that allowance first, which favours the customer."""
     return min(counted_ms, down_ms - allowed_ms) if rule.beyond_allowance else counted_ms
 
 

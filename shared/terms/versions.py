@@ -49,16 +49,15 @@ def no_terms(zone: str) -> TermsVersion:
 
 
 class TermsVersions(Struct):
-    """Every version of the terms."""
-
     versions: list[TermsVersion] = []
-    """The versions that are ever in force, sorted by `effective_on`. The built-in version precedes them."""
+    """The versions in force on at least one day, by `effective_on`. Before them, built-in terms apply."""
     accepted: list[TermsVersion] = []
     """All accepted versions in order, even replaced ones, because a ticket keeps its version forever."""
     built_in_applied: bool | UnsetType = UNSET
-    """False if the first terms say that the built-in terms never applied. Otherwise unset, so that saved
-    states keep their bytes. Projections compute results under the built-in terms either way, so code that
-    shows or pays those results must use `is_promised` or `as_promised`."""
+    """False if the vendor's first terms say that the built-in terms never applied. Otherwise UNSET rather
+    than True, so that saved states encode to the same bytes as before. Projections compute results under the
+    built-in terms either way. Code that shows or pays those results must use `is_promised` or
+    `as_promised`."""
 
     def is_promised(self, version: str) -> bool:
         """Whether the vendor promised the terms named `version`. This is false only for built-in terms that
@@ -68,8 +67,7 @@ class TermsVersions(Struct):
         return any(one.version == version for one in self.accepted)
 
     def is_promised_on(self, day: date) -> bool:
-        """Whether the vendor promised the terms in force on a local date, such as a quota year's first
-        day."""
+        """Whether the vendor promised the terms in force on the local date `day` (see `is_promised`)."""
         return self.is_promised(BUILT_IN_VERSION) or self.on(day).number != 0
 
     def as_promised(self) -> TermsVersions:
@@ -91,7 +89,8 @@ class TermsVersions(Struct):
         return self.numbered(0)
 
     def bridge_hours(self, day: date) -> int:
-        """The longest gap in measurements (hours) that counts as downtime, for a gap that begins on `day`."""
+        """A gap in measurements between two outages counts as downtime if it lasts at most this many hours.
+        `day` is the day on which the gap begins."""
         return self.on(day).terms.bridge_hours
 
     def since(self, day: date) -> list[TermsVersion]:
@@ -122,8 +121,8 @@ def publish_terms(versions: TermsVersions, event: TermsPublished, recorded_at: i
     """Adds the published terms to `versions`. They replace any version with the same first day.
 
     Raises TermsRejected if the terms change the time zone, take effect in the past, or have so few support
-    hours that a response would hardly ever be due. Only the first terms may take effect on any date, and only
-    they may choose the time zone, which needs `TermsPublishedV2`.
+    hours that a response would hardly ever be due. The vendor's first terms are an exception: they may take
+    effect in the past, and they may choose the time zone if the event is a `TermsPublishedV2`.
     """
     zone, is_v2 = versions.zone, isinstance(event, TermsPublishedV2)
     if event.terms.zone != zone and (versions.accepted or not is_v2):

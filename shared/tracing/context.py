@@ -40,8 +40,9 @@ class Trace(NamedTuple):
 
 
 def new_trace(place: object, value: bytes) -> Trace:
-    """Starts a trace for the record `value` at the position `place` ("sla.credits/0/7/0"). The id is derived
-    from both, because a value may occur twice, and two installations have the same positions."""
+    """Starts a trace for the record `value` at the position `place` ("sla.credits/0/7/0"). The trace id is
+    derived from both. A value alone may occur twice, and a position alone is the same in two
+    installations."""
     digest = _digest(place, sha256(value).hexdigest())
     return Trace(digest[:32], digest[32:48])
 

@@ -114,8 +114,7 @@ class _Reader:
         return self._known_keys.get(tuple(find_line(self._document.root, at)[1][:-1]))
 
     def _options(self, schema: _Schema, node: yaml.Node) -> list[_Schema]:
-        """Returns the schemas that the node may match: a union's members, or the member that its tag
-        selects."""
+        """Returns the schemas that the node may match. For a tagged union, the node's tag selects one."""
         if "$ref" in schema:
             return self._options(self._definitions[schema["$ref"].rpartition("/")[2]], node)
         if "discriminator" in schema and isinstance(node, yaml.MappingNode):

@@ -60,9 +60,9 @@ def check_real_country(code: str) -> str:
 
 
 def list_missing_parts(address: Mapping[str, str], seller_country: str = "") -> list[str]:
-    """Lists the fields that a billing address lacks for an invoice. A Swiss address needs a postal code,
-    because an address without a country counts as Swiss, and "Hong Kong" alone must not be charged Swiss VAT.
-    A German seller must give the full address (§ 14 UStG)."""
+    """Lists the fields that a billing address lacks for an invoice. An address without a country counts as
+    Swiss. A Swiss address therefore needs a postal code, or a bare "Hong Kong" would be charged Swiss VAT. A
+    German seller must give the full address (§ 14 UStG)."""
     needed = ["postal_code", "town"] if address.get("country", "CH") == "CH" else ["town"]
     if seller_country == "DE":
         needed = ["street", "postal_code", "town"] if address.get("country") == "DE" else ["street", *needed]

@@ -51,8 +51,7 @@ _SERIAL_ZERO = date(1899, 12, 30)
 
 
 def find_date_order(texts: Iterable[str]) -> DateOrder | None:
-    """Infers whether a column's dates put the day or the month first. None if no cell tells, or cells
-    disagree."""
+    """Infers whether a column's dates put the day or the month first. None if that stays unclear."""
     orders: set[DateOrder] = set()
     for text in texts:
         if found := _EITHER_ORDER.fullmatch(_split_time(text)[0]):
@@ -82,7 +81,7 @@ def read_date(text: str, *, order: DateOrder | None = None) -> date:
 
 
 def read_local_date(text: str, zone_name: str, *, order: DateOrder | None = None) -> date:
-    """Like `read_date`, but also accepts a time with a zone, such as UTC, and returns its date in
+    """Like `read_date`, but a time with a zone, such as UTC, is accepted and gives its date in
     `zone_name`."""
     _, clock = _split_time(text)
     if clock is None or not (clock["name"] or clock["sign"]):
@@ -105,8 +104,8 @@ def read_month(text: str) -> date:
 
 
 def read_sheet_month(text: str, zone_name: str, order: DateOrder | None) -> date:
-    """Like `read_month`, but for a column of months, in which 09/26 and 26-May cannot be days. A date, a time
-    or a range is read as the month that contains it. Raises UnreadableValue."""
+    """Like `read_month`, but also reads 09/26 and 26-May as months, because the column holds only months. A
+    date, a time or a range is read as the month that contains it. Raises UnreadableValue."""
     folded = fold_text(plain_text(text)) if len(text) <= _LONGEST else ""
     for pattern, with_full_year in _SHORT_MONTHS.items():
         folded = re.sub(pattern, with_full_year, folded)

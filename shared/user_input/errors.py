@@ -23,8 +23,7 @@ class AmbiguousValue(UnreadableValue):
 
 
 class TooManyDecimals(UnreadableValue):
-    """`typed` has fractions of a cent. A caller may use `rounded` (in cents) if it shows the user the
-    rounding."""
+    """`typed` has fractions of a cent. A caller may use `rounded` (in cents) if it tells the user so."""
 
     def __init__(self, typed: str, rounded: int) -> None:
         super().__init__("amount", typed, "has more than two decimals; round it, like 1200.00")
@@ -32,5 +31,4 @@ class TooManyDecimals(UnreadableValue):
 
 
 class TableUnreadable(ValueError):
-    """The file is not the expected table. The message is worded to follow the file's name, and gives
-    advice."""
+    """The file is not the expected table. The message gives advice, and is printed after the file's name."""

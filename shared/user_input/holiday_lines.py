@@ -25,7 +25,7 @@ _NO_NAME = re.compile(
     r"^(?:to|until|bis|au|al)\b|\b(?:half|halb\w*|demi\w*|mezz[ao]\w*|morning|afternoon|noon|\w*mittags?"
     r"|matin|midi|mattina|pomeriggio)\b|½"
 )
-"""Matches words that are not a holiday's name, but mean a date range or a part of a day without its hours."""
+"""Matches words like "until" or "afternoon". They mean a date range or a half day, not a holiday's name."""
 
 
 def find_order(lines: Iterable[str]) -> DateOrder | None:
@@ -57,7 +57,7 @@ def read_holiday(line: str, order: DateOrder | None = None) -> Holiday:
 
 
 def _has_numbers(name: str, day: date) -> bool:
-    """Whether a holiday's name has digits other than in "2. Weihnachtstag" or its own date ("1. Mai")."""
+    """Whether a holiday's name has a stray number. "2. Weihnachtstag" is fine, as is "1. Mai" on 1 May."""
     if found := re.search(r"\d\d?(?:\.|er|st|nd|rd|th|°|o)? ?[a-z]+", name):
         with suppress(UnreadableValue):
             if re.fullmatch(r"[12]\. ?\w+tag", found[0]) or read_day(f"{found[0]} {day.year}") == day:

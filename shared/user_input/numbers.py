@@ -97,8 +97,8 @@ def read_percent(text: str, *, decimal_mark: DecimalMark | None = None) -> Decim
 
 
 def read_amount(text: str, currency: str | None = None, *, decimal_mark: DecimalMark | None = None) -> Amount:
-    """Reads an amount of money in `currency`, which the text may name. Raises UnreadableValue if the text
-    names another currency, or names one although `currency` is None, because the currency would be lost."""
+    """Reads an amount of money in `currency`. The text may name that currency, but any other raises
+    UnreadableValue. If `currency` is None, the text must name none, because the result cannot carry it."""
     number, named = _parse(_without_currency(text)), find_currency(text)
     if number is None:
         raise UnreadableValue("amount", text, "is not an amount of money; write it like 1200.00")

@@ -47,10 +47,10 @@ _HYPHEN = re.compile(r"-(?:(?!\d)|(?<=\w-))")
 """Hyphens, bullets and rules, but no minus sign."""
 _IGNORED = " \t\r*_|'\"‘’‚“”„«»–—•·\xa0\xad\u2009\u200b\u202f\ufeff"
 _QUOTE_LEAST = 40
-"""The shortest match (in characters) that counts as a quote in a place where no quote is expected. Shorter
+"""Text that repeats an earlier email out of order is folded only if it has this many characters. Shorter
 text, such as "Merci", may equal a line of an earlier email by chance."""
 _INSERTED_LEAST = 300
-"""The shortest match that counts inside or below another quote. A shorter one may be a repeated answer."""
+"""Like `_QUOTE_LEAST`, for text inside or below a quote. There, an answer may repeat an earlier sentence."""
 
 
 class Passage(NamedTuple):
@@ -78,7 +78,7 @@ class _Section:
 
 class QuotedHistory:
     """Remembers a ticket's emails, to fold quotes of them. Pass each, oldest first, to `remember` or `fold`.
-    `letterhead` is the first line of our emails' HTML part, which their text lacks. It is ignored in
+    `letterhead` is the first line of our HTML emails. Their plain text lacks it, so it is ignored in
     quotes."""
 
     def __init__(self, earlier: Iterable[str] = (), letterhead: str = "") -> None:
@@ -128,8 +128,7 @@ class QuotedHistory:
                         self._places[start] = section, at
 
     def _find_known(self, section: _Section, quoted: list[int], *, is_marked: bool) -> tuple[set[int], bool]:
-        """Return the `quoted` lines that repeat an earlier email, and whether they include that email's
-        opening."""
+        """Return the `quoted` lines that repeat an earlier email, and whether its opening is among them."""
         keys = [section.keys[i] for i in quoted]
         text, offsets = "".join(keys), [0, *accumulate(map(len, keys))]
         known: list[int] = []
@@ -167,7 +166,6 @@ def read_new_text(text: str, earlier: Iterable[str], letterhead: str = "") -> st
 
 
 def join_passages(passages: Iterable[Passage], *, is_folded: bool) -> str:
-    """Join the text of the folded passages if `is_folded`, otherwise of the visible ones."""
     return "\n\n".join(one.text for one in passages if one.is_folded == is_folded)
 
 
@@ -208,7 +206,8 @@ def _unwrap_link(found: re.Match[str]) -> str:
 
 
 def _list_passages(lines: list[str], folded: dict[int, bool], is_unmarked: bool) -> list[Passage]:
-    """Group an email's lines into passages. Blank lines are not in `folded`, and go with the line above."""
+    """Group an email's lines into passages. `folded` says by line number whether a line is folded. It omits
+    lines without text, which go with the line above."""
     flags, flag = [], False
     for n, line in enumerate(lines):
         flag = folded.get(n, flag and (is_unmarked or line[:1] == ">" or not line.strip()))

@@ -80,7 +80,7 @@ def format_hours(hours: Iterable[Sequence[str]]) -> str:
 
 
 def read_day(text: str, order: DateOrder | None = None) -> date:
-    """Reads a date. An ISO 8601 date may have any year, as the first terms may apply "from the beginning"."""
+    """Reads a date. Any year is allowed in ISO 8601, so that the first terms can begin far in the past."""
     with suppress(ValueError):
         if re.fullmatch(r"\d{4}-\d\d-\d\d", text):
             return date.fromisoformat(text)
@@ -177,7 +177,7 @@ def read_whole_percents(text: str) -> list[int]:
 
 
 def read_price(text: str) -> Decimal:
-    """Reads an amount in the terms. A currency in the text is ignored, as each subscription's applies."""
+    """Reads an amount, and ignores any currency in it. The amount counts in each subscription's currency."""
     try:
         return read_decimal(text)
     except AmbiguousValue:

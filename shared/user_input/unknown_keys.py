@@ -20,8 +20,8 @@ def explain_unknown_key(key: str, known: Collection[str]) -> str:
 
 
 def find_unknown_keys(written: object, decoded: object, at: KeyPath = ()) -> Iterator[tuple[KeyPath, str]]:
-    """Yields (path, error message) for each key in `written` that decoding has dropped. Decoders ignore
-    unknown keys, as they must for events on the log."""
+    """Yields (path, error message) for each key in `written` that is unknown to the types in `decoded`. The
+    decoders silently drop such keys, because they must tolerate them in events on Kafka."""
     if isinstance(written, list) and isinstance(decoded, tuple | list):
         for index, (one, other) in enumerate(zip(written, decoded, strict=False)):
             yield from find_unknown_keys(one, other, (*at, index))

@@ -196,8 +196,8 @@ def _tidy_mapping(node: yaml.Node, at: KeyPath, seen: set[int]) -> Iterator[tupl
 
 
 def _unquote(node: yaml.ScalarNode) -> bool:
-    """Strips the typographic quotes that a word processor puts around a scalar. Returns False if the opening
-    quote is not closed, as happens when YAML cuts the text short because it does not know these quotes."""
+    """Strips the curly quotes that a word processor puts around a scalar. Returns False if the closing quote
+    is missing. YAML does not treat curly quotes as quotes, so it may have cut the text short."""
     node.value = text = node.value.strip(f" {ODD_SPACES}")
     if found := _IN_QUOTES.fullmatch(text):
         node.value, node.style = found[1] or found[2] or "", '"'

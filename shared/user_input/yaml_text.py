@@ -21,7 +21,8 @@ _ODD_SEPARATOR = re.compile(rf"""^[ \t-]*(?:[\w"'<-]+:)? *[{ODD_SPACES}]|^[^"']*
 """Matches a Unicode space where YAML needs a plain one: in the indentation, after a dash or a key, and before
 a comment."""
 _ACCENTED = re.compile("[A-Za-z][\u0300-\u036f]{1,3}")
-"""Matches a letter with combining accents. Normalizing the whole text can take quadratic time."""
+"""Matches a letter with combining accents. Only these are normalized, because normalizing the whole text
+takes quadratic time on a long run of accents."""
 _FENCED = re.compile(r"```\w*(\n.*)```", re.DOTALL)
 """Matches a file that was copied from a README or a chat together with its Markdown code fence."""
 _TAB_INDENT = re.compile(r"^ *\t[ \t]*[^\s#]", re.MULTILINE)
@@ -29,8 +30,7 @@ _SPACE_INDENT = re.compile(r"^ [ \t]*[^\s#]", re.MULTILINE)
 
 
 class ConfigurationInvalid(OperatorError):
-    """A configuration file is invalid. `mistakes` has one line for each: "file:line: path: what is
-    allowed"."""
+    """A configuration file is invalid. Each of the `mistakes` reads "file:line: path: what is allowed"."""
 
     def __init__(self, mistakes: Sequence[str]) -> None:
         super().__init__("\n".join(mistakes))

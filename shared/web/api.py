@@ -120,8 +120,8 @@ def guard_bodies(
 ) -> None:
     """Checks the token before a request's body is read, and limits bodies (see `limit_bodies`).
 
-    `signed` lists the paths whose requests carry a signature instead of the token. `larger` lists other
-    paths, as regular expressions. Both map a path to its maximum body size in bytes.
+    `signed` has the paths whose requests carry a signature instead of the token. `larger` has patterns for
+    paths that need the token, but accept larger bodies. Both map to the maximum body size in bytes.
     """
     open_paths = signed or {}
 

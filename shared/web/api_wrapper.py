@@ -18,5 +18,4 @@ def set_api_wrapper(wrapper: Callable[[str, ASGIApp], ASGIApp]) -> None:
 
 
 def wrap_api(service: str, api: ASGIApp) -> ASGIApp:
-    """Returns the application that `service` serves in place of `api`."""
     return api if _wrapper is None else _wrapper(service, api)

@@ -1,5 +1,5 @@
-"""Answers several GET requests as one. A small request costs several times more to carry and route than to
-answer, and a page of the console has up to ten for one service."""
+"""Answers several GET requests as one. Sending and routing a small request costs several times more than
+answering it, and a console page sends up to ten requests to one service."""
 
 from __future__ import annotations
 
@@ -24,11 +24,12 @@ from starlette.concurrency import run_in_threadpool
 from garant.client.batch import BATCH_MOST, GET_BATCH, BatchedResponse
 
 _listing = Lock()
-"""Lets only one API of a process list its routes at a time: FastAPI changes the warning filters to do so."""
+"""FastAPI changes the process's warning filters while it lists routes, so two APIs must take turns."""
 
 
 class _Route(NamedTuple):
-    """A GET route. `dependant` holds its parameters and the dependencies that the batch route has not run."""
+    """A GET route. `dependant` is FastAPI's record of its parameters and dependencies. It omits the
+    dependencies that the batch route has already run."""
 
     match: Callable[[str], re.Match[str] | None]
     context: RouteContext
@@ -36,8 +37,8 @@ class _Route(NamedTuple):
 
 
 def batch_routes(api: FastAPI) -> APIRouter:
-    """Returns a router with the batch route, which can call the JSON GET routes of `api`. Each call runs its
-    own dependencies, so a token gains no extra access. Include it first: FastAPI tries routes in order."""
+    """Returns a router with the batch route, which can call the JSON GET routes of `api`. Each route's own
+    access checks still run. Include this router first, because FastAPI tries routes one by one."""
     routes = APIRouter(tags=["batch"])
     list_routes = cache(partial(_list_routes, api))  # called at the first request, when all routes exist
 

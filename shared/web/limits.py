@@ -23,7 +23,7 @@ HEADERS_S = 10.0
 """How long the headers of a request may take, from when the connection was opened or became free again."""
 HEADERS_BYTES = 64 * 1024
 _MAX_CONNECTIONS = 6_000
-"""The cap on open connections. It is more than a monitor opens when all of its alerts end at once."""
+"""The connection limit. A monitor stays below it even when it reports the end of all its alerts at once."""
 
 MAX_BODY_BYTES = 2_000_000
 """The default body limit. It fits the longest text of a ticket, even with every character escaped."""
@@ -94,8 +94,9 @@ class HttpConnection(HttpToolsProtocol):
             self._timeout = None
 
     def _make_room(self) -> None:
-        """Closes the oldest tenth of the connections that wait for a request, even if a response is unread. A
-        client that sends its request promptly is thus served, however many connections are open."""
+        """Closes the oldest tenth of the connections that wait for a request, even if a client has not read
+        its last response. So a client that sends its request promptly is served, however many others are
+        open."""
         connections = cast("set[HttpConnection]", self.connections)
         waiting = [one for one in connections if one.waiting_since is not None]
         waiting.sort(key=lambda one: one.waiting_since or 0.0)

@@ -20,7 +20,7 @@ WEB_ADDRESS = re.compile(
 _AFTER_SCHEME = re.compile(rf"://[^\W_](?:{_CHARACTER}|\({_CHARACTER}*\))*(?<=[^\W_]|\))")
 """Matches a URL from `://` to its last letter, digit or `)`. A later `*` or `_` may close an emphasis."""
 _MAX_NESTING, _MAX_STEPS, _MAX_HTML_LENGTH = 40, 40_000, 200_000
-"""The limits for rendering one text. A list level nests twice, and a table cell takes about three steps."""
+"""The limits for one text. Each list level uses two levels of nesting, and a table cell about three steps."""
 _TOP_HEADING = 3
 """The level of a text's highest heading. The page has the `h1`, and the surrounding section the `h2`."""
 
@@ -51,8 +51,8 @@ class _Parser(MarkdownIt):
         self._steps = 0
 
     def _count_step(self, state: StateBlock | StateInline, *_: int) -> bool:
-        """A parser rule that matches nothing, and raises UnrenderableText when the budget is spent. The
-        parser's own nesting limit would silently drop the rest of the text."""
+        """A parser rule that matches nothing and only counts steps. Raises UnrenderableText at a limit,
+        before the parser reaches its own nesting limit and silently drops the rest of the text."""
         self._steps += max(1, state.level // 2)  # nested text is read again at each level
         if state.level > _MAX_NESTING or self._steps + len(state.tokens) > _MAX_STEPS:
             raise UnrenderableText
@@ -134,7 +134,7 @@ def _keep_hidden_text(tokens: list[Token], lines: list[str], used_labels: set[st
 
 
 def _keep_list_numbers(tokens: list[Token]) -> None:
-    """Number a list as it was typed, unless all its items say 1: "3. März" and "5. März" are not 3 and 4."""
+    """Keep a list's typed numbers, so "3. März" and "5. März" stay 3 and 5. A list of only 1s counts up."""
     open_lists: list[list[Token]] = []
     for token in tokens:
         if token.type == "ordered_list_open":

@@ -69,7 +69,7 @@ class _PageCutter:
 
 
 async def _new_cutter(request: Request, response: Response) -> _PageCutter:
-    """Creates the cutter in a coroutine, because FastAPI would call the class itself in another thread."""
+    """Creates the cutter. It is a coroutine, because FastAPI would run a plain class in another thread."""
     return _PageCutter(request, response)
 
 

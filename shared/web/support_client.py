@@ -18,7 +18,7 @@ REFUSED = (413, 422)
 
 
 class SupportAway(Exception):
-    """The support service is unreachable or failing. The message says why, and contains no address."""
+    """Support is unreachable, fails or refuses the token. The message says why, and contains no address."""
 
 
 class Refusal(NamedTuple):

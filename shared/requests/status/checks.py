@@ -30,7 +30,7 @@ def _whole_name(name: str) -> str:
 
 
 class ProbeHeader(Answer):
-    """A request header. It is stored on Kafka for ever, so a secret belongs in the agents' file."""
+    """A header for a probe to send. Kafka stores it for ever, so put secret headers in the agents' file."""
 
     model_config = ConfigDict(extra="forbid")
     name: Annotated[str, AfterValidator(rules.read_header_name)]

@@ -20,7 +20,8 @@ def _check_instant(value: Any) -> int:
 
 
 def _is_plain(character: str) -> bool:
-    """Whether the character is printable, or an often pasted no-break space, soft hyphen or emoji joiner."""
+    """Whether the character is allowed in plain text. No-break spaces, soft hyphens and emoji joiners are
+    allowed too, because people paste them without noticing."""
     return (
         character.isprintable() or unicodedata.category(character) == "Zs" or character in "\xad\u200c\u200d"
     )

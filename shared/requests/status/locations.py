@@ -14,7 +14,8 @@ _SilentAfter = Annotated[
     int | None,
     Field(ge=0, le=10_080, description="For a monitor that sends a sign of life; 0 or null: it sends none"),
 ]
-"""Minutes until a monitor counts as silent. 0 means never, as `garant.client` omits fields that are None."""
+"""The minutes without a sign of life after which a monitor counts as silent. 0 and None both mean never.
+`garant.client` has to send 0, because it leaves out fields that are None."""
 _RepeatsEvery = Annotated[
     int | None,
     Field(ge=0, le=1_440, description="How often a monitor repeats an ongoing outage; 0 or null: never"),
@@ -22,7 +23,7 @@ _RepeatsEvery = Annotated[
 
 
 class NewLocation(RequestBody):
-    """A location to add. Without `repeats_every_minutes`, a monitor gets the interval in its setup text."""
+    """A location to add. For a monitor, `repeats_every_minutes` defaults to what its setup guide uses."""
 
     location: str = Field(pattern=f"^{TARGET}$")
     monitor: str | None = Field(default=None, description="The format of another monitor; null: an agent")

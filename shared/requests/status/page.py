@@ -13,10 +13,10 @@ from shared.requests.status.fields import Components, InstantText, Texts, Title
 
 
 class Post(RequestBody):
-    """The base of status page posts, which says who is notified.
+    """The fields that all status page posts share. They say who is notified.
 
-    Fields with default values are left out of the request's digest, so that a request that was first sent to
-    an earlier release can be repeated.
+    A repeated request is recognised by a hash of its fields. These fields are left out of the hash while they
+    have their defaults, so that a request still matches if it was first sent to an earlier release.
     """
 
     notify_subscribers: bool = Field(
@@ -32,7 +32,7 @@ class Post(RequestBody):
 
 
 class ChosenOutage(RequestBody):
-    """The outages of a target that overlap an interval, which staff add to an incident or remove from it."""
+    """Selects the outages of `target` that overlap a time span, to add to an incident or remove from it."""
 
     target: str = Field(max_length=200)
     starts_at: InstantText

@@ -16,7 +16,7 @@ from shared.web.paging import PageById
 
 
 class PutContact(RequestBody):
-    """A contact at a customer. Emails from any of the `addresses` are theirs; we write to the first one."""
+    """A contact at a customer. The contact may write from any of the `addresses`; we write to the first."""
 
     account: Id
     addresses: Annotated[
@@ -54,7 +54,7 @@ class AccountQuery(PageById):
 
 
 class ImportedContact(RequestBody):
-    """A contact to import. An existing contact keeps their language, and their name unless one is given."""
+    """A contact to import. For an existing contact, `language` is ignored, and so is an empty `name`."""
 
     account: Id
     address: Annotated[EmailAddress, AfterValidator(lambda text: normalize_address(text).lower())]

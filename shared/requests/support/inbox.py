@@ -33,8 +33,8 @@ class MessageFilter(BaseModel):
 
 
 class ReleaseEmail(RequestBody):
-    """Says whom a quarantined email belongs to, to release it. Omitted fields are looked up by the sender's
-    address. With `ticket`, the email joins that ticket instead of opening a new one."""
+    """Releases an email from quarantine, and says whom it belongs to. Omitted fields are looked up by the
+    sender's address. With `ticket`, the email joins that ticket instead of opening a new one."""
 
     contact: Id | None = None
     account: Id | None = None

@@ -34,8 +34,8 @@ class DownTarget(RequestBody):
 
 
 class RecentIncident(RequestBody):
-    """An incident. A ticket of one of the `subscriptions` belongs to it if it was received in the `span`,
-    a start and an end (ms)."""
+    """A recent incident. A ticket belongs to the incident if the ticket is for one of the `subscriptions` and
+    was received within `span`, a (start, end) pair in ms."""
 
     about: TicketIncident
     subscriptions: list[str]

@@ -30,7 +30,7 @@ _Text = Annotated[str, Field(max_length=100)]
 
 
 class ProfileChange(RequestBody):
-    """Changes to the vendor's profile. An omitted field keeps its value, and an empty field is unset."""
+    """Changes to the vendor's profile. Omit a field to keep its value, or send it empty to clear it."""
 
     company: Annotated[_Text, _unless_empty(check_one_line)] = ""
     product: Annotated[_Text, _unless_empty(check_one_line)] = ""

@@ -41,7 +41,7 @@ class StaffRoles(StaffChange):
 
 
 def _check_address(address: str) -> str:
-    """Validates an email address and returns it unchanged, as sign-in compares it with what is typed."""
+    """Validates an email address. Does not normalise it, because sign-in compares it with the typed one."""
     if not is_valid_address(address):
         raise ValueError("no email can be sent to this address; write it like anna@example.com")
     return address

@@ -151,7 +151,8 @@ class StatusNotification(_Part):
     replaces: tuple[_Id, ...] = ()
     """The ids of earlier emails to this contact that are now outdated. They are dropped if still unsent."""
     post: _PostKey | None = None
-    """The post's key, such as "incident/ID/UPDATE". A subscriber who is also a contact gets one email."""
+    """The key of the post that this email is about, such as "incident/ID/UPDATE". It ensures that a
+    subscriber who is also a customer's contact gets the post only once."""
     signed_up_at: int | None = Field(default=None, ge=0, lt=2**63)
     """When the subscriber last confirmed a sign-up on the status page (ms); None if imported."""
 
@@ -173,8 +174,9 @@ class CustomerText(_Part):
 
 
 class CustomerNotifications(BaseModel):
-    """An incident or maintenance post to email to the contacts of some accounts. `customers` lists each
-    account's affected components by language. These names replace the components in `texts`."""
+    """An incident or maintenance post to email to the contacts of some accounts. `customers` maps each
+    account to the names of its affected components, by language. An email lists those names instead of the
+    components in `texts`."""
 
     post: _PostKey
     is_private: bool = False

@@ -88,7 +88,7 @@ def _check_sections(sections: Mapping[str, Any]) -> Iterator[Finding]:
 
 
 def allowance_rows(support: Mapping[str, Any]) -> dict[tuple[str, str], Mapping[str, Any]]:
-    """Returns each severity's allowed time by (table, deployment), from a `support` section in JSON."""
+    """Maps (table, deployment), such as ("first_response", "cloud"), to the allowed time by severity."""
     return {
         (key, deployment): _mapping(row)
         for key, field in fields_of(SupportTerms).items()
@@ -189,7 +189,8 @@ def _check_zone(zone: object, path: KeyPath) -> Iterator[Finding]:
 
 
 def _check_plan_names(names: Iterable[str]) -> Iterator[Finding]:
-    """Finds plan names that people could not type or tell apart, since forms and tables normalise input."""
+    """Finds plan names that people could not type or tell apart. Forms and imports normalise what is typed,
+    so a name with stray spaces could never be entered."""
     seen: dict[str, str] = {}
     for name in names:
         if name != clean_text(name) or not name.isprintable():

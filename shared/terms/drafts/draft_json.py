@@ -51,8 +51,6 @@ class Mistake(msgspec.Struct, frozen=True):
 
 
 class DraftInvalid(ValueError):
-    """The draft has `mistakes`, and must not be published."""
-
     def __init__(self, mistakes: list[Mistake]) -> None:
         super().__init__("; ".join(map(str, mistakes)))
         self.mistakes = mistakes

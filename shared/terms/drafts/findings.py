@@ -28,7 +28,8 @@ MODEL_CHECKS = {
     "late_credit_with_two_rules": ("after excludes", "after"),
     "caps_with_same_span": ("two caps", "caps"),
 }
-"""The terms model's own checks by code: a pattern for the error message's start, and the key at fault."""
+"""Recognises the errors that the terms model itself raises. Maps a finding's code to a pattern for the start
+of the error message, and to the key at fault."""
 CONTRADICTIONS = {
     "outage_without_uptime": "needs an uptime promise; add `uptime`, or write `outage: null`",
     "plan_outage_without_uptime": "is null, but the plan has the base's `outage`, which needs an uptime "
@@ -155,9 +156,10 @@ TRAPS = {
     "new_deadline_event": "a severity has no deadline, so programs of your own that read deadlines from "
     "Kafka have to know the event DeadlineLifted first",
 }
-"""The English warnings about terms, by code. `tiers_with_same_threshold` is also a warning if not refused."""
+"""The English warnings about terms, by code. The code `tiers_with_same_threshold` is in CONTRADICTIONS, but
+for some terms it is only a warning."""
 CLAIM_IN_HOURS = "claim_in_hours"
-"""The name of a warning that is about how a file spells a value, and so has no `Finding`."""
+"""The warning that a claim period was written in hours. It concerns only files, so it has no `Finding`."""
 WARNING_NAMES = frozenset((*TRAPS, "tiers_with_same_threshold", CLAIM_IN_HOURS))
 """Pipelines pass these names to `garant terms check --accept`, so never rename or remove one."""
 
@@ -194,8 +196,7 @@ MONEY = ("price", "before", "after")
 
 
 def find_model_check(reason: str, at: KeyPath) -> Finding | None:
-    """Converts the terms model's error `reason` for the draft path `at` into a finding, or None if
-    unknown."""
+    """Converts the error `reason` that the terms model raised at the path `at`. None if it is not known."""
     for code, (beginning, key) in MODEL_CHECKS.items():
         if found := re.match(beginning, reason):
             plan = found.groupdict().get("plan")
@@ -205,8 +206,8 @@ def find_model_check(reason: str, at: KeyPath) -> Finding | None:
 
 
 def group_by_credits(terms: Terms) -> Iterator[tuple[KeyPath, str | None, list[Terms]]]:
-    """Yields (path, owning plan or None, terms of each plan or base that uses it) for each `credits`
-    section."""
+    """Yields (path, owner, users) for each `credits` section. The owner is a plan's name, or None for the
+    base terms. The users are the terms of the owner and of every plan that inherits the section."""
     heirs = [terms.for_plan(name) for name, plan in terms.plans.items() if plan.credits is UNSET]
     yield ("credits",), None, [terms, *heirs]
     for name, plan in terms.plans.items():

@@ -93,13 +93,13 @@ class Preview(Struct, frozen=True):
     rows: list[Row]
     holidays: list[HolidayChange]
     years_without_holidays: list[int]
-    """The years without a listed holiday, from the draft's first year up to the current year, if later. Years
-    more than ten before the current one are not checked."""
+    """The years for which the draft lists no holiday. The check covers the year in which the draft begins.
+    For a backdated draft, it covers every year since then, going back ten years at most."""
     customers: list[Customer] | None
     warnings: list[Finding] = []
     is_first: bool = False
     plans_without_holidays: list[str] = []
-    """The plans that list no holidays for some year. Empty if the base terms have a gap, too."""
+    """The plans that lack holidays for one of those years. Empty if the base terms lack some, too."""
 
     def __post_init__(self) -> None:
         # Other programs pass the versions as plain JSON.
@@ -206,8 +206,9 @@ def _unpublished(version: str, terms: Terms) -> TermsResponse:
 
 
 def compare_terms(old: Terms, new: Terms) -> tuple[list[Row], list[HolidayChange]]:
-    """Returns the rows that compare two versions of the terms, and the holidays that differ. The base comes
-    first, then the sections that each plan overrides in either version. A missing plan counts as the base."""
+    """Returns the rows that compare two versions of the terms, and the holidays that differ. The rows of the
+    base terms come first. Each plan then has rows for the sections that it overrides in either version. If a
+    version lacks the plan, its base terms are compared instead."""
     rows, holidays = [Row("zone", old.zone, new.zone)], list[HolidayChange]()
     for plan in (None, *(new.plans | old.plans)):
         before, after = old.for_plan(plan), new.for_plan(plan)
@@ -229,7 +230,6 @@ def check_terms(draft: TermsPublished, status: ServiceClient) -> None:
 
 
 def request_body(draft: TermsPublished) -> dict[str, Any]:
-    """Returns the draft as a request body for the status API."""
     return {name: value for name, value in msgspec.to_builtins(draft).items() if name not in ("type", "form")}
 
 
@@ -269,7 +269,7 @@ def _compare_holidays(old: Terms, new: Terms, plan: str | None) -> Iterator[Holi
 
 
 def _years_without_holidays(terms: Terms, years: range) -> set[int]:
-    """Returns the `years` with no listed holiday, unless the terms have no support or it never closes."""
+    """Returns the `years` with no listed holiday, or none if no support deadline depends on holidays."""
     if terms.support is None or not terms.support.uses_hours:
         return set()
     return set(years) - {date_and_hours(holiday)[0].year for holiday in terms.support.holidays}

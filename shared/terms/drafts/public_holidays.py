@@ -130,7 +130,8 @@ def _find_subdivisions(text: str, countries: Iterable[str]) -> list[Region]:
 
 
 def default_years(effective_on: date, today: date) -> range:
-    """Returns the years from that of `effective_on` until two years after today or that date, if later."""
+    """Returns the years to list holidays for. They begin with the year of `effective_on`, and end two years
+    after the later of the two dates. Only the last 20 are kept."""
     last = max(effective_on, today).year + YEARS_AHEAD
     return range(max(effective_on.year, last + 1 - _YEARS_MOST), last + 1)
 

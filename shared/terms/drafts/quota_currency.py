@@ -1,6 +1,7 @@
-"""Finds support quotas that were written for another currency than a subscription's.
+"""Finds support quotas whose amount seems meant for a different currency than the subscription's.
 
-Unlike `per_hour`, `chf_per_hour` has no currency, so 1,000 yen buy as much as 1,000 francs.
+A quota gives one hour of support for every `chf_per_hour` of the annual fee. Unlike `per_hour`, that field
+ignores the currency, so 1,000 yen buy as much support as 1,000 francs.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from garant.terms import QuotaTerms
 from shared.web.refusals import ignore_refusal
 
 _MIN_EUROS, _MAX_EUROS = 200, 50_000
-"""The plausible range, in euros, of the annual fee that includes one hour of support."""
+"""A quota plausibly gives one hour of support for every 200 to 50,000 euros of the annual fee."""
 
 QUOTA_WARNING = (
     "{currency} {annual_price} a year includes {hours} support hours, because the terms give one for each "
@@ -28,7 +29,7 @@ QUOTA_WARNING = (
 
 
 class QuotaMismatch(Struct, frozen=True):
-    """A support quota whose `per_hour` is implausible in `currency`. `annual_price` would include `hours`."""
+    """A quota whose fee `per_hour` is implausible in `currency`: `annual_price` would buy `hours` hours."""
 
     currency: str
     annual_price: str

@@ -1,4 +1,5 @@
-"""Shorthand in draft terms: a plan's field can be `base`, and `per_hour` needs no `chf_per_hour`.
+"""Shorthand in draft terms. A plan's field can say `base` to copy the value of the base terms. A quota that
+has `per_hour` can leave out `chf_per_hour`.
 
 Published terms are always complete. The functions here take terms in their JSON form.
 """
@@ -19,7 +20,7 @@ PRICE_KEYS = ("chf_per_hour", "price_per_hour")
 _UNUSED_PRICE = str(BUILT_IN_QUOTA.chf_per_hour)
 """A placeholder for `chf_per_hour`, which the event requires even if `per_hour` replaces it."""
 _FOLLOWED = {"week": ("zone", "business_day_minutes"), "holidays": ()}
-"""The `support` fields that a plan can take from the base terms, each with the fields that go with it."""
+"""The `support` fields that are shortened to `base`, each with the fields that are shortened only with it."""
 FOLLOWABLE_KEYS = [one for key, others in _FOLLOWED.items() for one in (key, *others)]
 
 

@@ -127,7 +127,8 @@ class _Writer:
 
 
 def _readable(text: str, read: Callable[[str], object], value: object) -> str:
-    """Returns `text` if `read` turns it back into `value`, else `value` as JSON (for 00:00-00:00, say)."""
+    """Returns `text` if `read` parses it back to `value`. Otherwise returns `value` as JSON. That happens for
+    values that only programs write, such as the hours 00:00-00:00."""
     with suppress(UnreadableValue):
         if read(text) == value:
             return text

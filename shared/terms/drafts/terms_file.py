@@ -81,7 +81,7 @@ def read_terms_document(file: Path, **defaults: object) -> tuple[TermsPublished,
 
 def _is_misplaced_section(document: Document, key: str, written: Any) -> bool:
     """Whether `key` is a `plans` or `credits` section that was written beside `terms` instead of inside it.
-    It must not be ignored like a key that only holds YAML anchors."""
+    Top-level keys that only hold YAML anchors are ignored, but this mistake must be reported."""
     if key not in ("plans", "credits") or not isinstance(written, dict):
         return False
     kind, parts = (Plan, list(written.values())) if key == "plans" else (CreditTerms, [written])
@@ -125,7 +125,8 @@ class _Reader:
         self._document, self._lines = document, lines
         self._read: dict[KeyPath, Any] = {}
         self.conflicts: list[tuple[KeyPath, str]] = []
-        """Errors about valid fields that do not fit together. Shown only if no contradiction is found."""
+        """Errors about valid fields that do not fit together. They are shown only if no contradiction is
+        found, because a contradiction's message explains the mistake better."""
 
     def as_far_as_read(self, written: Any, at: KeyPath) -> Any:
         """Returns `written` as parsed so far, in JSON form. Each value that could not be read is UNSET."""

@@ -55,8 +55,8 @@ _FIXED_OFFSET = re.compile(r"EST|MST|Etc/GMT[+-][1-9]\d?")
 def find_traps(
     terms: Terms, earlier: Sequence[Terms] | None = None, languages: Sequence[str] = ()
 ) -> list[Finding]:
-    """Returns the date-independent warnings about terms, which must be free of contradictions. Given the
-    `earlier` terms, also warns of features used for the first time. `languages` are the vendor's, if
+    """Returns the warnings about `terms`, except those about their date. The terms must have no
+    contradictions. With `earlier`, also warns of newly used features. `languages` are the vendor's, if
     known."""
     return [
         *find_in_all_plans(terms, _check_sections),
@@ -98,9 +98,8 @@ def find_currency_traps(
 def find_date_traps(
     terms: Terms, effective_on: date, since: date | None, built_in_applied: bool = True
 ) -> list[Finding]:
-    """Returns the warnings about the date on which terms take effect. For the first terms, `since` is the
-    first day that any terms will judge: the oldest subscription's start, or else today. Otherwise it is
-    None."""
+    """Returns the warnings about the date on which terms take effect. `since` is None except for the vendor's
+    first terms. It is then the start of the oldest subscription, or today if none has started."""
     found, path = [], ("effective_on",)
     leaves_gap = since is not None and effective_on > since
     if leaves_gap and not built_in_applied:
@@ -296,7 +295,7 @@ def _check_support(support: SupportTerms) -> Iterator[Finding]:
 
 
 def _check_unused(terms: Terms) -> Iterator[Finding]:
-    """Warns of `credits` settings that have no effect for their owner or for any plan that inherits them."""
+    """Warns of `credits` settings that have no effect in the base terms or any plan to which they apply."""
     for path, owner, some in group_by_credits(terms):
         credits = some[0].credits
         if credits != CreditTerms() and not any(map(_has_credits, some)):

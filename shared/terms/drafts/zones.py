@@ -21,8 +21,7 @@ _ABBREVIATIONS = {
 
 
 def read_zone(text: str) -> str:
-    """Returns `text` if it is a time zone's exact name. Otherwise raises UnreadableValue, with any
-    suggestion."""
+    """Returns `text` if it is a time zone's exact name. Raises UnreadableValue, with a suggestion if any."""
     if text in list_zones():
         return text
     suggestion = suggest_zone(text)

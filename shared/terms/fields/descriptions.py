@@ -38,7 +38,6 @@ class Description(Struct, frozen=True):
     if_empty: str = ""
     """The advice shown if the key has no value. YAML reads that as null, but it is usually an oversight."""
     if_null: str = ""
-    """The text that explains what a null value means for this field."""
 
     # The console. Texts are keys in services/console/templates/terms/*.toml.
     input_name: str = ""
@@ -51,10 +50,9 @@ class Description(Struct, frozen=True):
     """The translation key of the field's label in the console. Default: the input name."""
     hint: str = ""
     heading: str = ""
-    """The heading under which versions are compared. Default: that of the enclosing field."""
+    """The field's heading in a comparison of two versions. Default: the enclosing field's heading."""
     words: dict[Any, str] = {}
-    """The translation key for each choice, or for None. Default: the field's key and the choice
-    ("fee_days")."""
+    """The translation key for each choice, or for None. The default for "days" in `fee` is "fee_days"."""
 
     # Shown if an optional field is used. Sentences that combine fields are in shared/terms/wording/.
     statement: tuple[SectionKey, Callable[[TermsLocale, Any], Block]] | None = None

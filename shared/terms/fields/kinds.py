@@ -34,7 +34,8 @@ if TYPE_CHECKING:
 
 LIMIT = re.compile(r"(?P<hours>[^/]+?)(?: per | an? | ?/ ?)(?P<per>[a-z ]+)")
 OPEN_TIME = re.compile(r"(?i)\b(?:business|working) (?=hour|minute)")
-"""Matches "business" in "4 business hours". The word is redundant unless the severity is always open."""
+"""Matches "business" in "4 business hours". Allowed times count business hours anyway, so the word can be
+dropped. It is a mistake only in a time that runs around the clock."""
 _YES_OR_NO = {"true": ("yes", "on", "ja", "oui", "sì"), "false": ("no", "off", "nein", "non")}
 
 

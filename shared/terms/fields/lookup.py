@@ -16,8 +16,6 @@ from shared.user_input.words import read_choice
 
 
 class TermsField(Description, frozen=True, kw_only=True):
-    """A field of the model with its description."""
-
     key: str
     """The field's name in JSON and YAML."""
     attribute: str
@@ -121,7 +119,7 @@ def all_fields() -> list[TermsField]:
 
 
 def fields_along(path: str) -> Iterator[TermsField]:
-    """The fields on a path such as "uptime.maintenance.limit", down to the first that is not a group."""
+    """Yields each field along a path such as "uptime.maintenance.limit". Descends only into groups."""
     fields = fields_of(Terms)
     for key in path.split("."):
         if (field := fields.get(key)) is None:

@@ -10,8 +10,9 @@ from msgspec import Struct
 from shared.terms.wording.sections import Block, Paragraph, Section, SectionKey, Table
 
 _DETAILS = ("downtime", "maintenance", "credits", "commitments")
-"""Sections that only explain other promises. Their removal is not listed as a change, because readers would
-think that credit is no longer owed, or that downtime during maintenance no longer counts."""
+"""Sections that only explain other promises, and disappear with them. Their removal is not listed as a
+change. Readers would wrongly think that credit is no longer owed, or that downtime in maintenance no longer
+counts."""
 
 
 class SectionChange(Struct, frozen=True):

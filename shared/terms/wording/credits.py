@@ -27,7 +27,6 @@ from shared.terms.wording.sections import Block, Paragraph, Table
 
 
 def has_credit(uptime: UptimeTerms) -> bool:
-    """Whether missing the uptime target can earn a credit."""
     return uptime.credit != Tiers(())
 
 
@@ -181,8 +180,7 @@ def _caps_by_span(
 
 
 def _share(locale: TermsLocale, share: Share, span: str) -> str:
-    """Words a share of the fee to follow "we credit you": "10% of the monthly fee", "the fee for 12
-    hours"."""
+    """Returns the words after "we credit you", like "10% of the monthly fee" or "the fee for 12 hours"."""
     if share.percent_of_fee is not None:
         return locale.text(f"fee_of_{span}", percent=locale.share(share.percent_of_fee))
     return locale.text("fee_of_hours", hours=locale.quantity("hours", share.hours_of_fee or 0))

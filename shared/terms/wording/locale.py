@@ -19,13 +19,11 @@ _CHOSEN = {
     *("worst_component", "claim_any_time", "clock_always", "clock_mixed"),
     *("quota", "quota_warnings", "binding", "nothing"),
 }
-"""The paragraphs (by key, or key and variant) that state only what the vendor chose, as all tables do. The
-review marks every other paragraph as added by Garant, so a new paragraph cannot be overlooked."""
+"""The keys (or key_variant) of the paragraphs that only state what the vendor chose. Tables always do. Before
+publishing, every other paragraph is shown as added by Garant, so a new one cannot be overlooked."""
 
 
 class TermsLocale(Locale):
-    """A locale with the translations and formats for describing the terms."""
-
     _own_names: Mapping[str, str] = {}
 
     def __init__(self, language: Language) -> None:
@@ -77,8 +75,7 @@ class TermsLocale(Locale):
         return self.listing([f"{start}–{end}" for start, end in sorted(intervals) if start != end])
 
     def week(self, week: Week) -> Iterator[tuple[str, str]]:
-        """Yields (days, hours) for each run of open days with equal hours: ("Monday to Friday",
-        "08:00–17:00")."""
+        """Yields (days, hours) for open days with equal hours, like ("Monday to Friday", "08:00–17:00")."""
         hours = [self.opening_hours(getattr(week, day)) for day in WEEKDAYS]
         # A week from Sunday to Thursday is one run of days, not two.
         changes = [day for day in range(7) if hours[day] != hours[day - 1]]

@@ -1,5 +1,4 @@
-"""Reads amounts in a sheet, and resolves an ambiguous 8,000 by its column, currency and the vendor's
-country."""
+"""Reads amounts in a sheet. The column, the currency and the vendor's country decide what 8,000 means."""
 
 from __future__ import annotations
 
@@ -34,8 +33,8 @@ def read_sheet_amount(
 
 @cache
 def _guess_separator(sign: str, mark: DecimalMark | None, currency: str, country: str) -> Separator | None:
-    """Guesses what `sign` means in an amount like 8,000, or returns None if unsure. Yen have no decimals, and
-    dinars have three. "£8.000" in Britain could be a typo for either 8.00 or 8,000."""
+    """Guesses what `sign` means in an amount like 8,000. The currency can decide: yen have no decimals, and
+    dinars have three. Returns None if unsure, as for "£8.000" in Britain, a typo for either 8.00 or 8,000."""
     from babel import Locale, UnknownLocaleError
     from babel.numbers import get_currency_precision, get_decimal_symbol, get_group_symbol
 

@@ -41,16 +41,15 @@ def decide_columns(
     combined: Collection[str] = (),
     fits: Mapping[str, Callable[[str], bool]] | None = None,
 ) -> Table:
-    """Reads `grid` as a table with the expected `columns`. `chosen` maps a header to a column, or "" to
-    ignore.
+    """Reads `grid` as a table with the expected `columns`. `chosen` holds the user's answers: it maps a
+    header to a column, or to "" to ignore the header. The file needs one column of each group in `required`.
 
-    `may_matter` gets the header and distinct values of each column that would be ignored, and says whether to
-    ask the user. The file needs one column of each group in `required`. If several headers match a column,
-    the likeliest is read, except that the user must choose for columns in `unique`, and the caller reads them
-    all for columns in `combined`. `fits` tests the cells under ambiguous headers ("Stato" is a state or a
-    country), and the user is asked if no cell fits.
+    If several headers match a column, the likeliest is read. For a column in `unique`, the user must choose
+    instead. For a column in `combined`, the caller reads them all.
 
-    Raises ColumnsUndecided if the user can resolve the problem, and TableUnreadable otherwise.
+    The user is also asked if `may_matter` returns True for the header and distinct values of an ignored
+    column, or if no cell under an ambiguous header passes its test in `fits` ("Stato" is a state or a
+    country). Raises ColumnsUndecided to ask the user, and TableUnreadable if no answer would help.
     """
     values = sample_columns(grid, most=sys.maxsize)
     chosen = {_find_header(typed, values): name for typed, name in chosen.items()}

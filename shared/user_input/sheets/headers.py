@@ -39,7 +39,6 @@ class KnownColumns:
         }
 
     def count(self, header: Sequence[str]) -> int:
-        """Returns how many of the expected columns `header` names."""
         return len({column.name for column in self.match_all(header)})
 
     def find(self, header: Sequence[str]) -> dict[str, Column]:
@@ -73,8 +72,8 @@ class KnownColumns:
 
 
 def in_any_order(headers: str) -> tuple[str, ...]:
-    """Expands comma-separated headers into aliases with their words in every order, with or without words
-    such as "of". In `KnownColumns`, "Netto Betrag" then matches both "Nettobetrag" and "Betrag (netto)"."""
+    """Turns comma-separated headers into aliases for `KnownColumns`, with the words in every order. Words
+    like "of" become optional. "Netto Betrag" then matches both "Nettobetrag" and "Betrag (netto)"."""
     orders: list[tuple[str, ...]] = []
     for header in headers.split(", "):
         words = re.split("[ ’]", header)
@@ -89,8 +88,7 @@ def find_unit(header: str) -> str:
 
 
 def _is_unit(text: str) -> bool:
-    """Whether a header's suffix is a unit. Any other suffix, as in "Price (gross)", may change its
-    meaning."""
+    """Whether a header's suffix is a unit. Any other suffix may change the meaning, as in "Price (gross)"."""
     if fold_text(text).removesuffix(".") in (*UNITS, "%", "utc"):
         return True
     try:

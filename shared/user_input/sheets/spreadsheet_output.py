@@ -15,8 +15,7 @@ plain customer number such as 10042 is safe, and does not match."""
 
 
 def as_text_cell(text: str) -> str:
-    """Escapes `text` so that a CSV cell stays text: =1+1 is not calculated, and the id 00123 keeps its
-    zeros."""
+    """Escapes `text` so that its CSV cell stays text: =1+1 is not calculated, and 00123 keeps its zeros."""
     return f"'{text}" if _NOT_TEXT.match(text) else text
 
 

@@ -75,9 +75,9 @@ class Table(Struct, frozen=True):
 
 
 class Grid:
-    """A raw table: a header on `line`, and a function `rows` that gives (line, cells) for each row below it.
-    `delimiter` is None for a workbook. `labels` are the columns' `names`, made unique with "column 3" and the
-    like if a name is missing or repeated."""
+    """A table whose columns are not identified yet. The header is on `line`, and `rows()` gives (line, cells)
+    for each row below it. `delimiter` is None for a workbook. `labels` are the columns' `names`, with a
+    number such as "column 3" added where a name is missing or repeated."""
 
     def __init__(
         self,
@@ -127,9 +127,9 @@ def read_grid(
     any_header: bool = False,
     or_fullest: bool = False,
 ) -> Grid:
-    """Reads a CSV or xlsx file, taking the row that names the most `columns` as its header. With
-    `any_header`, an unclear header falls back to the first row with the most words. With `or_fullest`, if no
-    row names a column, the header is the first row with the most filled cells. Raises TableUnreadable."""
+    """Reads a CSV or xlsx file. The header is the row that names the most `columns`. If no row clearly does,
+    `any_header` picks the first row with the most words. If no row names any column, `or_fullest` picks the
+    first row with the most filled cells. Raises TableUnreadable."""
     if len(data) > MAX_TABLE_BYTES:
         raise TableUnreadable(f"is larger than {MAX_TABLE_BYTES // 1_000_000} MB; split it")
     if kind := next((kind for start, kind in _OTHER_FORMATS.items() if data.startswith(start)), None):
@@ -251,8 +251,7 @@ def _count_known(cells: Sequence[str], known: KnownColumns, budget: WorkBudget) 
 
 
 def _read_rows(grid: Grid, found: _Found, most: int = _SAMPLES) -> tuple[list[Row], _Samples]:
-    """Returns the rows with only the `found` columns, and up to `most` sample values for each column
-    index."""
+    """Returns the rows, with only the `found` columns, and up to `most` sample values by column index."""
     rows: list[Row] = []
     header, filled = grid.header, _Samples(dict)
     last: Sequence[str] = ()

@@ -19,7 +19,7 @@ _PART_STEPS = 500
 _KEPT_ELEMENT_STEPS = 4
 _MAX_TAG_BYTES = 1_000_000
 _MAX_NAMES = 1_000
-"""The limit on a part's distinct element and attribute names, plus the elements that are open at once."""
+"""Limits the XML parser's memory: the number of distinct names plus the current nesting depth."""
 
 Attributes = dict[str, str]
 Handler = Callable[[str, Attributes, str], None]
@@ -63,7 +63,8 @@ def _read_chunks(archive: ZipFile, name: str) -> Iterator[bytes]:
 
 
 class XmlPart:
-    """An XML file in the archive. The constructor charges `budget` for one parse: `steps` per element."""
+    """An XML file in the archive. The constructor charges `budget` in advance for parsing it once, at `steps`
+    steps for each element."""
 
     def __init__(self, archive: ZipFile, name: str, budget: WorkBudget, steps: int = 1) -> None:
         self._archive, self._name = archive, name
