@@ -59,7 +59,6 @@ def day_start(day: date, zone_name: str) -> int:
 
 
 def local_date(ms: int, zone_name: str) -> date:
-    """The local date at instant `ms`."""
     known = _local_midnight(ms // DAY, zone_name)
     if known is None:
         return _local_time(ms, zone_name).date()
@@ -69,12 +68,9 @@ def local_date(ms: int, zone_name: str) -> date:
 
 @lru_cache(maxsize=65_536, typed=True)
 def _local_midnight(number: int, zone_name: str) -> tuple[int, date, date] | None:
-    """Returns the local midnight (ms) in UTC day `number`, and the local dates before and after that
-    midnight.
-
-    Returns None if clocks change that day, as the date may then skip or go back. They never change twice a
-    day.
-    """
+    """Finds the local midnight within the UTC day `number`. Returns its time (ms), and the local dates before
+    and after it. Returns None if the clocks change on that day, because the date may then skip or go back.
+    Clocks never change twice in a day."""
     first, last = _local_time(number * DAY, zone_name), _local_time((number + 1) * DAY - 1, zone_name)
     if first.utcoffset() != last.utcoffset():
         return None
@@ -130,7 +126,6 @@ class CalendarPeriod(NamedTuple):
 
 @lru_cache(maxsize=65_536)
 def period_containing(day: date, length: PeriodLength) -> CalendarPeriod:
-    """The calendar month, quarter or year that contains `day`."""
     return CalendarPeriod(date(day.year, day.month - (day.month - 1) % TERM_MONTHS[length], 1), length)
 
 
@@ -141,7 +136,6 @@ def quarter_of(day: date) -> date:
 
 @lru_cache(maxsize=65_536)
 def next_month(month: date) -> date:
-    """The first date of the month after `month`."""
     return add_months(month, 1)
 
 
@@ -173,7 +167,6 @@ def term_of(day: date, starts_on: date, term_months: int) -> tuple[date, date]:
 
 @lru_cache(maxsize=65_536)
 def term_length(day: date, starts_on: date, term_months: int) -> int:
-    """Returns the number of days in the billing period that contains `day`."""
     first, end = term_of(day, starts_on, term_months)
     return (end - first).days
 

@@ -102,7 +102,6 @@ class ServiceSettings(Settings):
         return self.database_url.get_secret_value() or f"sqlite:///{home.absolute() / service}.db"
 
     def service_url(self) -> str:
-        """The URL of the service's HTTP API."""
         return self.url.rstrip("/") or f"http://127.0.0.1:{self.port}"
 
 
@@ -151,13 +150,15 @@ KAFKA_DEFAULTS_NAME = "kafka.env"
 RECEIVER_MARKER = "run.receiver"
 """A marker file in GARANT_HOME. The status service keeps it there while any location needs the receiver."""
 LOCAL_KAFKA_USER, LOCAL_KAFKA_PASSWORD = "garant", "kafka/password"
-"""The user for the Kafka of `garant up`, and the path of its password file, if any, within GARANT_HOME."""
+"""The login for the Kafka that `garant up` starts: the user name, and the password file's path within
+GARANT_HOME. The file exists only if that Kafka asks for a password."""
 _OAUTH_ENDPOINT = ("oauth_token_url", "oauth_scope", "oauth_ca_file")
 _OAUTH = (*_OAUTH_ENDPOINT, "oauth_token_file", "oauth_extensions")
 
 
 def local_kafka_login() -> dict[str, str]:
-    """Returns the login settings for the Kafka of `garant up`, or {} for another Kafka or no password."""
+    """Returns the login settings for the Kafka that `garant up` starts. Returns {} if GARANT_KAFKA_BOOTSTRAP
+    is set, or if there is no readable password file."""
     password = home_folder().absolute() / LOCAL_KAFKA_PASSWORD
     if os.environ.get("GARANT_KAFKA_BOOTSTRAP") or not os.access(password, os.R_OK):
         return {}
@@ -182,12 +183,13 @@ class KafkaSettings(Settings):
     """The consumer session timeout: an instance that is silent for this long loses its partitions. It must be
     at least the broker's `group.min.session.timeout.ms`, usually 6 s."""
     sla_heartbeat_s: float = Field(default=0.5, ge=0.1)
-    """The SLA service's consumer heartbeat, which sets how soon an instance learns that others join or leave.
-    Instances that learn it first pause until the last one does."""
+    """How often an instance of the SLA service sends a consumer heartbeat. This sets how soon it learns that
+    an instance has joined or left. The instances then pause until all of them have learned of the change."""
     security_protocol: Literal["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"] = "PLAINTEXT"
     sasl_mechanism: Literal["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"] = "SCRAM-SHA-512"
     default_username: str = ""
-    """The user if `username` is empty. The Helm chart cannot know whether a Secret names a user."""
+    """The user name to use when `username` is empty. The Helm chart takes `username` from a Secret, and sets
+    this fallback because it cannot know whether the Secret has a user name."""
     username: str = ""
     """The SASL user. With OAUTHBEARER it is the client id, and the password is the client secret."""
     password: SecretStr = SecretStr("")
@@ -224,7 +226,6 @@ class KafkaSettings(Settings):
         return self.security_protocol != "PLAINTEXT"
 
     def sasl_extensions(self) -> dict[str, str]:
-        """Returns `oauth_extensions` parsed into names and values."""
         return _read_extensions(self.oauth_extensions)
 
     @field_validator("username")
@@ -296,7 +297,6 @@ class KafkaSettings(Settings):
         return f"{self.prefix}garant-{name}"
 
     def partitions(self, topic: Topic) -> int:
-        """The number of partitions that the topic has in this installation."""
         return {
             Spread.TARGETS: self.target_partitions,
             Spread.ACCOUNTS: self.account_partitions,

@@ -258,8 +258,8 @@ TOPIC_OF: dict[type[Any], Topic] = {record: topic for topic in TOPICS for record
 
 
 HOLD_MANY_TARGETS: tuple[type[Any], ...] = (events.ProbeResults, events.TargetsObserved)
-"""The event types that cover several targets. They have no key, so the producer must choose the partition to
-which the keys of all the event's targets map."""
+"""The event types that cover several targets. Such an event has no key, so the producer must choose the
+partition. All targets in one event must belong to that partition."""
 
 
 def key_of(record: Any) -> bytes | None:

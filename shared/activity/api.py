@@ -28,8 +28,9 @@ class ActivityQuery(PageById):
 
 
 def log_activity(api: FastAPI, engine: Engine, table: Table, clock: Clock, *owners: Table) -> APIRouter:
-    """Makes `api` record its changes in `table`, and returns the route that lists them. If a request names no
-    account, the account is looked up in the `owners` tables by their primary keys."""
+    """Makes `api` record its changes in `table`, and returns the route that lists them. A request may name
+    only an object, such as a subscription, and no account. The object is then looked up in the `owners`
+    tables, to find its account."""
     api.add_middleware(record_requests, engine, table, owners, clock)
     routes, c = APIRouter(tags=["activity"]), table.c
 

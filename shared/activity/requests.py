@@ -46,7 +46,8 @@ _LISTS = {
 }
 """Routes that change many objects, and the field that lists them."""
 LENIENT_ROUTES = {"POST /hooks", "POST /signing-keys/restore", "POST /zammad"}
-"""Routes that ignore unknown fields. Their bodies are not read, as a stray `dry_run` would hide a change."""
+"""Routes that ignore unknown fields, and so make their change even if the body has `dry_run`. The activity
+log does not read their bodies, or it would skip such a change as a dry run."""
 _KEY_FIELDS = {"goodwill", "settlement", "release", "claim", "entry"}
 """Fields of a body that are idempotency keys."""
 _LONGEST_WAIT_S = 3.0
@@ -118,7 +119,8 @@ def record_requests(
 
 
 def _name_route(scope: Scope) -> str:
-    """Returns the route's key in `ACTIONS`. A ticket's `change` parameter is a verb, so its value is kept."""
+    """Returns the route's key in `ACTIONS`, such as "POST /tickets/{}/close". Path parameters become "{}",
+    except for `change`, which is a verb such as "close"."""
     prefix = PORTAL_PREFIX if scope["path"].startswith(f"{PORTAL_PREFIX}/") else ""
     path = getattr(scope.get("route"), "path", "").removeprefix(prefix)
     path = path.replace("{change}", scope["path_params"].get("change", ""))

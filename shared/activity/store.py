@@ -16,7 +16,6 @@ _LENGTHS = {"author": 200, "subject": 500, "account": 200, "reason": 1_000}
 
 
 def activity_table(metadata: MetaData) -> Table:
-    """Defines the activity log's table in `metadata`."""
     return Table(
         "activity",
         metadata,

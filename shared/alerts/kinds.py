@@ -10,7 +10,7 @@ ALERT_KINDS: tuple[AlertKind, ...] = get_args(AlertKind)
 
 
 def parse_kinds(text: str) -> tuple[AlertKind, ...]:
-    """Parses "target,ticket", "all" or "none". Raises ValueError."""
+    """Parses a list of kinds such as "target,ticket", or the word "all" or "none". Raises ValueError."""
     words = text.lower().replace(",", " ").split()
     if words in (["all"], ["none"]):
         return ALERT_KINDS if words == ["all"] else ()

@@ -1,4 +1,4 @@
-"""Words alerts to staff. Emails, chat messages and the command line all use this wording."""
+"""Writes the text of alerts to staff. Emails, chat messages and the command line all use this text."""
 
 from __future__ import annotations
 

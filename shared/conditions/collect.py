@@ -17,12 +17,12 @@ from shared.conditions.declarations import group_findings, read_declarations
 SERVICES = (SLA, BILLING, SUPPORT, STATUS)
 """The services to ask for a complete list. The status service passes on the agents' conditions."""
 UNWELL = ("unreachable", "instances_unreachable", "not_ready")
-"""The conditions that mean that a service's own list may be incomplete."""
+"""If a service has one of these conditions, it may have further conditions that it could not report."""
 _DECLARING = ("probe", *(one.name for one in SERVICES))
 """The processes that are asked for conditions. All others are only asked whether they are ready, so that no
 public process can put text into an alert."""
 NOT_CALLING = ("location_not_calling", "last_location_not_calling")
-"""The conditions that mean that an added location is silent."""
+"""The conditions that mean that a location added by staff has stopped calling the receiver."""
 _TIMEOUT_S = 5.0
 _AT_ONCE = 16
 
@@ -43,13 +43,14 @@ def collect_conditions(
 
 
 def drop_pending(conditions: Iterable[ActiveCondition]) -> list[ActiveCondition]:
-    """Returns the conditions without their pending cases, which are not yet a reason to alert staff."""
+    """Returns the conditions with only those cases that staff must be alerted to now."""
     cut = ((one, [case for case in one.cases if not case.is_pending]) for one in conditions)
     return [one.model_copy(update={"cases": cases}) for one, cases in cut if cases]
 
 
 def _ask_service(name: str, url: str) -> list[ActiveCondition]:
-    """Asks every IP address of a service for its conditions, because each instance knows only its own."""
+    """Asks a service for its conditions. Each instance knows only its own. So if the host of an http:// URL
+    has several IP addresses, each address is asked."""
     with ThreadPoolExecutor(_AT_ONCE) as threads:
         asked = {address: threads.submit(_ask_instance, name, address) for address in _list_addresses(url)}
     answers, problem = [], ""

@@ -19,7 +19,7 @@ from shared.security.proxies import refuse_public
 log = structlog.get_logger()
 
 _ALERTED_CASES_MOST = 100
-"""The most cases listed for a condition that has its own alert. A wide outage would have thousands."""
+"""The most cases to list for a condition with `has_own_alert`. A wide outage would cause thousands."""
 _CERTIFICATE_STAGES_MS = (7 * DAY, DAY, 0)
 """The times before a certificate's expiry at which staff are alerted again."""
 

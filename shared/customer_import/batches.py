@@ -97,7 +97,8 @@ def _size(row: ImportRow) -> int:
 
 
 def _share_address(rows: list[ImportRow]) -> None:
-    """Copies an account's billing details into all its rows, because they are split over several requests."""
+    """Copies an account's billing details into each of its rows. This is for an account with too many rows
+    for one request, because every request needs the details."""
     given = {name: value for row in rows for name, value in row.body["customer"].items() if value}
     for row in rows:
         row.body["customer"] |= given

@@ -91,7 +91,8 @@ PLAN_COLUMN = {
         "piano SLA, livello di servizio, piano tariffario, piano, pacchetto"
     )
 }
-"""The plan's headers, read only if the terms have plans. Other vendors' files use them for something else."""
+"""The headers of the plan column. The column is read only if the terms have plans, because other vendors'
+files use these headers for something else."""
 
 DETAIL_COLUMNS = {
     "quantity": _words(
@@ -135,8 +136,8 @@ LOOSE_HEADERS = {
     "street": _words("billing address, Anschrift, Strasse und Hausnummer, Strasse Nr"),
     "contacts": _words("main contact, primary contact, Hauptkontakt, contact principal, contatto principale"),
 }
-"""Vague headers from hand-typed lists. They are tried after the other headers, and not at all in a sheet with
-a subscription column, which a script may rely on."""
+"""Vague headers from hand-typed lists, which are tried after the headers above. They are not tried in a sheet
+with a subscription column, because a script may rely on such a sheet being read as before."""
 
 WORDED_HEADERS = {
     "account": _words(
@@ -157,7 +158,7 @@ WORDED_HEADERS = {
     "contacts": (),
     "contact_name": (),
 }
-"""The fields that `header_words` recognises, with further headers. Garant 0.4.0 ignored these."""
+"""The fields that `header_words.py` can guess, with extra headers that Garant 0.4.0 ignored."""
 
 PRICE_COLUMNS = ("price", "monthly_price", "yearly_price")
 """The price of a billing period, and the amounts from which it can be calculated."""
@@ -174,7 +175,8 @@ CHOICE_COLUMNS = ("plan", "term", "deployment", "targets")
 """The columns whose cell values the user can map to other values."""
 
 INVOICED_COLUMNS = (*PRICE_COLUMNS, "currency", "term", "starts_on", "ends_on", "invoice_from")
-"""The columns that decide what a customer pays. A row is refused if two headers for one disagree."""
+"""The columns that decide what a customer pays. A file may have two headers for one of them, such as "Price"
+and "Amount". If a row's two cells then disagree, the row is refused: a warning would not be enough."""
 
 DATE_COLUMNS = (
     *("starts_on", "ends_on", "invoice_from", "ended_on", "cancelled_on"),

@@ -44,7 +44,7 @@ def fill_currency(sheet: Sheet, rows: Sequence[SheetRow], currency: str) -> Shee
 
 
 def is_from_abroad(rows: Sequence[SheetRow]) -> bool:
-    """Whether the vendor is evidently not Swiss, judging by the rows without a country. These are the
-    vendor's domestic addresses, and no Swiss postal code has five digits."""
+    """Whether the rows show that the vendor is not Swiss. People omit the country from domestic addresses.
+    Swiss postal codes have four digits, so the result is True if all domestic codes are longer."""
     codes = [row.values.get("postal_code") for row in rows if "country" not in row.values]
     return any(codes) and all(sum(map(str.isdigit, code)) > 4 for code in codes if code)

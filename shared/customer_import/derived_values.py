@@ -40,8 +40,9 @@ def derive_start(values: dict[str, Any]) -> None:
 
 
 def derive_term(values: dict[str, Any], may_correct: bool) -> Iterator[Finding]:
-    """Sets the billing period from the interval and its count. An export without the count calls a quarter
-    "month", so the current period's dates are checked and, with `may_correct`, used instead."""
+    """Sets the billing period from the interval and its count, such as "month" and 3. An export without the
+    count shows only "month" for a quarter. The dates of the current period reveal that. With `may_correct`,
+    the dates then set the billing period if they span whole months. Otherwise a problem is yielded."""
     if "term" not in values:
         return
     months = TERM_MONTHS[values["term"]] * values.get("interval_count", 1)

@@ -206,5 +206,4 @@ class Finding(Struct, frozen=True):
 
 
 def finding(code: str, column: str = "", /, **values: object) -> Finding:
-    """Creates a Finding, converting its `values` to text."""
     return Finding(code, column, {name: str(value) for name, value in values.items()})

@@ -31,8 +31,9 @@ def match_subscriptions(rows: list[SheetRow], billing: ServiceClient) -> list[Sh
 def match_rows(
     rows: list[SheetRow], known: dict[str, SubscriptionResponse], billing: ServiceClient
 ) -> list[SheetRow]:
-    """Matches each row to billing's subscriptions twice, with and without the columns guessed from their
-    headers' words, and returns the version to import. Raises RequestRefused."""
+    """Matches the rows to billing's subscriptions. A row can have two versions: one with the columns that
+    `header_words.py` guessed, and one without them. Both are matched, and the version to import is returned.
+    Raises RequestRefused."""
     if any("account" in row.worded for row in rows):
         accounts = {one.account: "" for one in known.values()}
         rows = drop_guessed_accounts(rows, accounts | billing.call(GET_CUSTOMER_NAMES))
@@ -62,8 +63,9 @@ def match_rows(
 
 
 def _read_as_products(rows: list[SheetRow], known: dict[str, SubscriptionResponse]) -> list[SheetRow]:
-    """Reads a column that was guessed to hold targets as the product instead, for customers who were imported
-    with a row per product. Otherwise the row could turn one product's subscription into another's."""
+    """A column such as "Products" is guessed to hold targets if no customer has two rows. But a customer may
+    have been imported earlier with one row per product. For such a customer, this reads the column as the
+    product. Otherwise the row could turn one product's subscription into another's."""
     accounts = {
         one.account for one in known.values() if one.subscription.endswith(f"-{make_id(one.product)}")
     }
@@ -88,8 +90,8 @@ def _is_product(row: SheetRow) -> bool:
 def _choose_reading(
     row: SheetRow, earlier: SheetRow, known: dict[str, SubscriptionResponse], keeps_product: bool
 ) -> SheetRow:
-    """Chooses between `row` and `earlier`, the same row without the columns guessed from their headers'
-    words. Prefers `earlier` if it can be imported, since a script may rely on these columns being ignored."""
+    """Chooses between two versions of a row. `earlier` lacks the columns that `header_words.py` guessed. It
+    wins if it can be imported, because a script may rely on those columns being ignored."""
     current, values, warnings = known.get(earlier.subscription), earlier.values, earlier.warnings
     can_start = {"account", "price", "term", "starts_on"} <= values.keys() and row.subscription not in known
     if row.worded and (earlier.problems or not (current or can_start)):
@@ -177,8 +179,9 @@ def match_known(rows: list[SheetRow], known: dict[str, SubscriptionResponse]) ->
 
 
 def _choose_row(row: SheetRow, strict: SheetRow, known: dict[str, SubscriptionResponse]) -> SheetRow:
-    """Returns `row` only for a new subscription whose price, billing period or start comes from a loosely
-    guessed column. Otherwise returns `strict`, since a script may rely on these columns being ignored."""
+    """Chooses between two versions of a row. `strict` lacks the columns guessed from vague headers, such as
+    "Customer since". It normally wins, because a script may rely on those columns being ignored. `row` wins
+    only if the subscription is new and those columns give its price, billing period or start."""
     current, warnings = known.get(strict.subscription), strict.warnings
     if current is None and row.guessed.keys() & INVOICED_COLUMNS:
         return row

@@ -52,13 +52,11 @@ class SheetColumns:
     """A file's columns and their guessed fields. Raises TableUnreadable.
 
     `samples` has some values for each header. `has_targets` checks whether any given cell names a target.
-
-    `is_native` is true if a header plainly names the subscription. Scripts may rely on how older releases
-    read such a file, so its status and seat columns must neither stop the import nor silently change it.
-
-    `loose` has the headers that Garant 0.3.0 ignored or read as IDs, such as MRR and "Customer since".
-    `worded` has the headers that are recognised by their words. `earlier` is the mapping without the `worded`
-    guesses, as in Garant 0.4.0.
+    `is_native` is true if a header plainly names the subscription. Scripts may have been importing such a
+    file since before Garant read statuses and seats. So those columns must neither stop the import nor
+    silently change it. `loose` has the headers that Garant 0.3.0 ignored or read as IDs, such as MRR and
+    "Customer since". `worded` has the headers that `header_words.py` recognised. `earlier` is the mapping
+    without the `worded` headers, as Garant 0.4.0 read the file.
     """
 
     def __init__(
@@ -101,7 +99,7 @@ class SheetColumns:
     def _guess_by_words(
         self, has_plans: Callable[[], bool], has_targets: Callable[[list[str]], bool]
     ) -> dict[str, str]:
-        """Maps headers to fields by their words. Skips fields that are taken or are named twice."""
+        """Guesses fields with `header_words.py`. Skips a field that has a column, or that two headers fit."""
         fields = self.list_fields({})
         for header in self._headers_of("contacts"):
             if self.samples[header] and "@" not in "".join(self.samples[header]):
@@ -128,7 +126,7 @@ class SheetColumns:
         return worded
 
     def _tells_rows_apart(self, header: str) -> bool:
-        """Whether a customer has rows that differ in this column, and no other column names products."""
+        """Whether this column tells a customer's rows apart. False if another column names products."""
         keys = [self._guessed[one] for one in self._headers_of("account") + self._headers_of("name")]
         if not keys or any(guess_by_words(*one) == "product" for one in self.samples.items()):
             return False
@@ -199,8 +197,9 @@ class SheetColumns:
                     self._guessed[header] = Column("term", self.grid.labels.index(header), _LAST_RANK)
 
     def _pass_over_seconds(self) -> None:
-        """Keeps the likeliest column for each field, and drops the others. A column also stays if it must
-        agree with the likeliest one, or if it is in `_plain` and equally likely."""
+        """Where several columns hold the same field, keeps the likeliest and drops the rest. But a second
+        column that decides what the customer pays normally stays, so that the cells can be compared. An
+        equally likely column with a standard header stays too, so that `find` makes the user choose."""
         for header, column in list(self._guessed.items()):
             if (first := self._headers_of(column.name)[0]) == header:
                 continue
@@ -282,7 +281,8 @@ def is_any_email(header: str) -> bool:
 
 
 def resembles_subscription(header: str) -> bool:
-    """Whether the header is a misspelt "subscription", so the sheet must not count as having no IDs."""
+    """Whether the header looks like a misspelt "subscription". A sheet with such a typo must not be read as a
+    sheet without subscription IDs."""
     return bool(get_close_matches(fold_text(header), ("subscription", "subscription id"), cutoff=0.9))
 
 

@@ -38,15 +38,16 @@ _REVENUE = re.compile(r"\b(mrr|arr|acv)\b|recurring revenue", re.IGNORECASE)
 
 
 class PriceBasis(Struct, frozen=True):
-    """The period that a row's amount is for: `column` is "monthly_price" or "yearly_price". `misread_header`
-    is set if a header names that period but was mapped to the price of a billing period."""
+    """Says whether a row's amount is per month or per year: `column` is "monthly_price" or "yearly_price".
+    `misread_header` is a header such as "Monthly fee" that was mapped to the billing period's price."""
 
     column: str
     misread_header: str = ""
 
 
 def find_period(header: str) -> str:
-    """Returns "monthly_price" or "yearly_price" if the header names a month or a year, and otherwise ""."""
+    """Returns "monthly_price" or "yearly_price" if the header names one month or one year. Any other header
+    gives "" (no period)."""
     named = [name for name, period in _PERIODS.items() if period.search(fold_text(header))]
     return named[0] if len(named) == 1 and not _OTHER_PERIOD.search(fold_text(header)) else ""
 

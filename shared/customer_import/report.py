@@ -122,7 +122,6 @@ class Report(Struct):
 
 
 def sum_totals(invoices: Iterable[PlannedInvoice]) -> dict[str, str]:
-    """The sum of the totals in each currency."""
     sums = Counter[str]()
     for one in invoices:
         sums[one.currency] += parse_amount(one.total)

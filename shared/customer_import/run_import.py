@@ -194,7 +194,7 @@ class _Import:
             self._warnings.append(finding("unmonitored_targets", count=unmeasured))
 
     def _read_standard_plans(self) -> None:
-        """Reads "Standard" in a guessed SLA column as the base terms, unless a plan's name has that word."""
+        """Treats "Standard" in a guessed SLA column as no plan, unless a plan has that word in its name."""
         guessed = (row for row in self._rows if "plan" in row.source.worded)
         rows = [row for row in guessed if fold_text(row.body.get("plan", "")).rstrip(".") == "standard"]
         if rows and "standard" not in fold_text(" ".join(fetch_plans(self._services.billing))):
@@ -333,7 +333,6 @@ class _Import:
         return Report(list(results.values()), self._warnings + warnings)
 
     def _combine(self, row: ImportRow) -> RowResult:
-        """Merges the results of the local checks of a row with billing's answer."""
         own = row.result
         answer = self._answers.get(own.line, RowResult(own.line, own.subscription))
         problems = own.problems + [_name_empty_cell(one, row) for one in answer.problems]

@@ -70,8 +70,8 @@ class SheetRow(Struct, frozen=True):
     """Set while the price is still a monthly or yearly amount, as the billing period may not be known yet."""
     guessed: dict[str, str] = {}
     strict: SheetRow | None = None
-    """The same row read without the loosely guessed columns, if it then has a subscription or account ID.
-    `guessed` maps the guessed fields to their headers."""
+    """The same row, read without the columns guessed from vague headers such as "Customer since". It is None
+    if that reading has no subscription or account ID. `guessed` maps the guessed fields to their headers."""
     worded: dict[str, str] = {}
     earlier: SheetRow | None = None
     """The same row read without the columns that were guessed from their headers' words (see `worded`)."""
@@ -172,7 +172,6 @@ def read_id(text: str) -> str:
 
 
 def describe_error(column: str, error: UnreadableValue) -> Finding:
-    """Converts the error from an unreadable cell of `column` into a Finding."""
     if isinstance(error, AmbiguousValue):
         return finding(
             "ambiguous", column, typed=error.typed, first=error.readings[0], second=error.readings[1]
@@ -181,7 +180,8 @@ def describe_error(column: str, error: UnreadableValue) -> Finding:
 
 
 def _is_total(row: Row) -> bool:
-    """Whether the row is a totals line. A company called "Total" differs by having an ID, start or period."""
+    """Whether the row is a line of totals. A company may be called "Total" too, but its row has an ID, a
+    start or a billing period."""
     filled = [row.cells[one] for one in ("subscription", "account", "starts_on", "term") if one in row.cells]
     return bool(filled) and not any(filled) and begins_like_total(row.cells.get("name", ""))
 
@@ -292,8 +292,8 @@ def _read_row(row: Row, table: Table, readers: dict[str, Callable[..., Any]]) ->
 
 
 def _choose_amount(row: SheetRow, headers: dict[str, str], price_per: dict[str, str]) -> SheetRow:
-    """Sets the row's price to its monthly or yearly amount. If the row has both, the monthly one is used only
-    for monthly billing, as it may be a rounded twelfth. `headers` and `price_per` are keyed by column."""
+    """Sets the row's price to its monthly or yearly amount. If the row has both, the yearly amount wins
+    unless billing is monthly: the monthly one may be rounded. `headers` and `price_per` are by column."""
     if not row.values.keys() & {"monthly_price", "yearly_price"}:
         period = find_period(headers["price"]) if "price" in row.values else ""
         return structs.replace(row, price_basis=PriceBasis(period, headers["price"]) if period else None)
@@ -399,7 +399,8 @@ def _read_contacts(text: str) -> list[NamedAddress]:
 
 
 def _add_up_items(rows: list[SheetRow]) -> list[SheetRow]:
-    """Sets each row's price to the total if all have different price IDs, being items of one subscription."""
+    """Takes the rows of one subscription. If each has a different price ID, the rows are that subscription's
+    items, and every row gets their total as its price."""
     ids = {row.details["price_id"] for row in rows if "price_id" in row.details and "price" in row.values}
     if not 1 < len(ids) == len(rows):
         return rows
@@ -412,7 +413,8 @@ def _add_up_items(rows: list[SheetRow]) -> list[SheetRow]:
 
 
 def _mark_duplicates(rows: list[SheetRow]) -> list[SheetRow]:
-    """Marks identical rows of a subscription as repeats. If the rows differ, all of them are refused."""
+    """Marks identical rows of a subscription as repeats. Rows that differ are all refused, because nobody
+    knows which one is meant. Items of one subscription are added up first, so their prices may differ."""
     by_id = defaultdict[str, list[SheetRow]](list)
     for row in rows:
         if row.subscription:

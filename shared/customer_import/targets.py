@@ -17,7 +17,7 @@ from shared.user_input.errors import UnreadableValue
 
 _AND = re.compile(r"([+&/]|(?<!\S)(?:and|und|et|e)\s)", re.IGNORECASE)
 _MOST_PIECES = 9
-"""The most pieces that one target name can have: five parts and four joiners, such as "&" or "and"."""
+"""A cell is split at joiners such as "&" and "and". One target name can span five parts and four joiners."""
 
 
 class FoundTargets(NamedTuple):

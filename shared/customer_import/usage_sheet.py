@@ -135,7 +135,7 @@ def preview_usage(
 
 
 def send_usage(rows: Sequence[UsageRow], billing: ServiceClient, *, dry_run: bool = False) -> None:
-    """Sends the valid `rows` to billing, and stores billing's answer in each. Sending them again is safe."""
+    """Sends `rows`, which must be valid, to billing and stores the answer in each. It is safe to repeat."""
     for start in range(0, len(rows), _ROWS_PER_REQUEST):
         some = rows[start : start + _ROWS_PER_REQUEST]
         answer = billing.call(ENTER_USAGE, body={"rows": [row.body for row in some], "dry_run": dry_run})
@@ -173,7 +173,8 @@ class _Subscriptions:
         return bool(self._ids.get(("product", fold_text(cell))))
 
     def find(self, cells: dict[str, str], month: date) -> list[SubscriptionResponse]:
-        """The subscriptions that match all cells and run in `month`. If none runs then, one match at most."""
+        """The subscriptions that match all cells and are in service in `month`. If some match but none is in
+        service then, one of them is returned anyway."""
         named = {column: cells.get(column) for column in ("subscription", "account", "product")}
         named["account"] = named["account"] or cells.get("name")
         if not (named["subscription"] or named["account"]):

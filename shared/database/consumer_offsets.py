@@ -22,8 +22,7 @@ from shared.topics import Topic
 
 
 def offsets_table(metadata: MetaData) -> Table:
-    """Defines the table `positions`, which has the last consumed offset of each partition
-    ("sla.credits/0")."""
+    """Defines the table `positions`, which has the last consumed offset of each partition."""
     return Table(
         "positions",
         metadata,
@@ -39,7 +38,6 @@ def partition_name(topic: str, partition: int) -> str:
 
 
 def read_offsets(connection: Connection, table: Table) -> dict[str, int]:
-    """The offset of the last consumed record of each partition, by partition name."""
     rows = connection.execute(select(table.c.partition, table.c.offset))
     return {row.partition: row.offset for row in rows}
 
@@ -65,7 +63,8 @@ def consume_topics(
 
     Consuming resumes after the offsets in `table`, which `handle` must advance. The first exception from
     `handle` is set on `connection.failed`, and no further batch is handled. `busy` is called when a batch
-    begins and ends, for the liveness check. This function stores no offsets for the topic `reread`.
+    begins and ends, for the liveness check. `reread` is a topic to read from its beginning at each start, so
+    this function stores no offsets for it.
     """
     kafka, failed = connection.kafka, connection.failed
 
@@ -74,7 +73,8 @@ def consume_topics(
             failed.set_exception(error)
 
     def pass_holes(read: Mapping[TopicPartition, int]) -> None:
-        """Stores offsets past transaction markers, so that waiting for a partition's end cannot hang."""
+        """Advances the stored offsets past transaction markers, which take up an offset but are not records.
+        Otherwise, code that waits until a partition is consumed to its end would wait for ever."""
         kept = (one for one in read if reread is None or names[one.topic] != reread.name)
         offsets = {partition_name(names[one.topic], one.partition): read[one] - 1 for one in kept}
         with write_transaction(engine) as transaction:
@@ -134,7 +134,6 @@ class _SeekStoredOffsets(ConsumerRebalanceListener):  # type: ignore[misc]
         """Does nothing: the offsets are in the database."""
 
     async def on_partitions_assigned(self, assigned: Any) -> None:
-        """Moves the consumer to the first unread record of each assigned partition."""
         consumer = self.subscriber.consumer
         try:
             # Meanwhile the client already fetches from the group's offset, which may be ahead of a restored

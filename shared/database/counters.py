@@ -15,7 +15,6 @@ def next_number(connection: Connection, counter: str) -> int:
 
 
 def next_numbers(connection: Connection, counter: str, count: int) -> range:
-    """Returns the next `count` numbers of `counter`, see `next_number`."""
     statement = text(
         "INSERT INTO counters (name, last) VALUES (:name, :count)"
         " ON CONFLICT (name) DO UPDATE SET last = counters.last + excluded.last RETURNING last"

@@ -139,7 +139,6 @@ class EventOutbox(Struct, frozen=True):
         ]
 
     def mark_sent(self, connection: Connection, sequences: list[int], clock: Clock) -> None:
-        """Marks events that the broker has acknowledged."""
         acknowledged = self.outbox_table.c.sequence.in_(sequences)
         connection.execute(update(self.outbox_table).where(acknowledged).values(sent_at=clock()))
 
@@ -229,8 +228,7 @@ async def _publish(
 
 
 def _to_record(event: PendingEvent) -> OutgoingRecord:
-    """Converts an event to a record with the same headers, in the same order, as
-    `shared.kafka.send_record`."""
+    """Builds the event's record. Its headers and their order match those of `shared.kafka.send_record`."""
     first = {"content-type": "", "correlation_id": event.headers["ce_id"]}
     return OutgoingRecord(event.value, first | event.headers, event.key)
 

@@ -23,9 +23,10 @@ async def keep_handing_over(
 ) -> None:
     """Runs `send` with `run_queue`, and keeps running when `send` raises SupportAway.
 
-    Each new reason for SupportAway is logged as `<queue>.waiting`, and the next attempt follows after
-    `retry_s` seconds, or else after `rest`. Before each pause, `note_away` learns whether the attempt failed.
-    A failed request may still have arrived, so `send` must only send what support can deduplicate.
+    Each new reason for SupportAway is logged as `<queue>.waiting`. The next attempt follows after `retry_s`
+    seconds if that is given, or else once `rest()` returns. Before each pause, `note_away` is called with
+    whether the attempt failed. A failed request may still have arrived, so `send` must only send what support
+    can deduplicate.
     """
     problem = ""
 

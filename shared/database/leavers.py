@@ -32,8 +32,8 @@ def leavers_table(metadata: MetaData, name: str = "leavers") -> Table:
 
 
 class Leavers(Struct, frozen=True):
-    """A list of erased or unsubscribed people, stored in `table` and hashed with the key in `keys`. A name is
-    an email address or an id. Lists that share a table each hash a different `prefix` with their names."""
+    """A list of erased or unsubscribed people, each named by an email address or an id. `table` has the
+    hashed names, and `keys` the hash key. Lists that share a table differ in a hashed `prefix`."""
 
     table: Table
     keys: Table

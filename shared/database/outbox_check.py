@@ -92,10 +92,9 @@ def _wait_for_transactions(kafka: KafkaSettings, topic: Topic, reader: OffsetLoo
 
 def compare_with_log(kafka: KafkaSettings, engine: Engine, outbox: EventOutbox, clock: Clock) -> None:
     """Checks that the outbox agrees with Kafka. Raises DatabaseBehind if Kafka has an event that the database
-    lacks, and DatabaseOutOfSync if Kafka lacks the last event that the database published.
-
-    Reads from that event on, or the whole topic if there is none. Other instances may publish meanwhile.
-    """
+    lacks, and DatabaseOutOfSync if Kafka lacks the last event that the database published. Reading starts a
+    day before that last event. If that event is not found, or there is none, the whole topic is read. Other
+    instances may publish meanwhile."""
     events = outbox.outbox_table.c
     with read_transaction(engine) as connection:
         last_sent = select(events.sequence, events.sent_at).where(events.sent_at.is_not(None))
@@ -126,7 +125,8 @@ def compare_with_log(kafka: KafkaSettings, engine: Engine, outbox: EventOutbox, 
 
 
 def _is_known(engine: Engine, outbox: EventOutbox, one: PublishedEvent) -> bool:
-    """Whether the database has exactly this event, or skipped its number when it was resynchronised."""
+    """Whether the database has exactly this event. An event also counts as known if the database has none
+    with its number, but the outbox's counter is already past it. That happens after a restore."""
     events, counters = outbox.events.c, outbox.counters.c
     with read_transaction(engine) as connection:
         stored = connection.execute(select(events.event).where(events.sequence == one.sequence))

@@ -20,8 +20,9 @@ _Rest = Callable[[], Awaitable[object]]
 
 
 async def run_queue(work: Callable[[], Awaitable[object]], beat: Callable[[], None], rest: _Rest) -> None:
-    """Calls `work` in a loop until the task is cancelled, awaiting `rest` whenever `work` returns false. Each
-    round begins with `beat`, for the liveness check. An exception from `work` ends the loop."""
+    """Calls `work` in a loop until the task is cancelled. Whenever `work` returns false, it pauses by
+    awaiting `rest()`. Each round calls `beat` for the liveness check. An exception from `work` ends the
+    loop."""
     while True:
         beat()
         if not await work():
@@ -29,8 +30,9 @@ async def run_queue(work: Callable[[], Awaitable[object]], beat: Callable[[], No
 
 
 def rest_until_work(engine: Engine, every_s: float, attempts: Collection[asyncio.Task[Any]] = ()) -> _Rest:
-    """Returns a `rest` function for `run_queue`. It waits until one of the `attempts` ends or, if none runs,
-    until this process writes. It times out after `every_s`, to notice retries and other instances' writes."""
+    """Returns a function with which `run_queue` pauses. The pause ends when one of the running `attempts`
+    ends. If none runs, it ends when this process writes to the database. It also ends after `every_s`, to
+    notice retries and other instances' writes. On an idle SQLite database, that timeout can grow to 30 s."""
     writes = WriteWatch(engine)
     return lambda: (
         asyncio.wait(attempts, timeout=every_s, return_when=asyncio.FIRST_COMPLETED)

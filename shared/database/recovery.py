@@ -1,7 +1,7 @@
 """Labels that say how a table recovers when its database is restored from a dump and Kafka is intact.
 
-Every table declares `REBUILT`, `PARTLY_REBUILT` or `PRIMARY` as its `info`. A new feature needs no repair
-code of its own. It only labels its tables: their primary data is covered by the backups and by the review
+Every table declares `REBUILT`, `PARTLY_REBUILT` or `PRIMARY` as its `info`. Do not write repair code for a
+new feature: just label its tables. Data that cannot be rebuilt is covered by the backups, and by the review
 that follows every restore.
 """
 

@@ -75,7 +75,7 @@ def apply_migrations(connection: Connection, config: DatabaseConfig, revision: s
 
 
 def _wait(engine: Engine, config: DatabaseConfig, wait_s: float) -> None:
-    """Waits up to `wait_s` for the database to accept connections. It does not raise on a timeout."""
+    """Waits up to `wait_s` for the database to accept connections. On a timeout, the next use will raise."""
     deadline, logged = time.monotonic() + wait_s, False
     while time.monotonic() < deadline:
         try:

@@ -24,7 +24,8 @@ _ACCENTS = "[\u0300-\u036f]*"
 """Matches combining accents: some systems store an accent as a separate character after its letter."""
 _PARTS = re.compile("ae|oe|ue|ss|th|.")
 _LONGEST = 200
-"""The longest query that is turned into a regular expression. PostgreSQL refuses overly complex ones."""
+"""The longest query that becomes a regular expression. A longer one is searched for as it was typed, because
+PostgreSQL refuses overly complex expressions."""
 
 
 def is_storable(text: str) -> bool:

@@ -56,7 +56,6 @@ def build_rows(
     uptimes: Iterable[CurrentUptime],
     today: date,
 ) -> list[CustomerRow]:
-    """A row for each account in `names`."""
     sold = defaultdict(list)
     for one in subscriptions:
         sold[one.account].append(one)
@@ -69,14 +68,15 @@ def build_rows(
 
 
 def find_worst_uptimes(uptimes: Iterable[CurrentUptime]) -> dict[str, CurrentUptime]:
-    """Each account's worst uptime. A missed target is worse than a lower figure that meets its target."""
+    """Each account's worst uptime. An uptime that breaks its promise is worse than any that keeps its own.
+    Otherwise a broken promise could hide behind a lower figure that was promised less."""
     best_first = sorted(uptimes, key=lambda one: (one.is_missed, one.is_below, -Decimal(one.uptime_percent)))
     return {account: one for one in best_first for account in one.accounts}
 
 
 def _add_subscriptions(row: CustomerRow, sold: list[SubscriptionSummary], today: date) -> None:
-    """Fills in the row's plans, prices and dates from the running subscriptions, or else from the next to
-    start. This keeps a successor subscription from doubling the price."""
+    """Fills in the row's plans, prices and dates from the running subscriptions. A future subscription counts
+    only if none is running, because a successor would otherwise double the price."""
     remaining = [one for one in sold if (one.ends_on or date.max) > max(today, one.starts_on)]
     if not remaining:
         row.ended_on = max(

@@ -60,8 +60,9 @@ def read_basis(credit: Credit, terms: Terms | None = None) -> UptimeBasis | None
 
 
 def _highest_with_same_total(credit: Credit, rule: Tiers, threshold: Decimal, minimum: Decimal) -> Decimal:
-    """The highest tier threshold up to which a capped credit stays at its cap. The calculation has the rate
-    for only one unit (hours or percent of the fee), so a tier in the other unit is assumed to pay less."""
+    """A capped credit might pay the same in a tier for better uptime. Returns the highest tier threshold at
+    which it still would. A tier pays either hours or a percentage of the fee, and the credit's calculation
+    has the rate for only one of the two. So a tier of the other kind is assumed to pay less."""
     kind = "hours_of_fee" if "hours_of_fee" in credit.calculation else "percent_of_fee"
     rate = Fraction(credit.calculation["exact"]) * 100 / Fraction(credit.calculation[kind])
     for tier in tiers_above(rule, threshold):

@@ -90,7 +90,8 @@ def word_late_fact(fact: LateFact, language: Language, zone: str) -> WordedFact:
 
 
 def _is_implied(change: FieldChange, changes: tuple[FieldChange, ...]) -> bool:
-    """Whether a part of a claim's deadline is gone only because the time limit was replaced or lifted."""
+    """Whether `change` need not be shown, because it follows from another of the `changes`. For example, a
+    claim's last day disappears when the time limit for claims is lifted."""
     limits = [one.after for one in changes if one.credit == change.credit and one.field in _CLAIM_LIMITS]
     is_implied = dict.fromkeys(_CLAIM_LIMITS, len(limits) > 1)
     is_implied |= {"claim_runs_from": limits == [None], "claim_until": True}

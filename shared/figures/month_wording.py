@@ -1,4 +1,4 @@
-"""Rights to terminate, claims, zero credits and changed tickets, in words for staff and customers."""
+"""Texts for staff and customers about rights to terminate, claims, credits of zero and changed tickets."""
 
 from __future__ import annotations
 
@@ -112,8 +112,9 @@ def word_early_claim(
     today: date,
     language: Language,
 ) -> ClaimNote | None:
-    """A note on claiming a credit that is not granted yet: the deadline, or that the claim was recorded. None
-    if there is nothing to claim, or if the credit is in `granted` and so shows its own deadline."""
+    """A note about claiming the month's credit before it is granted. The note gives the deadline, or says
+    that the claim was recorded. Returns None if there is nothing to claim. Also returns None if the credit's
+    id is in `granted`, because a granted credit shows its own deadline."""
     if month.claim is None or (credit := f"{month.subscription}/uptime/{month.claim.period}") in granted:
         return None
     locale, until = late_locale(language), month.claim.until or date.max

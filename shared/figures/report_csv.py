@@ -60,7 +60,7 @@ def write_report_csv(
 
 
 def _figures(row: _Json, total: _Json) -> dict[str, str | int | None]:
-    """The value of each column, by its name. An older service omits the fields that are read with `get`."""
+    """The value of each column, by its name. Some fields are read with `get`, as older services omit them."""
     uptime, quota = row["uptime"], row["quota"]
     columns = {name: uptime[name] for name in _UPTIME_COLUMNS}
     columns["measured_seconds"] = uptime["measured_ms"] // 1_000

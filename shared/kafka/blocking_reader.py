@@ -160,8 +160,9 @@ def open_blocking_reader(
 
 
 def _run_to_end(runner: asyncio.Runner, work: Coroutine[Any, Any, Any]) -> Any:
-    """Runs `work` and returns its result, bypassing the task's result. When Python 3.11 restores the Ctrl-C
-    handler, it builds the task's `repr` twice, which would include every fetched record."""
+    """Runs `work` and returns its result, but does not let that become the asyncio task's result. Python 3.11
+    builds the task's `repr` twice when it restores the Ctrl-C handler. That `repr` would include the result,
+    and so every fetched record."""
     results = []
 
     async def keep_result() -> None:
@@ -286,13 +287,12 @@ def _list_partitions(consumer: OffsetLookup, settings: KafkaSettings, name: str)
 
 
 def to_record(one: KafkaRecord) -> Record:
-    """Converts the client library's record into a Record, decoding its headers."""
     return Record(one.partition, one.offset, one.timestamp, one.key, one.value, decode_headers(one.headers))
 
 
 class NotUtf8(str):
-    """A header value that was not valid UTF-8, with U+FFFD for the bad bytes. Valid ones may have U+FFFD
-    too."""
+    """Marks a header value that was not valid UTF-8. Its bad bytes became U+FFFD. That character alone proves
+    nothing, because a valid header may contain it too."""
 
     __slots__ = ()
 

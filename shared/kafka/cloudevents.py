@@ -42,11 +42,10 @@ def source_of(headers: Iterable[tuple[str, bytes]]) -> Origin:
 
 
 def origin_scope(topic: str, partition: int, origin: Origin, journal_partition: int = 0) -> str:
-    """The scope in which a record's origin is checked for duplicates: the `topic` for `remember_origin`.
-
-    Kafka orders records only within a partition, so each partition is its own scope. The partition that our
-    own producers choose keeps the plain topic name, which snapshots use.
-    """
+    """Returns the name under which a record's origin is checked for duplicates. Pass it to `remember_origin`
+    as the `topic`. Kafka orders records only within a partition, so each partition gets its own name, such as
+    "ticket.events@3". The partition that our own producers would choose keeps the plain topic name, because
+    snapshots know it by that name."""
     usual = {UPTIME_CHANGES.name: origin.partition, TERMS_EVENTS.name: 0}.get(topic, journal_partition)
     return topic if partition == usual else f"{topic}@{partition}"
 

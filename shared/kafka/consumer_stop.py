@@ -1,9 +1,9 @@
 """Patches aiokafka's clients so that they can stop at any moment without swallowing a cancellation.
 
-A client stops by cancelling and awaiting its tasks. Unpatched, it mistakes the caller's cancellation for a
-task's, and returns normally. A consumer also hangs if it was just assigned partitions. And if it is backing
-off after a failed fetch, as when a broker ends a session, it raises CancelledError and leaves connections
-open.
+A client stops by cancelling its tasks and awaiting them. Unpatched, this has three faults. If the caller is
+cancelled meanwhile, the client swallows that cancellation. A consumer that was just assigned partitions
+hangs. And a consumer that is pausing after a failed fetch raises CancelledError and leaves its connections
+open. A fetch fails, for example, when a broker ends a session.
 """
 
 from __future__ import annotations

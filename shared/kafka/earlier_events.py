@@ -1,7 +1,7 @@
 """Looks up what was published about a subscription before one of its events.
 
-Producers choose partitions in different ways, so a consumer may read a change or a cancellation before the
-start: in an earlier batch, or while another instance has the start's partition.
+Producers choose partitions in different ways. So a consumer may read a subscription's change or cancellation
+before its start event. The start may come in a later batch, or be in a partition that another instance reads.
 """
 
 from __future__ import annotations

@@ -22,10 +22,8 @@ _OWN_CONNECTION = 2
 
 class _BusyBrokers(set[int]):
     """The brokers for which aiokafka's `fetcher` has a task running. Removing a broker wakes the fetcher.
-
-    A broker leaves the set a moment after its task has ended. A fetcher that wakes in that moment skips the
-    broker, and would otherwise sleep until its timeout of ten seconds.
-    """
+    This is needed because a broker leaves the set a moment after its task has ended. A fetcher that looks in
+    that moment takes the broker for busy, and would then sleep until its timeout of ten seconds."""
 
     def __init__(self, fetcher: Any) -> None:
         super().__init__(fetcher._in_flight)

@@ -36,7 +36,8 @@ _PAUSE_S = 2.0
 """The minimum time between token requests after a failure, since clients retry ten times a second."""
 _LONGEST_PAUSE_S = 60.0
 _WAITING = ThreadPoolExecutor(1, "kafka-tokens")
-"""The one thread that waits for tokens, so that connections do not use up the event loop's threads."""
+"""The one thread in which connections wait for a token. They all wait for the same token, and would otherwise
+use up the event loop's threads."""
 _FETCHES = logging.getLogger("aiokafka.consumer.fetcher")
 
 
@@ -143,7 +144,6 @@ class KafkaTokens(AbstractTokenProvider):  # type: ignore[misc]
         return (await asyncio.get_running_loop().run_in_executor(_WAITING, self.get)).value
 
     def extensions(self) -> dict[str, str]:
-        """The SASL extensions that are sent to the broker with the token."""
         return self._extensions
 
     def blocking(self) -> BlockingTokens:
@@ -164,7 +164,8 @@ def kafka_tokens(settings: KafkaSettings, client_secret: str) -> KafkaTokens:
 
 
 def _lower_end_of_session(record: logging.LogRecord) -> bool:
-    """A log filter that lowers routine closed connections to INFO. A failed reconnect stays an error."""
+    """A log filter that logs a closed connection at INFO, because brokers close connections routinely. A
+    failure to reconnect is still logged as an error."""
     causes = record.args if isinstance(record.args, tuple) else ()
     if any(isinstance(one, errors.KafkaConnectionError) for one in causes):
         record.levelno, record.levelname = logging.INFO, "INFO"

@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from faststream.kafka import KafkaBroker
 
 ManyTargets: TypeAlias = ProbeResults | TargetsObserved
-"""The events that are about many targets."""
 
 
 class OutgoingRecord(Struct, frozen=True):

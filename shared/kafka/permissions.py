@@ -46,8 +46,8 @@ Operation = Literal["Read", "Write", "Create", "Describe", "DescribeConfigs"]
 class Access(Struct, frozen=True):
     """The Kafka access that one service or person needs. `groups` are names for `KafkaSettings.group`.
 
-    `watches` are topics that it reads outside its consumer groups, and can start and work without. `can_lack`
-    are topics that only one feature writes, which it can also start without.
+    The service reads the topics in `watches` outside its consumer groups, and can start and work without
+    them. It can also start without the topics in `can_lack`, because only one of its features writes to them.
 
     Permission to read or write includes permission to describe. An idempotent producer needs only write
     permission (Kafka 3.0 and later).

@@ -29,7 +29,7 @@ _FETCH_WAIT_MS, _IDLE_FETCH_WAIT_MS = 100, 500
 backlog, the second when idle. The consumer's other requests, such as those at startup, wait just as long."""
 _FETCHER_TIMEOUT_MS = LONG_WAIT_MS
 """How often the client's fetching task wakes when nothing happens. An answer, a seek or a rebalance wakes it
-at once. With aiokafka's default, these would be an idle service's most frequent wake-ups."""
+at once. aiokafka's default is so short that it would cause most of an idle service's wake-ups."""
 
 BatchHandler: TypeAlias = "Callable[[Batch, AIOKafkaConsumer], Awaitable[None]]"
 
@@ -98,8 +98,8 @@ def subscribe_batches(
     is_idle = False
 
     async def fetch_or_report(consumer: AIOKafkaConsumer) -> list[Batch]:
-        """Fetches the next batch into a list, where it stays until it is handled. If FastStream silently
-        fails before that, it is given the same batch again."""
+        """Returns the next batch in a list, from which the handler removes it. FastStream may fail silently
+        before it calls the handler. The batch is then still in the list, and is returned again."""
         nonlocal reader, is_idle
         if reader is None or reader.consumer is not consumer:
             lengthen_idle_fetches(consumer)

@@ -65,11 +65,9 @@ class BrokerLayout(Struct, frozen=True):
 
 
 def topic_config(topic: Topic, replication: int = 1) -> dict[str, str]:
-    """The broker's settings for a topic of the registry.
-
-    With three replicas or more, a record is acknowledged only once a majority of them has it: with the
-    broker's default of one it could be lost with a single disk.
-    """
+    """The broker's settings for a topic of the registry. With three replicas or more, a record is
+    acknowledged only once a majority of them has it. By default one replica is enough, so a single failed
+    disk could lose the record."""
     config = {
         "cleanup.policy": "compact" if topic.compacted else "delete",
         "retention.ms": "-1" if topic.kept_ms is None else str(topic.kept_ms),
@@ -89,7 +87,6 @@ def topic_config(topic: Topic, replication: int = 1) -> dict[str, str]:
 
 
 def new_topic(settings: KafkaSettings, topic: Topic) -> Any:
-    """Builds the request to create `topic` with the configured partitions, replicas and topic settings."""
     return NewTopic(
         settings.topic(topic),
         settings.partitions(topic),
@@ -119,8 +116,9 @@ def ensure_topics(settings: KafkaSettings, access: Access | None = None) -> list
     only the topics in its `access`, because it may not describe the others.
 
     Creates nothing if it raises: TopicMismatch if a topic has a different partition count (keys would move),
-    TopicsMissing if we may not create topics, TooFewBrokers if the replicas outnumber the brokers, or
-    TopicsRefused if the broker's policy refuses them.
+    TooFewBrokers if the replicas outnumber the brokers, TopicsRefused if the broker's policy refuses the
+    topics, or TopicsMissing if we may not create them. Without `access`, missing optional topics never cause
+    TopicsMissing by themselves.
     """
     wanted = access.topics if access is not None and settings.secured else TOPICS
     layout = describe_layout(settings, wanted)
@@ -197,7 +195,6 @@ def layout_problems(
 
 
 def too_few_brokers(settings: KafkaSettings, brokers: int) -> TooFewBrokers:
-    """Builds the error for having fewer `brokers` than replicas, with advice on how to fix it."""
     return TooFewBrokers(
         f"GARANT_KAFKA_REPLICATION is {settings.replication}, but the Kafka at {settings.bootstrap} has "
         f"{brokers} {plural(brokers, 'broker')}. Start more brokers, or set "

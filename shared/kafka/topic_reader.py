@@ -130,7 +130,6 @@ class TopicReader:
         return self.consumer._fetcher
 
     def _room(self, read: Sequence[Any], max_records: int | None) -> int | None:
-        """How many more records fit into a batch that already holds `read`, or None if there is no limit."""
         return None if max_records is None else max_records - len(read)
 
     async def _fetched_partitions(self) -> list[TopicPartition]:
@@ -248,11 +247,9 @@ async def list_partitions(consumer: AIOKafkaConsumer, topics: Iterable[str]) -> 
 
 
 async def check_next_offsets(consumer: AIOKafkaConsumer, next_offsets: Mapping[TopicPartition, int]) -> None:
-    """Raises RecordsMissing unless each partition can be read from its offset in `next_offsets`.
-
-    Deleted records would change the results. And on a recreated topic, new records below the offset would be
-    skipped as already read.
-    """
+    """Raises RecordsMissing unless each partition can be read from its offset in `next_offsets`. If the
+    offset lies before the partition's start, records were deleted, and results would change. If it lies past
+    the end, the topic was recreated, and new records would be skipped as already read."""
     # Ask about all partitions in two requests: after a fetch, the broker may take 100 ms to answer each.
     starts, ends = await consumer.beginning_offsets(next_offsets), await consumer.end_offsets(next_offsets)
     for partition, offset in next_offsets.items():

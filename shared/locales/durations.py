@@ -26,8 +26,9 @@ def format_duration(ms: int) -> str:
 
 
 def format_started_minutes(ms: int) -> str:
-    """Writes downtime for an invoice: "30 h", "24 h 1 min". It is rounded up, since each started day counts.
-    Stored invoices are rendered with it, so its output must not change."""
+    """Writes downtime for an invoice: "30 h", "24 h 1 min". Seconds are rounded up, because even one second
+    over 24 h starts a new day of credit. Stored invoices are rendered with it, so its output must not
+    change."""
     hours, minutes = divmod(-(-ms // 60_000), 60)
     return f"{hours}\u00a0h" + (f" {minutes}\u00a0min" if minutes else "")
 
@@ -42,7 +43,6 @@ def format_minutes(minutes: int) -> str:
 
 
 def format_minutes_nowrap(minutes: int) -> str:
-    """`format_minutes` with no-break spaces."""
     return nowrap(format_minutes(minutes))
 
 
@@ -59,11 +59,10 @@ def format_distance(seconds: float) -> str:
 
 
 def format_downtime(ms: int) -> str:
-    """Writes downtime as "3 h 36 min" or "42 s". It rounds down, so as not to overstate a budget."""
+    """Writes downtime as "3 h 36 min" or "42 s". It rounds down, so as not to overstate the budget left."""
     seconds = ms // 1_000
     return f"{seconds} s" if ms and seconds < _MINUTE else format_minutes(seconds // _MINUTE)
 
 
 def format_downtime_nowrap(ms: int) -> str:
-    """`format_downtime` with no-break spaces."""
     return nowrap(format_downtime(ms))

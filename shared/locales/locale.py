@@ -40,7 +40,8 @@ _SHARP_S = re.compile(
 _AMERICAN = {"Colour": "Color", "Postcode": "ZIP code", "Town": "City", "ancelled": "anceled"}
 _AMERICAN |= {"rganisation": "rganization", "uthorised": "uthorized", "ustomised": "ustomized"}
 _BRITISH = re.compile(rf"(?:{'|'.join(_AMERICAN)})(?!\w*}})")
-"""Matches British spellings outside {placeholders}. Stems omit their first letter to match either case."""
+"""Matches the British spellings in our texts, except inside {placeholders}. Some words are listed without
+their first letter, so that "ancelled" matches both "Cancelled" and "cancelled"."""
 
 _vendor_country = ""
 

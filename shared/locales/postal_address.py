@@ -23,8 +23,8 @@ _WINDOW_ON_THE_RIGHT = ("BE", "CH", "ES", "FR", "IT", "LI", "LU", "MC", "PT")
 
 def format_address(address: Mapping[str, str], *, as_first_issued: bool = False) -> list[str]:
     """The lines of an address, without the country, such as "Austin, TX 78701". The state may be missing, or
-    be part of the town. `as_first_issued` keeps invoices up to version 3 as they were printed: an address
-    without a state has the Swiss order in every country."""
+    be part of the town. Set `as_first_issued` for invoices up to version 3, which must print as they always
+    did. On those, an address without a state has the Swiss layout, whatever its country."""
     country, state = address["country"], address.get("state", "")
     if as_first_issued:
         country = country if state and country != "PR" else ""

@@ -128,8 +128,8 @@ class _KumaCall(Struct):
 
 
 def _read_kuma_time(text: str) -> int:
-    """Parses Uptime Kuma's time, which is UTC without a zone. Milliseconds are always dropped, because its
-    database may drop them from `lastDownTime`, and one outage start must not look like two."""
+    """Parses Uptime Kuma's time, which is UTC without a zone, and drops the milliseconds. Kuma may send an
+    outage's start once with milliseconds and once without (`lastDownTime`). That must not count as two."""
     return _read_time(text.removesuffix("Z") + "Z") // SECOND * SECOND
 
 

@@ -41,7 +41,6 @@ class HeardLocations:
         return heard if heard and _time_of(heard) >= location.added_at else None
 
     def alerts(self, location: LocationConfigured) -> dict[str, MonitorReported]:
-        """A monitor's alerts, by their ids."""
         known, added = self.known_alerts(location.location).items(), location.added_at
         # The first condition is only a shortcut: the receiver runs this for every call.
         return {id: one for id, one in known if one.changes[0].received_at >= added or _time_of(one) >= added}
@@ -51,8 +50,9 @@ class HeardLocations:
         return self._alerts.get(name, {})
 
     def apply(self, event: LocationEvent) -> None:
-        """Stores an event unless a later one is known, as the receiver applies its own events before reading
-        them back. A stored call that is a minute or more ahead is replaced: the clock was set back."""
+        """Stores an event, unless a later one is known. Events can come out of order, because the receiver
+        applies its own events before it reads them back from Kafka. But a stored call that is a minute or
+        more later than the new call is replaced, because the clock must have been set back."""
         if isinstance(event, LocationHeard):
             if not 0 < _time_of(self._calls.get(event.location, event)) - _time_of(event) < MINUTE:
                 self._calls[event.location] = event
@@ -61,7 +61,6 @@ class HeardLocations:
             alerts[event.alert] = max(event, alerts.get(event.alert, event), key=_time_of)
 
     def forget(self, location: str, alert: str) -> None:
-        """Forgets one of a monitor's alerts."""
         self._alerts.get(location, {}).pop(alert, None)
 
     async def run(self) -> None:

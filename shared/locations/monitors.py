@@ -65,9 +65,9 @@ class Firing(Report):
 def add_report(
     before: MonitorReported | None, location: LocationConfigured, report: Report, now: int
 ) -> MonitorReported:
-    """Applies a report that arrived `now` to the alert `before`, which is returned if nothing changes.
-    Changes are ordered by their own time: an older one overrides a newer one only if the alert fires
-    again."""
+    """Returns the alert `before`, updated with a report that arrived `now`. Returns `before` itself if there
+    is nothing to store. Changes are ordered by the monitor's own times, so an older report normally overrides
+    nothing. The exception is an ended alert that fires again with its old start time."""
     known, at, since = before.changes if before else (), report.at, None
     if before is not None:
         last, is_open = known[-1], is_down(before, location)
@@ -123,8 +123,9 @@ def has_expired(alert: MonitorReported, location: LocationConfigured, now: int) 
 
 
 def _repeats_every_ms(alert: MonitorReported, location: LocationConfigured) -> int:
-    """How often the monitor must repeat an outage, or 0 for never. An alert that fired again may be a stray
-    copy, so it must repeat hourly even if the location has no interval. Monitors set up with 0.4.0 do so."""
+    """How often the monitor must repeat an outage, or 0 for never. An ended alert may fire again with its old
+    start time, and that call may only be a late copy. Such an outage must be repeated hourly even if the
+    location sets no interval. Monitors that were set up with Garant 0.4.0 repeat that often."""
     return (location.repeats_every_s or 0) * SECOND or (HOUR if alert.changes[-1].since else 0)
 
 
@@ -162,7 +163,8 @@ def find_latest_alerts(
 def choose_alerts_to_forget(
     alerts: Collection[MonitorReported], location: LocationConfigured, targets: Mapping[str, TargetConfigured]
 ) -> list[MonitorReported]:
-    """The oldest ended alerts beyond MAX_ALERTS. Each target keeps its latest, or it would look untested."""
+    """The oldest ended alerts, as far as the monitor has more than MAX_ALERTS. Each target's latest alert is
+    kept, because a target without any alert is shown as untested."""
     if len(alerts) <= MAX_ALERTS:
         return []
     kept = {one.alert for one in find_latest_alerts(alerts, location, targets).values()}
@@ -187,8 +189,8 @@ def explain_silence(location: LocationConfigured, heard: LocationHeard | None, n
 def vote(
     location: LocationConfigured, product: str, silence: str | None, *, has_outage: bool, has_agents: bool
 ) -> tuple[ProbeOutcome, str | None]:
-    """A monitor's vote on a target, as (outcome, error text). A monitor without heartbeats could be dead
-    rather than quiet, so it votes "unknown" instead of "up" if agents also probe the target."""
+    """A monitor's vote on a target, as (outcome, error text). If a monitor sends no heartbeats, it could be
+    dead rather than quiet. So it votes "unknown" instead of "up" if agents also probe the target."""
     if silence is not None:
         return "unknown", silence
     if has_outage:

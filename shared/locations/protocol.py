@@ -17,7 +17,7 @@ receiver's URL ends with this prefix, and the paths below are appended to that U
 CHECK_IN_PATH, RESULTS_PATH, MONITOR_PATH = "/agent/check-in", "/agent/results", "/monitor"
 INSTALL_PATH = "/agent/install"
 MAX_RESULTS_AT_ONCE = 1_000
-"""How many results an agent may send in one request. A slot without results counts as one."""
+"""How many results an agent may send in one request. A probe interval without results counts as one."""
 
 
 def new_token(location: str) -> str:
@@ -31,7 +31,6 @@ def location_of_token(token: str) -> str:
 
 
 def digest_token(token: str) -> str:
-    """The digest that is stored in place of a token."""
     return sha256(token.encode(errors="replace")).hexdigest()
 
 
@@ -54,7 +53,7 @@ class Assignment(Struct, frozen=True):
 
 
 class SentSlot(Struct, frozen=True):
-    """Results of one slot. An agent sends a list of these, the oldest first."""
+    """The results of one probe interval (`slot`). An agent sends a list of these, the oldest first."""
 
     slot: Instant
     results: tuple[CheckOutcome, ...]

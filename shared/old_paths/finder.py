@@ -16,8 +16,8 @@ _IN_MOVED_PACKAGES = {
     for package, _, name in (old.rpartition(".") for old in (*MODULES, *NAMES))
     if package in MODULES and MODULES.get(f"{package}.{name}") != f"{MODULES[package]}.{name}"
 }
-"""Maps "new_package.old_module" to its old path: Python resolves `from old_package import module` under the
-package's new name."""
+"""Maps "new_package.old_module" to "old_package.old_module". This is needed because Python looks for the
+module in `from old_package import old_module` under the package's new name."""
 
 
 def install() -> None:
@@ -77,7 +77,8 @@ def _was_model(module: ModuleType, value: object) -> bool:
 
 
 def _as_released(module: ModuleType, value: Any) -> Any:
-    """Turns an `Answer` class at its old path into the `BaseModel` it was, which FastAPI needs for bodies."""
+    """Converts an `Answer` class that is imported by its old path into a Pydantic `BaseModel`. Earlier
+    releases had a `BaseModel` there, and FastAPI accepts only those as bodies."""
     return _load("garant.client.answer:pydantic_model")(value) if _was_model(module, value) else value
 
 

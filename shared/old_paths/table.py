@@ -1,4 +1,4 @@
-"""Where everything is today that a release had in another place."""
+"""The current location of each module, name and method that has moved since it was released."""
 
 MODULES = {
     "cli.audit.advice": "cli.audit.checks.advice",
@@ -1174,8 +1174,8 @@ NAMES: dict[str, dict[str, str]] = {
         "shared.user_input.yaml_text": "ConfigurationInvalid read_file",
     },
 }
-"""Names that have left a module, by the module that has them now; "old=new" was renamed. A module that has
-moved is listed under its new path."""
+"""The names that have moved out of a module, as {old module: {new module: "names"}}. "old=new" is a name that
+was also renamed. If the old module has itself moved, it is listed under its new path."""
 
 METHODS: dict[str, dict[str, str]] = {
     "garant.client.billing.invoices": {

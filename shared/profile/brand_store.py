@@ -31,7 +31,8 @@ class BrandStore:
         return connection.scalar(select(func.max(self._version))) or 0
 
     def read(self, connection: Connection, version: int | None = None) -> Brand:
-        """Reads a brand version, by default the current one, which also sets this process's number format."""
+        """Reads a version of the brand, by default the current one. Reading the current one also makes this
+        process format numbers and dates for the brand's country."""
         query = self._newest if version is None else self._newest.where(self._version == version)
         brand = json.decode(connection.scalar(query) or "{}", type=Brand)
         if version is None:

@@ -32,7 +32,8 @@ class KnownProfile:
         format_for_country(profile.country)
 
     def read(self) -> Profile:
-        """The profile, empty until support has answered. Blocks to refresh it at most every `ASK_EVERY_S`."""
+        """Returns the profile, which is empty until support has answered. At most once in `ASK_EVERY_S`
+        seconds, a call blocks while it asks support again."""
         if self._clock() >= self._ask_at:
             self._ask_at = self._clock() + ASK_EVERY_S * 1_000
             with suppress(RequestRefused, SupportAway, TokenMissing):

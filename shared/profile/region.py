@@ -18,7 +18,7 @@ def list_country_zones(country: str) -> list[str]:
 
 
 def suggest_settings(country: str) -> dict[str, str]:
-    """A country's usual currency, time zone and language. The zone is "" if it has several UTC offsets."""
+    """A country's usual currency, time zone and language. A country with several UTC offsets gets no zone."""
     from babel.languages import get_official_languages
     from babel.numbers import get_territory_currencies
 

@@ -61,7 +61,7 @@ class SettleCredit(RequestBody):
 
 
 class MarkAsPaid(RequestBody):
-    """Marks credits as paid before Garant was used. `settlement` is the caller's idempotency key."""
+    """Marks credits that were paid before you began to use Garant. `settlement` is an idempotency key."""
 
     settlement: Line
     credits: dict[AnyId, Money] = Field(max_length=MAX_CREDITS_AT_ONCE, description="What is unpaid, by id")

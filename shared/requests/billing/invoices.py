@@ -55,8 +55,9 @@ class CreditNoteQuery(PageById):
 
 class IssueInvoices(RequestBody):
     """Issues the invoices of all billing periods that begin by the local date `through`, up to two years
-    ahead. With a `subscription`, issues only that subscription's invoices, even if more than two periods are
-    due. Final invoices are issued if the time to waive them is over by that date."""
+    ahead. A subscription with more than two periods due needs approval, and is invoiced only if you name it.
+    With a `subscription`, only its invoices are issued. A final invoice is issued if the time to waive it is
+    over by `through`."""
 
     through: Day
     subscription: Id | None = None
@@ -70,8 +71,9 @@ class VoidInvoice(RequestBody):
 
 
 class WaiveRise(RequestBody):
-    """Waives a final invoice for price rises, recording who decided that (`author`) and why. If `amount` is
-    given and differs from the rises' current total (without VAT, before credits), nothing is waived."""
+    """Waives the price rises that a final invoice would charge, recording who decided that (`author`) and
+    why. Nothing is waived if a given `amount` is not the rises' current total (without VAT, before
+    credits)."""
 
     author: Line
     reason: Reason
@@ -79,7 +81,8 @@ class WaiveRise(RequestBody):
 
 
 class EnterLostInvoice(RequestBody):
-    """Re-enters an invoice that a restore lost, from the customer's copy. Billing works out its credits."""
+    """Re-enters an invoice that a restore lost, from the customer's copy. The request has no field for the
+    credits that the invoice deducted, because billing works them out."""
 
     number: Number
     subscription: AnyId

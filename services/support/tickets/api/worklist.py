@@ -34,7 +34,7 @@ def worklist_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.get("/worklist/tickets")
     def open_tickets() -> OpenTickets:
-        """Only the tickets of the work list: those without a first response, and those that were answered."""
+        """The work list's open tickets, in two lists: those that await a first response, and the rest."""
         with read_transaction(engine) as connection:
             return read_open_tickets(connection, clock())
 
@@ -56,7 +56,7 @@ def worklist_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.get("/worklist/emails")
     def undelivered_emails() -> list[ListedEmail]:
-        """Only the emails of the work list: ours that did not arrive, and replies that are stuck."""
+        """The work list's emails: those that we could not deliver, and replies unsent for five minutes."""
         with read_transaction(engine) as connection:
             return read_undelivered(connection, clock())
 

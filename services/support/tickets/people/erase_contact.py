@@ -57,15 +57,15 @@ log = structlog.get_logger()
 _ESCAPE = re.compile(rb"[=%][0-9a-f]{2}")
 """An encoded character, such as the bracket in =3ceva@example.com, which is not a part of the address."""
 _ERASED_IF_NAMED = ("sent-by-us", "bounce", "automatic", "repeat", "discarded")
-"""Emails in these states are erased if they name the person, because nothing else in them matters."""
+"""An email in these states is erased if it names the person, since nobody else's words in it matter."""
 _MESSAGE_ID = re.compile(rb"<[^<>\s]{1,250}>")
 _DROP_OLD_WORDS = "INSERT INTO ticket_words (ticket_words) VALUES ('optimize')"
 
 
 def erase_contact(engine: Engine, contact: str, clock: Clock) -> ErasedContact:
-    """Erase the contact's name, addresses, emails and ticket subjects. A second call returns the same
-    `mentioned` emails, less any that were erased since. Emails that the person writes afterwards belong to no
-    contact: use `erase_sender` for them. Raises NotFound if the contact never existed."""
+    """Erase the contact's name, addresses, emails and ticket subjects. The result's `mentioned` lists the
+    remaining emails that mention the person, also on a second call. Emails that the person writes afterwards
+    belong to no contact: use `erase_sender` for those. Raises NotFound if the contact never existed."""
     with read_transaction(engine) as connection:
         person = describe_contact(connection, contact)
     return _erase(engine, contact, person.addresses, clock, person.former_addresses)
@@ -94,7 +94,7 @@ def _describe_person(
     connection: Connection, contact: str | None, own: list[str], former: list[str]
 ) -> KnownPerson:
     """Describe a person by their `own` addresses, plus the tagged variants (name+tag@domain) that occur in
-    emails. A variant that belongs to a contact is listed as spared instead."""
+    emails. A variant that is a contact's address goes into `spared_addresses`, so it is not erased."""
 
     def find_tagged(column: Column[str]) -> set[str]:
         queries = (
@@ -222,7 +222,6 @@ def _list_mentioned(connection: Connection, contact: str, found: Iterable[int]) 
 def _tickets_and_messages(
     connection: Connection, contact: str, its_addresses: list[str]
 ) -> tuple[set[str], set[int]]:
-    """The person's tickets and emails."""
     c = messages.c
     from_person = or_(c.contact == contact, func.lower(c.sender).in_(its_addresses))
     its_messages = set(connection.execute(select(c.message).where(from_person)).scalars())
@@ -241,7 +240,6 @@ def _messages_of_nobody(connection: Connection, threads: Iterable[str]) -> dict[
 
 
 def _tickets_of(connection: Connection, numbers: Iterable[int]) -> set[str]:
-    """The tickets that the emails with these numbers belong to."""
     c = messages.c
     query = select(c.ticket).where(c.ticket.is_not(None))
     return {row.ticket for row in select_in(connection, query, c.message, numbers)}
@@ -305,7 +303,8 @@ def _empty_sent_emails(
     threads: Iterable[str],
     to_staff: Iterable[Row[Any]],
 ) -> int:
-    """Empty our emails to the person, their copies, and the emails `to_staff`. Returns their number."""
+    """Empty our emails to the person, the copies of replies in the tickets `threads`, and the emails
+    `to_staff`. Returns how many emails were emptied."""
     c = outgoing_emails.c
     # Invoices and status emails are filed under ids of their own. What is filed under a real contact stays
     # theirs, because the address may have been theirs at the time. But a reply that followed a Reply-To is
@@ -322,13 +321,14 @@ def _empty_sent_emails(
 
 
 def _tickets_in_waiting(connection: Connection, to_staff: Iterable[Row[Any]]) -> set[str]:
-    """The tickets that are named in the still unsent emails among `to_staff`."""
+    """The tickets that the emails `to_staff` name. Only emails that have not been sent yet count."""
     c, waiting = staff_email_tickets.c, {row.id for row in to_staff if row.state == "waiting"}
     return {row.ticket for row in select_in(connection, select(c.ticket), c.email, waiting)}
 
 
 def _announce_again(connection: Connection, untold: Iterable[str]) -> None:
-    """Notify staff again about other people's tickets, because their unsent notification is being erased."""
+    """Mark the tickets `untold` and their replies as new, so that staff are notified of them. These are other
+    people's tickets. An unsent email to staff named them, and that email is being erased."""
     for some in in_parts(untold):
         for table in (tickets, messages):
             connection.execute(update(table).where(table.c.ticket.in_(some)).values(is_news=True))

@@ -14,7 +14,6 @@ from shared.database import upsert
 
 
 def address_digest(address: str) -> str:
-    """The SHA-256 digest that is stored in place of an address."""
     return sha256(address.lower().encode()).hexdigest()
 
 

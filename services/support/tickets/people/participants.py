@@ -31,7 +31,7 @@ from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.ticket_events import email_origin, lock_ticket
 
 MOST_COPIES = 20
-"""How many people get copies without being chosen by staff."""
+"""At most this many people get copies of a ticket's replies by default. Staff can choose more."""
 _MOST_LISTED = 50
 
 
@@ -122,7 +122,6 @@ class _Thread:
                 self._members.add(address)
 
     def add_email(self, email: ThreadEmail) -> None:
-        """Add the people named in the ticket's next email."""
         people = self._members.union(self._owners, email.reply_to, [email.sender])
         self._aliases.update(set(email.delivered_to) - people)
         if email.forwarded_sender is not None:
@@ -178,9 +177,9 @@ class _Thread:
         )
 
     def _choose_recipient(self) -> Recipient | None:
-        """The main recipient of replies, or None. This is normally the requester. The next person who gets
-        replies takes over if staff excluded the requester, or if the ticket moved to a customer whose
-        contacts now write in it."""
+        """The main recipient of replies, or None. This is normally the requester. Another participant takes
+        over if staff excluded the requester. If the ticket moved to a new customer, a participant who is that
+        customer's contact and gets replies takes over."""
         to = self._recipient
         if to is None or self._is_ours(address := to.address.lower()):
             return None
@@ -204,8 +203,8 @@ class _Thread:
         return not self._is_ours(address) and (self._is_sure[address] if choice is None else choice)
 
     def _is_among_insiders(self, email: ThreadEmail) -> bool:
-        """Whether the email is an internal note, or must be treated as one. For example, staff may have added
-        a supplier's email by hand, and earlier releases mistook some forwards for answers."""
+        """Whether the email is an internal note, or must be treated as one. Two examples: a supplier's email
+        that staff added by hand, and a forward that an earlier release mistook for an answer."""
         if email.is_note or email.has_opened_ticket:
             return email.is_note
         if email.is_by_staff:
@@ -214,9 +213,9 @@ class _Thread:
         return email.sender in self._insiders and not (is_known or self._find_choice(email.sender))
 
     def _is_trusted(self, email: ThreadEmail) -> bool:
-        """Whether the email may add participants. It may not if it was written for another customer, or comes
-        from a contact's former address. Nor may an email from an outsider whom staff excluded, or whose email
-        staff merely added to the ticket: that outsider may be a supplier."""
+        """Whether the email may add participants. An email may not if it was written for another customer, or
+        came from a contact's former address. An outsider may be a supplier. So an outsider's email adds
+        nobody if staff excluded the sender, or if staff only added the email to the ticket by hand."""
         is_left_out = self._find_choice(email.sender) is False and not self._is_customer(email.sender)
         if is_left_out or self._has_left(email.sender, email.message):
             return False
@@ -231,11 +230,9 @@ class _Thread:
         return email.contact is None
 
     def _list_reply_addresses(self, email: ThreadEmail) -> Iterator[str]:
-        """The addresses in the email's Reply-To that can be trusted.
-
-        Visitors of a web form choose its Reply-To and its subject, and so could name any ticket. An
-        unverified email may only pretend to be a customer's. Neither may divert a customer's ticket.
-        """
+        """The addresses in the email's Reply-To that can be trusted. A forged Reply-To must not divert the
+        replies of a customer's ticket. For example, a visitor of a web form chooses both the Reply-To and the
+        subject, which can name any ticket. And an unverified email may only pretend to be a customer's."""
         is_request = email.has_opened_ticket
         is_free = is_request and (email.is_verified or self._ticket.account == UNKNOWN_ACCOUNT)
         for address in email.reply_to:
@@ -276,7 +273,7 @@ class _Thread:
         return is_recipient or self._is_contact(address)
 
     def _is_near(self, address: str, email: ThreadEmail) -> bool:
-        """Whether the address is one of the customer's or in the sender's organization."""
+        """Whether the address is a contact of the ticket's customer, or is in the sender's organization."""
         return self._is_contact(address) or is_same_organization(address, email.sender)
 
     def _has_left(self, address: str, message: int) -> bool:

@@ -18,8 +18,8 @@ _TO_STAFF = _sent.purpose.in_(("alert", "at-risk", "missed"))
 
 
 def record_named_tickets(connection: Connection, email: str, subject: str, named: Sequence[Row[Any]]) -> None:
-    """Record that our `email` to staff mentions the tickets `named`. The caller must have taken the lock
-    "contacts" before it read these rows, so that no requester was erased meanwhile."""
+    """Record that our `email` to staff mentions the tickets `named`. The caller must take the lock "contacts"
+    before it reads those tickets. Otherwise a requester could be erased in between."""
     its_own = {"email": email, "subject_digest": _digest(subject.split())}
     rows = [its_own | {"ticket": row.ticket, "severity": row.severity} for row in named]
     insert_missing(connection, staff_email_tickets, rows)
@@ -37,9 +37,9 @@ def select_staff_emails(message_ids: Collection[str]) -> Select[Any]:
 
 
 def find_repeated_subject(connection: Connection, subject: str) -> str | None:
-    """The Message-ID of our email to staff whose subject matches the end of `subject`, or None. Replies,
-    forwards and absence notices put their own words before the subject, and some have no References
-    header."""
+    """The Message-ID of our email to staff about tickets whose subject is the end of `subject`, or None. This
+    recognises replies, forwards and absence notices that have no References header: they put their own words
+    before our subject."""
     words = subject.split()
     endings = [_digest(words[start:]) for start in range(len(words))]
     query = select(_sent.message_id).join(staff_email_tickets, _named.email == _sent.id)

@@ -32,10 +32,11 @@ class ThreadEmail(Struct, frozen=True):
     """The people and flags of one email in a ticket. Addresses are in lower case.
 
     `recipients` are in To and Cc, and `delivered_to` are the addresses by which the email reached us.
-    `has_opened_ticket` includes a ticket that was merged into this one. `was_released` means that staff
-    released it from quarantine, and `is_verified` is False if they did so for an unverified sender.
-    `is_reply` means that its headers refer to another email. `forwarded_sender` wrote the email that staff
-    forwarded with this one. With `adds_copies`, the people it names get copies of replies by default.
+    `has_opened_ticket` is true if the email opened this ticket, or one that was merged into it.
+    `was_released` means that staff released the email from quarantine. `is_verified` is False if they did so
+    although our mail server had not verified the sender. `is_reply` means that the headers refer to another
+    email. If staff forwarded an email, `forwarded_sender` is its original sender. With `adds_copies`, the
+    people named in the email get copies of replies by default.
     """
 
     message: int
@@ -101,7 +102,7 @@ def read_thread_emails(connection: Connection, settings: SupportSettings, ticket
 
 
 def find_emails_naming(connection: Connection, address: str) -> list[int]:
-    """Return the numbers of customers' recent emails that have a lower-case address in To, Cc or Reply-To."""
+    """The numbers of customers' recent emails with `address` (in lower case) in To, Cc or Reply-To."""
     c = messages.c
     newest = select(c.message).where(c.state.in_(BY_CUSTOMER)).order_by(c.message.desc())
     query = select(raw_messages.c.message, func.substr(raw_messages.c.data, 1, _SEARCHED_BYTES))
