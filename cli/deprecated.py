@@ -24,7 +24,7 @@ def print_invoice(invoice: dict[str, Any], as_json: bool = False) -> None:
 
 
 def post_as_olga(path: str, body: dict[str, Any]) -> Any:
-    """Posts to a path of the status service for the demonstration, and returns the JSON of the answer."""
+    """Posts to the status service as Olga, a staff member in the demo. Returns the response's JSON."""
     return call_as_olga(Endpoint("POST", path.replace("%", "%%"), dict[str, Any]), body=body)
 
 

@@ -29,7 +29,7 @@ from shared.runtime.failpoints import failpoint
 from shared.topics import JOURNAL, PROBE_RESULTS, SLA_STATE
 
 _LAST_OFFSETS = 100
-"""How far before a partition's end its last record is looked for, as transaction markers may follow it."""
+"""How many final offsets to search for a partition's last record. Transaction markers may follow it."""
 _BEGIN_ANEW = "Choose another --to-home, --to-prefix, --to-archive and databases, or delete what is there."
 
 

@@ -1,7 +1,7 @@
 """Reads the backlog: the subscriptions that need work in a round of invoicing, and the ledger's totals.
 
 The backlog depends only on the append-only tables and the date, so only changed subscriptions are read again.
-It leaves out other data, such as the time, addresses and closed months. Each round checks that data anew.
+The time of day, addresses and closed months are not part of it: each round of invoicing checks them itself.
 """
 
 from __future__ import annotations

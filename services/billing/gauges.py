@@ -39,8 +39,8 @@ _GRANTED_CREDITS = (
 
 
 class LedgerFigures(Struct, frozen=True):
-    """The ledger's totals for the gauges. Amounts are in hundredths, by currency. `granted` has pairs of the
-    number of credits and their sum."""
+    """The ledger's totals for the gauges. Amounts are in hundredths, by currency. `granted` maps each
+    currency to (number of credits, total amount)."""
 
     granted: dict[str, tuple[int, int]]
     held: int

@@ -1,4 +1,4 @@
-"""Handles a restore of the status service's database."""
+"""Keeps people unsubscribed after a restore of the status service's database, and records the restore."""
 
 from __future__ import annotations
 

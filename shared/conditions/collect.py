@@ -15,7 +15,7 @@ from garant.client.conditions import ActiveCondition, ConditionCase
 from shared.conditions.declarations import group_findings, read_declarations
 
 SERVICES = (SLA, BILLING, SUPPORT, STATUS)
-"""The services to ask for a complete list. The status service passes on the agents' conditions."""
+"""The services that together report all conditions. The status service also reports those of the agents."""
 UNWELL = ("unreachable", "instances_unreachable", "not_ready")
 """If a service has one of these conditions, it may have further conditions that it could not report."""
 _DECLARING = ("probe", *(one.name for one in SERVICES))
@@ -43,7 +43,7 @@ def collect_conditions(
 
 
 def drop_pending(conditions: Iterable[ActiveCondition]) -> list[ActiveCondition]:
-    """Returns the conditions with only those cases that staff must be alerted to now."""
+    """Drops the occurrences (`cases`) that need no alert yet, and the conditions that then have none left."""
     cut = ((one, [case for case in one.cases if not case.is_pending]) for one in conditions)
     return [one.model_copy(update={"cases": cases}) for one, cases in cut if cases]
 

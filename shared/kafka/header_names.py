@@ -14,8 +14,8 @@ from aiokafka.record.memory_records import _MemoryRecordsPy
 
 
 def tolerate_header_names() -> None:
-    """Patches aiokafka to read invalid bytes in a header's name as U+FFFD, as Kafka's own client does. The
-    patch is applied only when needed, because each record is then decoded twice."""
+    """Patches aiokafka to read invalid bytes in a header's name as U+FFFD, as Kafka's own client does. Call
+    this only after a read has failed, because the patched client decodes every record twice."""
     fetcher.MemoryRecords = _TolerantRecords
 
 

@@ -36,7 +36,7 @@ _ITALIAN_ARTICLE = re.compile(
 _SHARP_S = re.compile(
     r"(?<![{_])(grü|mä|lie|gro|grö|versto|stra|ma(?=ssg)|au(?=sser)|hei|wei(?=ss\b))ss", re.IGNORECASE
 )
-"""Matches the German stems that our texts spell with the Swiss "ss", and other countries with "ß"."""
+"""Matches the German word stems whose Swiss "ss" in our texts is written "ß" in other countries."""
 _AMERICAN = {"Colour": "Color", "Postcode": "ZIP code", "Town": "City", "ancelled": "anceled"}
 _AMERICAN |= {"rganisation": "rganization", "uthorised": "uthorized", "ustomised": "ustomized"}
 _BRITISH = re.compile(rf"(?:{'|'.join(_AMERICAN)})(?!\w*}})")
@@ -250,7 +250,7 @@ class Locale:
         return whole.replace(",", thousands) + (decimals and self.text("decimal_mark") + decimals)
 
     def decimal(self, value: object) -> str:
-        """Formats a number with all its digits: "1’099.950". In Switzerland, it keeps the point."""
+        """Formats a number with all its digits: "1’099.950". Swiss formats always use a decimal point."""
         text = str(value).replace(".", "." if self.is_swiss else self.text("decimal_mark"))
         return re.sub(r"^\d{4,}", lambda whole: self.number(int(whole[0])), text)
 

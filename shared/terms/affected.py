@@ -16,9 +16,9 @@ from shared.terms.wording.describe import describe_terms
 def pair_plans(
     plans: Mapping[date, str | None], first: date, end: date, new: Terms, before: Terms
 ) -> list[tuple[str | None, str | None]]:
-    """Returns (plan under `new`, plan under `before`) for each plan that a subscription has from `first`
-    until `end` (exclusive). `plans` maps each plan's first day to its name. None stands for the base
-    terms."""
+    """Returns the pairs (plan in `new`, plan in `before`) to compare, to see what changes for a subscription.
+    There is a pair for each plan that it has from `first` until `end` (exclusive). `plans` maps each plan's
+    first day to its name. None stands for the base terms."""
     days = sorted(plans)
     history, pairs = ByDate(days, [plans[day] for day in days]), []
     for day in (one for one in (first, *days) if first <= one < end):

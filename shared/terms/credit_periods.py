@@ -75,9 +75,9 @@ def is_for_month(period: str, month: date, zone: str) -> bool:
 
 
 def is_credit_promised(terms: TermsVersions, period: str, starts_on: date) -> bool:
-    """Whether the vendor promised the terms that judge this period, as opposed to built-in terms that never
-    applied. The version stored with a credit may be outdated: backdated terms do not revise a credit if they
-    pay the same amount."""
+    """Whether a credit for `period` rests on terms that the vendor promised, not on built-in terms that never
+    applied. The terms are looked up by date, because the version stored with a credit may be outdated:
+    backdated terms do not revise a credit if they pay the same amount."""
     dates = period_dates(period)
     try:
         day = dates[0] if dates else local_date(parse_instant(period), terms.zone)

@@ -43,8 +43,8 @@ def batch_routes(api: FastAPI) -> APIRouter:
     list_routes = cache(partial(_list_routes, api))  # called at the first request, when all routes exist
 
     async def prepare(batch: Request, address: str, stack: AsyncExitStack) -> Callable[[], Response]:
-        """Resolves one request's route and parameters, and returns a function that produces the response in a
-        thread. An async route is awaited here instead."""
+        """Resolves one request's route and parameters. Returns a function, to be run in a thread, that gives
+        the response. An async route is awaited at once, and the function only serializes its result."""
         raw_path, _, query = address.partition("?")
         path = unquote(raw_path)
         found, route, dependant = _find_route(list_routes(), path)

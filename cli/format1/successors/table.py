@@ -131,7 +131,7 @@ def _removed(prefix: str, names: str, note: str) -> list[Setting]:
 
 
 RELAY = _moved("NOTIFY_SMTP_", "SUPPORT_SMTP_", "HOST PORT USER PASSWORD TLS CA_FILE")
-"""The old SMTP settings. They are translated all or none, so that no relay gets another's password."""
+"""The old SMTP settings. They are ignored if support has its own mail server, so passwords never mix."""
 WORKERS = Setting("GARANT_STATUS_WORKERS", note="Use `garant run status-web --workers N`")
 """The old setting that supplies the default of `garant run status-web --workers`."""
 _NO_TIMING = "The timing is built in now: remove it"
@@ -213,7 +213,7 @@ CHART_VALUES = (
         for parent in ("secrets", "externalSecrets.keys", "kafka.security.certSecrets")
     ),
 )
-"""The old Helm chart values. The chart refuses these, and it refuses old names in a service's `settings`."""
+"""The old Helm values that the chart now rejects. It also rejects old names in a service's `settings`."""
 
 
 def _stayed(

@@ -31,14 +31,14 @@ ROLL_FORWARD_FIGURES: tuple[RollForwardFigure, ...] = get_args(RollForwardFigure
 ExtendedFigure = Literal[
     "owed", "overpaid", "dated_outside", "booked_outside", "open_batches", "documents", "closing_by_documents"
 ]
-"""The report's extra figures. `owed` and `overpaid` split the closing balance. The others reconcile
-`deducted`, which goes by booking date, with the dates on invoices and credit notes."""
+"""The report's extra figures. `owed` and `overpaid` split the closing balance. The others explain why
+`deducted`, a sum by booking date, differs from the sum by the dates on invoices and credit notes."""
 EXTENDED_FIGURES: tuple[ExtendedFigure, ...] = get_args(ExtendedFigure)
 AnyFigure = Literal[RollForwardFigure, ExtendedFigure]
 ALL_FIGURES: tuple[AnyFigure, ...] = get_args(AnyFigure)
 SETTLED_WITHIN = timedelta(days=31)
-"""Another system's invoice may have no known date. If its deduction is booked up to this long after a
-report's last day, the invoice may still belong to that report."""
+"""The assumed longest delay between another system's invoice and the booking of its deduction in Garant. An
+undated invoice that is booked up to this long after a report's last day may still belong to the report."""
 RollForwardKind = Literal["paid_before", "offset"]
 
 

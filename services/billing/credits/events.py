@@ -35,21 +35,19 @@ def publish_approved(
     author: str | None = None,
 ) -> None:
     """Publishes `CreditApproved` if the credit's deductible amount has changed. The caller must hold the lock
-    of the subscription.
+    of the subscription. `author` is who claimed or released the credit; a `decision` names its own author.
 
-    While a credit is held or unclaimed, only decreases are published. A decrease must not wait, because it
-    can free room under a cap for another credit, and the approved credits would then exceed the cap. If a new
-    revision makes an approved credit require a claim, the approved amount falls to the amount that was
-    deducted already. Nothing is published for a credit that is incomplete, was written off as unpromised, or
-    has always been waiting for a claim.
+    While a credit is held or unclaimed, increases wait. Decreases never wait: another credit may use the
+    freed room under a cap, so waiting could let the approved total exceed it. If a new revision makes an
+    approved credit require a claim, the approved amount falls to what was already deducted.
 
-    After a database restore, billing books some revisions a second time. Nothing is published for a revision
-    that was approved before the restore.
+    Nothing is published for:
+    - an incomplete credit, or a credit that has needed a claim from the start and is still unclaimed;
+    - a credit that was written off because the vendor never promised its terms;
+    - a revision that was approved before a database restore, and is now booked a second time.
 
-    A `decision` is always published, if need be with the amount 0 and the unchanged total, so that a restore
-    can book it again. An event with the amount 0 approves nothing and queues no email.
-
-    `author` is the person who claimed or released the credit. A `decision` names its own author.
+    A `decision` is always published, so that a restore can book it again. If the total is unchanged, the
+    event has the amount 0. Such an event approves nothing and queues no email.
     """
     publish_all_approved(connection, [balance], clock, decision, author)
 
@@ -99,7 +97,7 @@ def publish_all_approved(
 
 
 def name_author(author: str | None) -> str | None:
-    """Returns the author's name for an event. Events are never erased, so a contact is only "customer"."""
+    """Returns the author to put in an event. A contact becomes "customer", as events cannot be erased."""
     return "customer" if author and author.startswith(CONTACT_PREFIX) else author or None
 
 
@@ -131,12 +129,11 @@ def record_use(
     /,
     **entry: Any,
 ) -> None:
-    """Adds a ledger entry that changes the open amount of the credit `of` by `amount`, and publishes
-    `CreditSettled`.
+    """Records that a credit was used: adds a ledger entry, and publishes `CreditSettled`.
 
-    `document` is the number of the invoice or credit note, or the reference of a payment. `entry` has the
-    other columns of the ledger entry. The settlement of a price change is also published, because a restored
-    database would otherwise refund the price change a second time.
+    `of` identifies the credit, and `amount` is added to its open amount. `document` is the number of the
+    invoice or credit note, or the reference of a payment. `entry` has the ledger entry's other columns. `of`
+    may also be a price change. That needs the event too, or a restored database would refund it twice.
     """
     names = ("account", "subscription", "credit", "cause", "period", "currency")
     same = {name: getattr(of, name) for name in names}

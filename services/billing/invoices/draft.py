@@ -100,11 +100,11 @@ class InvoiceDraft(Struct, frozen=True):
     """The credit that is left after the last invoice and will be written off. It is not included in
     `carried_over`."""
     held_forfeited: Amount = Amount(0)
-    """The part of `held` that will be written off even if staff release it."""
+    """The part of the credit on hold (`held`) that is forfeited even if staff lift the hold."""
     is_last: bool = False
     """Whether the subscription ends before another billing period begins."""
     may_lapse: bool = False
-    """Whether the invoice leaves credit that the terms forfeit at the subscription's end."""
+    """Whether credit remains after this invoice that would be forfeited when the subscription ends."""
 
     @property
     def vat(self) -> tuple[VatAmount, ...]:

@@ -33,8 +33,8 @@ class _Recorded(NamedTuple):
 
     @property
     def is_lost_deduction(self) -> bool:
-        """Whether this event is a deduction by the other system after the dump. Booking such an event has
-        already stored its transfer."""
+        """Whether this event is a deduction by the other billing system that the restored backup lacks. Its
+        transfer already exists, because it was stored when the event was booked again."""
         event = self.event
         is_theirs = isinstance(event, CreditSettled) and event.by == "other-system"
         return self.is_lost and is_theirs and event.amount > 0
@@ -43,9 +43,9 @@ class _Recorded(NamedTuple):
 def restore_transfers(
     engine: Engine, first_event: int, planned_every_ms: int, clock: Clock, upserts: bool = False
 ) -> None:
-    """Recreates the transfers of the credits that have lost events, which are those numbered `first_event` or
-    higher. These events must already be booked. `upserts` means that the other system keeps one line for each
-    credit and overwrites it, so the references need not be inferred."""
+    """Recreates the transfers of every credit that has an event missing from the restored backup. The missing
+    events are numbered from `first_event`, and must already be booked again. `upserts` means that the other
+    system overwrites one line per credit, so the references need not be inferred."""
     c = credit_transfers.c
     for (subscription, credit), events in _read_events(engine, first_event).items():
         with write_transaction(engine) as connection:

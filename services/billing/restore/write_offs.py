@@ -1,4 +1,4 @@
-"""Books lost write-offs again. No event records them, so each gets the time at which it became due."""
+"""Recreates the write-offs lost in a database restore. They have no events, so each is dated when due."""
 
 from __future__ import annotations
 
@@ -33,9 +33,9 @@ _CHANGED_AT = (
 
 
 def restore_write_offs(engine: Engine, rules: InvoicingRules, until: int, among: Among = None) -> None:
-    """Books the lost write-offs that became due by `until` (ms). A write-off becomes due when the
-    subscription ends or last changes, whichever is later. It waits until the subscription's earlier events
-    are booked."""
+    """Recreates the write-offs that a restore lost and that were due by `until` (ms). A write-off is due when
+    the subscription ends or last changes, whichever is later. A subscription is skipped while any of its
+    events from before that time are still unbooked."""
     due, wait = {}, timedelta(days=rules.final_invoice_after_days if rules.credits_only else 0)
     with read_transaction(engine) as connection:
         for id in list_to_write_off(connection, rules, local_date(until, rules.zone), among):

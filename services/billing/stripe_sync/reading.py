@@ -112,8 +112,8 @@ def _read_events(
 
 
 def _revise_past(known: History, found: Json, present: Version) -> dict[int, Version]:
-    """Returns the `known` versions, with earlier misreadings corrected or dropped. If the result is empty,
-    the caller reconstructs the past."""
+    """Returns the subscription's stored versions, without those that Garant misread or could not read. An
+    empty result tells the caller to reconstruct the past."""
     versions = mark_trials(known, found).versions
     if present.is_trial and all(one.is_free and not one.is_trial for one in versions.values()):
         return {}  # release 0.3.0 could mistake the paid time between two trials for the first trial
@@ -124,8 +124,8 @@ def _revise_past(known: History, found: Json, present: Version) -> dict[int, Ver
 
 
 def mark_trials(known: History, found: Json) -> History:
-    """Sets `is_trial` on the trials that follow paid time. Release 0.3.0 stored such a trial like a pause, so
-    it is recognised by its `anchor`, which lies after its start."""
+    """Repairs a history from release 0.3.0, which stored a trial that came after paid time as a pause. Sets
+    `is_trial` on such versions. They are recognised by a billing `anchor` that is later than their start."""
     paid_at = min((at for at, one in known.versions.items() if not one.is_free), default=NEVER)
     trials = {
         at: replace(one, is_trial=True)

@@ -46,8 +46,8 @@ def list_transfers(
 
 
 def list_deducted(connection: Connection) -> list[Row[Any]]:
-    """Lists the transfers that an issued document has deducted. Each row also has `deducted`, the amount in
-    the ledger, and `by_hand`, the amount of its credit that was paid out manually."""
+    """Lists the transfers whose credit was deducted on an issued invoice or credit note. Each row also has
+    `deducted`, the amount in the ledger, and `by_hand`, how much of the credit was paid manually."""
     c, entry = credit_transfers.c, ledger_entries.c
     same = and_(entry.subscription == c.subscription, entry.credit == c.credit, entry.document == c.document)
     deducted = select(-func.sum(entry.amount)).where(same).correlate(credit_transfers).scalar_subquery()
@@ -59,7 +59,7 @@ def list_deducted(connection: Connection) -> list[Row[Any]]:
 
 
 def list_handed_over(connection: Connection) -> Sequence[Row[Any]]:
-    """The transfers that another system may have, and that no issued document is known to deduct."""
+    """Lists the open transfers that were sent to another billing system, even if it did not answer."""
     c = credit_transfers.c
     is_told = or_(c.written > 0, c.unanswered.is_not(None))
     query = select(credit_transfers).where(c.next_attempt_at.is_not(None), is_told)
@@ -67,8 +67,8 @@ def list_handed_over(connection: Connection) -> Sequence[Row[Any]]:
 
 
 def count_untraced(connection: Connection) -> int:
-    """Counts the deductions by other systems' documents that match no transfer. Either they were not settled
-    under the transfer's reference, or a restore rebooked them for an invoice that nobody entered."""
+    """Counts the deductions on other systems' invoices that match no transfer. Either the credit was settled
+    without the transfer's reference, or a restore recovered the deduction and nobody entered its invoice."""
     c, entry = credit_transfers.c, ledger_entries.c
     same = entry.subscription == c.subscription, entry.credit == c.credit, entry.document == c.document
     recorded = invoices.c.number == entry.document, invoices.c.subscription == entry.subscription
@@ -83,14 +83,13 @@ def count_untraced(connection: Connection) -> int:
 
 
 def count_problems(connection: Connection) -> int:
-    """Counts the open transfers that have a problem."""
     c = credit_transfers.c
     query = select(func.count()).where(c.problem.is_not(None), c.next_attempt_at.is_not(None))
     return connection.execute(query).scalar_one()
 
 
 def count_to_deduct(connection: Connection) -> tuple[int, int]:
-    """How many credits the other system has still to deduct, and the number of the newest such transfer."""
+    """Returns (count, highest transfer number or 0) of the transfers that still await deduction."""
     query = select(func.count(), func.max(credit_transfers.c.number)).where(IS_TO_DEDUCT)
     count, newest = connection.execute(query).one()
     return count, newest or 0
@@ -103,5 +102,5 @@ def read_problem(connection: Connection, credit: str) -> str | None:
 
 
 def read_references(connection: Connection, subscriptions: Collection[str]) -> dict[str, str]:
-    """Maps the id of each credit of these subscriptions that is still to be deducted to its reference."""
+    """Returns {credit id: transfer reference} for these subscriptions' credits that await deduction."""
     return dict(connection.execute(_REFERENCES, {"ids": list(subscriptions)}).all())

@@ -23,7 +23,7 @@ class MenuEntry(Protocol):
 
 @cache
 def read_menu() -> tuple[MenuEntry, ...]:
-    """The `SCREEN` of each module, by position."""
+    """Returns the menu's entries in order. Each module in `screens/` supplies one as its `SCREEN`."""
     screens = import_module("services.console.screens")  # screens are plug-ins, found at run time
     modules = (import_module(f"{screens.__name__}.{one.name}") for one in iter_modules(screens.__path__))
     return tuple(sorted((module.SCREEN for module in modules), key=lambda entry: entry.position))

@@ -1,7 +1,7 @@
-"""Recalculates a credit from the checkpoint before each of its revisions.
+"""Verifies a credit without a full replay, by recalculating each revision from the checkpoint before it.
 
-Two things are checked. First, the running digest, continued from the checkpoint over the journal's entries,
-must equal the published revision's digest. This proves that the revision followed these entries. Second, the
+Two things are checked. First, the running digest (a hash chain) is continued from the checkpoint, and must
+equal the published revision's digest. This proves which journal entries came before the revision. Second, the
 projection must emit the published bytes, given the subscription's checkpointed state and these entries.
 
 This does not prove that the checkpoint's state is right. `check.py` proves that with a full replay.
@@ -66,7 +66,7 @@ from shared.topics import CREDITS, JOURNAL
 _history = state_decoder(History)
 _tickets = state_decoder(dict[str, TicketHistory])
 _ONLY_TIME = events.TargetsObserved((), Instant(0))
-"""A no-op event that only lets time pass. `ClockAdvanced` would not do: it can end the wait for an import."""
+"""A no-op event that only lets time pass. Unlike `ClockAdvanced`, it cannot time out an import's batch."""
 
 
 def replay_from_checkpoints(

@@ -64,15 +64,15 @@ class Stored(Struct, frozen=True, array_like=True):
 
 
 class Segment(Struct, frozen=True, array_like=True):
-    """One segment of the append-only lists of `segments.py`. Its items total `size` bytes."""
+    """A stored chunk of deltas or journal events (see `segments.py`). Its items total `size` bytes."""
 
     size: int
     shards: tuple[Stored, ...]
 
 
 class Listed(Struct, frozen=True, array_like=True):
-    """A checkpoint as the catalog lists it. It has the state after the journal offset `position`, and serves
-    the credits that were caused by later entries up to the offset `until`."""
+    """A catalog's entry for one checkpoint, which holds the state after the journal offset `position`. Use it
+    to replay a credit that was caused by a journal entry after `position`, up to the offset `until`."""
 
     position: int
     until: int
@@ -98,19 +98,19 @@ class Catalog(Struct, frozen=True, array_like=True):
     checkpoints: tuple[Listed, ...]
     target_events: Stored
     history: Stored
-    """The whole state at the beginning of the last interval, from which the writer resumes."""
+    """The projection's whole state at the latest checkpoint. The checkpoint writer resumes from it."""
     credits_end: int
-    """The end offset of sla.credits when the writer began, or -1 if the writer lags behind the journal."""
+    """The end offset of sla.credits, to detect newer credits. -1 if the writer lagged behind the journal."""
     credits: tuple[Reach, Stored] | None
     """The index of sla.credits, as (last indexed record, stored index). None if the topic's partition is
     empty, if the writer may not read it, or if the writer lags behind the journal."""
     facts: Stored | None = None
-    """The `Facts` up to `journal`, without the events in `filed_facts`; None in the oldest format."""
+    """The journal's events (`Facts`) that are not in `filed_facts`. None in the oldest format."""
     filed_facts: tuple[Segment, ...] = ()
     deltas: tuple[Segment, ...] = ()
-    """The deltas that rebuild the state of each checkpoint, and finally the state of `history`."""
+    """The changes from each checkpoint's state to the next. Applying them all gives `history`."""
     state_sha256: bytes = b""
-    """The checksum of the state that `deltas` end in. New deltas must start from exactly that state."""
+    """The checksum of the state after applying all `deltas`. New deltas must start from that state."""
     swept: int = 0
     """Every piece before this offset is either listed in the catalog or deleted."""
 
@@ -207,8 +207,8 @@ class CheckpointReader:
     def load_credit_offsets(
         self, partition: int, catalog: Catalog | None, names: Iterable[str] | None = None
     ) -> tuple[Reach | None, CreditOffsets]:
-        """Returns the last indexed record of sla.credits, and the offsets of the credits `names` (by default,
-        of all credits). Returns (None, {}) if there is no usable index."""
+        """Looks up where credits are in sla.credits. Returns (how far the index reaches, offsets by credit
+        id). `names` limits the lookup to these ids. Returns (None, {}) if there is no usable index."""
         if catalog and catalog.version == VERSION and catalog.credits:
             reach, stored = catalog.credits
             with suppress(CheckpointUnusable), decoding():
@@ -218,7 +218,7 @@ class CheckpointReader:
 
 
 def is_catalog(record: Record) -> bool:
-    """Whether a record is a catalog. A catalog written with `only_at` counts only if it has that offset."""
+    """Whether a record is a valid catalog. Any "only-at" header must match the record's offset."""
     return record.key == CATALOG_KEY and record.headers.get(_ONLY_AT) in (None, str(record.offset))
 
 
@@ -247,13 +247,13 @@ class CheckpointStore:
         return stored
 
     def save_catalog(self, catalog: Catalog, only_at: int | None = None) -> bool:
-        """Writes `catalog` as the current catalog. With `only_at`, the catalog counts only if Kafka stores it
-        at that offset. The result is then False unless Kafka confirms that offset."""
+        """Writes `catalog` as the current catalog. `only_at` makes the write conditional: readers ignore the
+        catalog unless it lands at that offset. Returns False if that offset is not confirmed."""
         self.unlisted.clear()  # clear first: an unacknowledged catalog may still have been written
         return only_at in (self._send(CATALOG_KEY, encode_catalog(catalog), only_at), None)
 
     def delete(self, unlisted: Iterable[Stored]) -> None:
-        """Writes tombstones for the pieces of the `unlisted` values, so that Kafka can drop them."""
+        """Deletes stored values that no catalog lists, by writing a tombstone for each of their records."""
         self.delete_keys(key for stored in unlisted for key in stored.keys)
 
     def delete_keys(self, keys: Iterable[bytes]) -> None:

@@ -1,4 +1,4 @@
-"""Caches the events of targets and terms, which subscriptions share, and the state rebuilt from them."""
+"""Caches what all subscriptions share in the search for late facts: targets' timelines and the terms."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _CACHED = 128
 
 
 class SharedFacts:
-    """A partition's events up to the position of `history`. Results are cached across subscriptions."""
+    """A journal partition's events that `history` has applied, with caches of the state rebuilt from them."""
 
     def __init__(self, facts: Facts, history: History) -> None:
         self._facts, self.history, self.zone = facts, history, history.terms.zone
@@ -36,7 +36,7 @@ class SharedFacts:
         return self._so_far(self._facts.of_account(account))
 
     def candidates_of(self, target: str) -> list[Candidate]:
-        """Returns the target's events that are late facts if they change a result."""
+        """Returns the target's events that may be late facts. `rule.py` defines which of them are."""
         return self._target(target)[1]
 
     def terms_after(self, offset: int, withheld: frozenset[int] = frozenset()) -> TermsVersions:
@@ -72,8 +72,8 @@ class SharedFacts:
     def _rebuild_view(
         self, targets: frozenset[str], withheld: frozenset[int], hidden: frozenset[events.DowntimeCorrected]
     ) -> tuple[dict[str, Timeline], TermsVersions, dict[Any, Any]]:
-        """Returns (timelines, terms, empty cache) for a view. The `hidden` corrections overrule all
-        events."""
+        """Returns a `SubscriptionView`'s (timelines, terms, cache) as if the events at the offsets `withheld`
+        had not happened. The `hidden` corrections are laid over the timelines, to mask the data beneath."""
         timelines = {name: self.history.targets.get(name) or Timeline() for name in targets}
         for name, true in timelines.items():
             facts, candidates = self._target(name)

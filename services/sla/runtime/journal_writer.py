@@ -105,7 +105,7 @@ class JournalWriter:
         self._routes = JournalRoutes(settings.partitions(JOURNAL))
         self._merge: RecordMerge | None = None
         self._ends: AIOKafkaConsumer | None = None
-        """A second connection, for end offsets. On the subscriber's, those requests wait behind a fetch."""
+        """A separate connection to ask for end offsets, so that those requests never wait behind a fetch."""
         self._connections = AsyncExitStack()
         self._preparing = asyncio.Lock()
 
@@ -155,7 +155,7 @@ class JournalWriter:
         await self._connections.aclose()
 
     async def lag(self) -> dict[int, dict[str, int]]:
-        """Returns the number of input records left to record or skip, by journal partition and topic."""
+        """Returns how many input records the writer has not processed yet, by journal partition and topic."""
         lag = {
             number: dict.fromkeys((each.name for each in self._topics.values()), 0)
             for number in self._partitions
@@ -195,7 +195,7 @@ class JournalWriter:
         ]
 
     async def _start_reading(self) -> None:
-        """Starts reading each input topic at the first event that any owned journal partition may lack."""
+        """Starts reading the input topics, from where this instance's least advanced partition left off."""
         await self.prepare()
         offsets = {
             source: 1

@@ -64,9 +64,9 @@ T = TypeVar("T")
 
 class Finding(Struct, frozen=True):
     """An alert that is due, and the checkpoints to store with it. If `describe` is None, only the checkpoints
-    are stored. Alerts of the same `sort` share a rate limit. Set `outage_at` if the outage is likely to
-    affect more customers soon, so that their alerts are collected. It is the start (ms) of the latest outage
-    behind the alert."""
+    are stored. Alerts of the same `sort` share a rate limit. `outage_at` is the start (ms) of the latest
+    outage behind the alert. Set it if that outage will probably affect more customers soon: further alerts
+    about the outage are then held back and sent together."""
 
     checkpoints: Checkpoints
     sort: str = ""

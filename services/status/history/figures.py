@@ -1,8 +1,8 @@
 """The figures of a component's days, months and longer periods, under the base terms (no plan).
 
-A day shows all downtime. A month counts downtime as credits do: it applies the terms' minimum length and step
-of an outage, and leaves out standing maintenance windows and exclusions. The option `whole_period` plays no
-part: it is about days before or after a subscription, and a component has no such days.
+A day shows all downtime. A month counts downtime as credits do: it ignores short outages and rounds outages
+down if the terms say so, and leaves out standing maintenance windows and exclusions. The terms' option
+`whole_period` is ignored, because it concerns only the days before or after a subscription.
 """
 
 from __future__ import annotations
@@ -68,8 +68,8 @@ def first_month_changed(view: SubscriptionView, day: date) -> date:
 
 
 def without_old_counts(view: SubscriptionView, month: date) -> SubscriptionView:
-    """The view with only the request counts that `month` and later months depend on. The month before is kept
-    too, because a week of maintenance can begin there."""
+    """Returns the view without the counts of HTTP requests that are too old to affect `month` or later
+    months. One extra month is kept, because a week of maintenance can begin in the month before."""
     since = month_bounds(view, calendar.add_months(first_month_needed(view.terms, month), -1))[0]
     recent = {
         name: replace(timeline, counts=[one for one in timeline.counts if one.ends_at > since])
@@ -84,8 +84,8 @@ def without_windows(view: SubscriptionView) -> SubscriptionView:
 
 
 def shown_spans(view: SubscriptionView, start: int, end: int) -> list[Span]:
-    """The availability as the page shows it. Time under exclusions appears as it was measured. So does time
-    in standing maintenance windows, which only the SLA page announces."""
+    """The availability as the status page shows it. Excluded downtime still appears as downtime. So does
+    downtime in standing maintenance windows, because only the SLA page announces those windows."""
     if has_exclusions(view):
         measured = {name: replace(timeline, exclusions={}) for name, timeline in view.targets.items()}
         view = replace(view, targets=measured, cache={})
@@ -156,8 +156,8 @@ def judge_month(
     until: int,
     settled: int,
 ) -> Month:
-    """Compares the month, up to `until`, with its period's uptime promise. `counted` comes from
-    `counted_spans`. A month or period that ended by `settled` is marked as over."""
+    """Judges the month's uptime up to `until` (ms) against the promise, which may cover a quarter or year.
+    `counted` comes from `counted_spans`. Whatever has ended by `settled` (ms) is marked as over."""
     start, end = month_bounds(view, month)
     figure = figure_between(view, counted, month, start, min(end, until))
     excluded = excluded_downtime(view, clip_spans(spans, start, min(end, until)))
@@ -201,8 +201,8 @@ def judge_month(
 def _is_met_at_best(
     view: SubscriptionView, month: date, uptime: UptimeTerms, so_far: list[Span], until: int
 ) -> bool:
-    """Whether the month's period meets the promise if the targets stay up from `until` on, as an error budget
-    assumes. Announced maintenance does not help the uptime to recover."""
+    """Whether the uptime promise for the period containing `month` can still be met. Like an error budget, it
+    assumes that the targets stay up from `until` on. Announced maintenance cannot improve on that."""
     rising = {name: staying_up(timeline, until) for name, timeline in view.targets.items()}
     best = SubscriptionView(view.subscription, rising, view.terms, {})
     first, last = period_bounds(view, month)

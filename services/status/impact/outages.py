@@ -27,11 +27,12 @@ def find_outages(
     among: Collection[str],
     others: Iterable[Incident] = (),
 ) -> Iterator[IncidentOutage]:
-    """Yields the outages of the targets `among` within a day of the incident, and marks those that belong to
-    the incident. Call this in the projection's thread.
+    """Yields the outages within a day of the incident, and marks those that belong to the incident. Only the
+    targets in `among` are searched. Call this in the projection's thread.
 
     An outage that ended before the incident was opened is not marked if it belongs to an earlier incident in
-    `others`. Otherwise both incidents would show its cost."""
+    `others`. Otherwise both incidents would show its cost.
+    """
     earlier = [
         (one, incident_targets(projection.config, one))
         for one in others

@@ -24,7 +24,7 @@ _ANSWER_HEADERS = ("Content-Type", "Content-Language", "X-Robots-Tag")
 
 
 def relay_forms(origin: Origin) -> ASGIApp:
-    """Builds the app that forwards `FORMS`. Other requests get an empty 404, which the server replaces."""
+    """Builds the app that forwards `FORMS`. All else gets an empty 404, and the server adds its 404 page."""
     failed = {
         language: "\n\n".join(
             read_translations("services.status.pages", "translations", language)["answer_failed"]

@@ -1,8 +1,8 @@
 """Writes and reads tables of subscribers: our own export, and the exports of other status pages.
 
-Columns and values that our export lacks are named as in Statuspage's API. A row is imported only if all of
-its cells agree that the person gets emails today. A webhook's row has an address too, but that address only
-gets notices of failed calls.
+For columns and values that only other exports have, we use the names of Statuspage's API. A row is imported
+only if all of its cells agree that the person gets emails today. Webhook subscribers are skipped: their email
+address is only for notices of failed calls.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ _DECIDING = re.compile(
     r"|ab(ge)?meld|abbestell|aktiv|gesperrt|komponent|desinscri|desabonn|actif|resili|composant|disiscri|attiv"
     r"|kundig|ausgetret|\bquitte|\b(stop|do not|no longer|keine|nicht mehr|ne plus|ne pas|non piu)\b"
 )
-"""Matches words like "unsubscribed". An unknown column with such a word may say who wants which emails."""
+"""Matches words like "unsubscribed". An unknown column with such a word may hold opt-outs."""
 _ABOUT_STATE = re.compile(r"stat(us|ut|o)\b|\betat\b")
 """Matches a header such as "Newsletter status". Such a column stops the import, whatever its values."""
 _YES_WORDS = ("yes", "true", "ja", "wahr", "oui", "vrai", "si", "vero", "ok", "x", *"✓✔☑✅")
@@ -69,13 +69,13 @@ _YES = (*_YES_WORDS, "1", "y", "j")
 _NO = (*_NO_WORDS, "", "0", "n", "null", "none", "nil", "n/a", "-")
 _ANSWER = re.compile(rf"\W*({'|'.join((*_YES_WORDS, *_NO_WORDS))}|on$|off$|[✗✘×☒❌])(?!\w)")
 _CODE = re.compile(r".|\W+|-1|[01][.,]0+|4\d{4}([.,]\d+)?")
-"""Matches a cell that may encode yes or no, such as 1, Y, * or a spreadsheet's date number. Such codes make
-an unknown column suspect if the column holds nothing else."""
+"""Matches a cell that may stand for yes or no: 1, Y, *, or a date as a spreadsheet's serial number. An
+unknown column with only such cells may hold opt-outs, so it stops the import."""
 _ZERO_DATE = re.compile(r"(0000-00-00|00\W01\W1900|1\W0\W1900|1899-12-30|30\W12\W1899)?[ T]?(00:00(:00)?)?")
 """How databases and spreadsheets write that there is no date."""
 _MARKS = frozenset("ynjo01*")
-"""Single characters that may mean yes or no. One such cell makes an unknown column suspect, unless the column
-numbers the rows."""
+"""Single characters that may mean yes or no. An unknown column with even one such cell may hold opt-outs, so
+it stops the import. A column of row numbers is exempt."""
 _ACTIVE = (
     *("", "active", "confirmed", "subscribed", "aktiv", "bestatigt", "angemeldet", "abonniert", "actif"),
     *("confirme", "inscrit", "inscrite", "abonne", "abonnee", "attivo", "attiva", "confermato", "iscritto"),
@@ -214,7 +214,7 @@ def _split_components(cell: str, known: Mapping[str, str]) -> list[str]:
 
 
 def _find_obstacle(row: Row) -> tuple[SkipReason, str] | None:
-    """Returns why the row's person gets no emails and the cell that shows it, or None if no cell says so."""
+    """Returns (reason, offending cell) if the row must be skipped, as for a bounced address. Else None."""
 
     def list_cells(column: str) -> Sequence[str]:
         cells = (row.cells[column], *row.alternatives.get(column, ())) if column in row.cells else ()

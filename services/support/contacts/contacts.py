@@ -28,7 +28,7 @@ IS_CONTACT = contacts.c.erased_at.is_(None) & contacts.c.removed_at.is_(None)
 
 def put_contact(connection: Connection, wanted: Contact, clock: Clock, *, keep_opt_out: bool = False) -> bool:
     """Create or replace a contact, including its addresses, and return whether it is new. `keep_opt_out`
-    leaves `incident_emails` unchanged. Unlike an import, this function adds an address that was erased.
+    leaves `incident_emails` unchanged. Previously erased addresses are accepted, although imports skip them.
 
     Raises InvalidRequest for an invalid address. Raises Conflict if an address belongs to another contact, or
     if the contact belongs to another account or was erased.

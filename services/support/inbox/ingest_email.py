@@ -1,8 +1,8 @@
 """Ingest an email: one transaction stores it with all its effects, and advances its mailbox's position.
 
-An email may be a copy of one of ours or a bounce, open or join a ticket, or go into quarantine. A duplicate
-is recognised by its position in the mailbox and by its content. An email that cannot be handled goes into
-quarantine unchanged, so that it does not block other emails.
+An email can open a ticket, join a ticket or go into quarantine. It can also be a bounce, or a copy of our own
+email. A duplicate is recognised by its position in the mailbox and by its content. An email that cannot be
+handled goes into quarantine unchanged, so that it does not block other emails.
 """
 
 from __future__ import annotations
@@ -115,9 +115,9 @@ def _ingest(
 def _protect_sign_in_links(
     connection: Connection, email: ReceivedEmail, handled: HandledEmail, now: int
 ) -> HandledEmail:
-    """Revoke the sign-in links that a received email quotes, because staff can read the email. A copy of our
-    own email or an automatic reply may come back for every link, so revoking would lock people out. Such an
-    email is stored without its content instead."""
+    """Keep staff from using a sign-in link that is quoted in a received email. Usually the link is revoked.
+    An automatic reply or a copy of our own email is stored without its content instead: some mailboxes return
+    every email that we send, so revoking would lock their owners out."""
     if not (quoted := find_quoted_links(connection, email.fetched.raw, email.parsed.text, now)):
         return handled
     if handled.state in ("sent-by-us", "automatic"):

@@ -36,8 +36,8 @@ RESTORED = "restored"
 """The provisional `origin` of a ticket restored from Kafka. A help desk's ticket gets "DESK/" instead."""
 DESK_NAMES = ("zammad", "zendesk")
 LAST_RESTORED_AT = "reread.last_event_at"
-"""The name of the counter that holds when the last restored event was recorded (ms). The lost database was in
-use at least until then."""
+"""The name of a counter. Its value is the time (ms) at which the last restored event was recorded. The lost
+database was in use at least until then."""
 
 
 def apply_lost_events(connection: Connection, lost: Sequence[PublishedEvent]) -> set[str]:
@@ -93,8 +93,8 @@ def find_restored_ticket(
     """Finds the restored ticket that an email from `account` opened, by its time of receipt (ms), or None.
 
     Emails are read again in their original order, so emails from the same second match tickets in that order.
-    `is_in_doubt` means that the email may have opened no ticket. Then only a ticket that staff opened for
-    `account` matches.
+    Pass `is_in_doubt` for an email that would not open a ticket by itself, such as a quarantined one. Staff
+    may still have opened a ticket from it, so only their tickets for `account` match.
     """
     t, e = tickets.c, ticket_events.c
     author = select(e.author).where(e.ticket == t.ticket).order_by(e.sequence).limit(1).scalar_subquery()

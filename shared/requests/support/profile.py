@@ -1,4 +1,4 @@
-"""The body that changes the vendor's profile."""
+"""The request that changes the vendor's name, branding, languages and regional settings."""
 
 from __future__ import annotations
 

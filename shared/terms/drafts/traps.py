@@ -72,8 +72,8 @@ def find_traps(
 def find_currency_traps(
     terms: Terms, day: date, subscriptions: Iterable[SubscriptionResponse]
 ) -> list[Finding]:
-    """Returns a warning for each support quota that does not suit a subscription's currency, once per
-    currency. `subscriptions` come from billing, and count with the price and plan that they have on `day`."""
+    """Warns of each support quota whose price per hour is missing or implausible in a subscription's
+    currency, once per currency. `subscriptions` come from billing. Their price and plan on `day` are used."""
     found: dict[tuple[str | None, str], Finding] = {}
     for one in subscriptions:
         if one.ends_on and one.ends_on <= day:
@@ -98,8 +98,8 @@ def find_currency_traps(
 def find_date_traps(
     terms: Terms, effective_on: date, since: date | None, built_in_applied: bool = True
 ) -> list[Finding]:
-    """Returns the warnings about the date on which terms take effect. `since` is None except for the vendor's
-    first terms. It is then the start of the oldest subscription, or today if none has started."""
+    """Returns the warnings about the date on which terms take effect. For the vendor's first terms, pass as
+    `since` the start of the oldest subscription, or today if none has started. For later terms, pass None."""
     found, path = [], ("effective_on",)
     leaves_gap = since is not None and effective_on > since
     if leaves_gap and not built_in_applied:
@@ -295,7 +295,7 @@ def _check_support(support: SupportTerms) -> Iterator[Finding]:
 
 
 def _check_unused(terms: Terms) -> Iterator[Finding]:
-    """Warns of `credits` settings that have no effect in the base terms or any plan to which they apply."""
+    """Warns of a `credits` section with settings that have no effect in any of the plans that use it."""
     for path, owner, some in group_by_credits(terms):
         credits = some[0].credits
         if credits != CreditTerms() and not any(map(_has_credits, some)):
@@ -344,7 +344,7 @@ def _check_plans(terms: Terms) -> Iterator[Finding]:
 
 
 def _check_plan_hours(terms: Terms, earlier: Sequence[Terms]) -> Iterator[Finding]:
-    """Finds plans that seem to have been forgotten when the base's hours or holidays were changed."""
+    """Warns of plans that seem to have missed a change to the base terms' support hours or holidays."""
     if (base := terms.support) is None:
         return
     old_weeks = {one.support.week for one in (BUILT_IN, *earlier) if one.support} - {base.week}

@@ -19,8 +19,8 @@ _CHOSEN = {
     *("worst_component", "claim_any_time", "clock_always", "clock_mixed"),
     *("quota", "quota_warnings", "binding", "nothing"),
 }
-"""The keys (or key_variant) of the paragraphs that only state what the vendor chose. Tables always do. Before
-publishing, every other paragraph is shown as added by Garant, so a new one cannot be overlooked."""
+"""The keys (or key_variant) of the paragraphs that only repeat the vendor's choices, as all tables do. The
+preview marks all other paragraphs as added by Garant, so the vendor cannot overlook new wording."""
 
 
 class TermsLocale(Locale):

@@ -1,4 +1,4 @@
-"""The SLA page's statements about optional fields, taken from the fields' descriptions."""
+"""Words the terms' optional settings for the SLA page. Each field's description supplies its own text."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from shared.terms.wording.sections import Block, SectionKey
 
 
 def state_options(locale: TermsLocale, section: SectionKey, part: Struct) -> Iterator[Block]:
-    """Yields the statements for the SLA page's `section` about the optional fields that `part` uses."""
+    """Yields the SLA page's text in `section` for each optional setting used in `part` of the terms."""
     for field, value in used_options(part):
         if field.statement is not None and field.statement[0] == section:
             yield field.statement[1](locale, value)

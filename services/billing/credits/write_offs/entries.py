@@ -52,7 +52,7 @@ def add_write_off(
     author: str | None,
     **fields: object,
 ) -> None:
-    """Adds one write-off to the ledger. `fields` has its `purpose`, and a decline's `declined_revision`."""
+    """Adds one write-off to the ledger. `fields` are further columns: `purpose` and `declined_revision`."""
     names = ("account", "subscription", "credit", "cause", "period", "currency")
     entry = insert(ledger_entries).values(kind="settlement", **{name: getattr(of, name) for name in names})
     entry = entry.values(amount=-amount, booked_at=at, settlement_key=key, note=note, author=author)

@@ -13,8 +13,8 @@ from shared.user_input.words import fold_text
 
 
 def propose_subscription(request: RequestContext, account: str) -> str:
-    """A free id for one more subscription of `account`. The form carries it, so that a form that is sent
-    twice does not start two."""
+    """Returns an unused id for a new subscription of `account`. The id is put into the form, so that
+    submitting the form twice does not create two subscriptions."""
     ids = (f"{account[:90]}-{number}" for number in count(2))
     return next(id for id in ids if not _find_taken(request, subscription=id).subscriptions)
 
@@ -73,6 +73,6 @@ def _find_taken(
 
 
 def _find_in_support(request: RequestContext, account: str) -> str:
-    """Returns support's account with this id, or "". Support also knows customers with only contacts."""
+    """Returns the support service's account with this id, or "". It may have contacts but no subscription."""
     found = (one.account for one in request.support.read_all(LIST_ACCOUNTS, search=account))
     return next((one for one in found if one.lower() == account.lower()), "")

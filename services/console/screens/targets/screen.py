@@ -1,4 +1,4 @@
-"""The Targets screen, to which this package's modules add their pages, and their shared helpers."""
+"""Defines the Targets screen and the helpers for its pages. The package's other modules add the pages."""
 
 from __future__ import annotations
 

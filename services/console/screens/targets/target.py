@@ -164,7 +164,7 @@ def _render_correction(
 def render_interval(
     request: RequestContext, template: str, target: str, start: str = "", end: str = "", /, **values: Any
 ) -> Response:
-    """Renders a page about a target's time from the instant `start` until `end`, each "" if not yet known."""
+    """Renders a form about a target, such as a correction. `start` and `end` prefill its times, if given."""
     exact = {"starts_at": start, "ends_at": end}
     return request.render(
         template,

@@ -74,7 +74,7 @@ def _find_invalid_fields(section: dict[str, Any]) -> list[Mistake]:
 
 
 def show_refusal(form: Form, terms: dict[str, Any], refusal: RequestRefused) -> bool:
-    """Adds a form error if the status service refused the zone or the plans. Returns False otherwise."""
+    """Shows the status service's objection to the terms' zone or plans. Returns whether `form` has errors."""
     if "zone" in refusal.fields and "zone" in form.values:
         form.refuse("zone", "zone_refused", reason=refusal.fields["zone"])
     elif "plans" in refusal.fields:
@@ -96,7 +96,7 @@ def describe_warnings(warnings: Sequence[Finding], locale: Locale) -> list[str]:
 
 
 def group_warnings(warnings: Sequence[Finding], locale: Locale) -> list[list[str]]:
-    """Describes the warnings, grouped by kind. A kind may have several, such as one for each currency."""
+    """Returns the texts of the warnings, with one list for each warning code."""
     codes = dict.fromkeys(one.code for one in warnings)
     return [describe_warnings([one for one in warnings if one.code == code], locale) for code in codes]
 

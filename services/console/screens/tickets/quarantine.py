@@ -98,7 +98,7 @@ def discard_email(request: StaffRequest, message: int) -> Response:
 def _decide(
     request: RequestContext, message: int, decision: Endpoint[MessageWithText], body: dict[str, str | None]
 ) -> Response:
-    """Sends the decision to support. Where a colleague was quicker, the page says who and when."""
+    """Accepts or discards a quarantined email. If a colleague has already decided, shows who and when."""
     email = request.support.call(GET_MESSAGE, message)
     if email.state != request.form.values.get("state"):
         who = request.who_and_when(email.decided_by, email.decided_at or email.received_at)

@@ -53,7 +53,7 @@ async def get(connection: Connection, url: Url, headers: Iterable[tuple[str, str
 
 
 def _parse_head(head: bytes) -> tuple[int, bool, dict[str, list[str]]]:
-    """Parses the head after "HTTP" into the status, whether the version is at least 1.1, and the headers."""
+    """Returns (status, is at least HTTP/1.1, headers). `head` lacks the response's leading "HTTP"."""
     first, *lines = _FOLD.sub(b" ", head).splitlines() or [b""]
     match = _STATUS_LINE.match(first)
     if match is None or int(match[3]) < 100:

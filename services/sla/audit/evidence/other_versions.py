@@ -64,9 +64,9 @@ def _may_be_hour_24(changes: Sequence[Change], earlier: SignedFile) -> bool:
 
 
 def _may_be_zone(changes: Sequence[Change], earlier: SignedFile, later: SignedFile, are_same: bool) -> bool:
-    """Whether different time zone rules could explain all `changes`. Such rules can change any verdict or
-    credit. But they can add or remove an outage or a target's line only near midnight, on a day on which a
-    subscription or the terms change."""
+    """Whether different time zone rules could explain all `changes`. A changed verdict or credit always
+    qualifies. An added or removed outage, or event about a target, qualifies only if it is near the midnight
+    at which a subscription or the terms change."""
     events = [decode_event(line.event) for line in later.lines if line.recorded_at <= earlier.figures.through]
     days = (getattr(one, name, None) for one in events for name in ("starts_on", "effective_on", "ends_on"))
     edges = {day_start(day, later.figures.zone) for day in days if day and day.year > 1}

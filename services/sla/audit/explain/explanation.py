@@ -64,7 +64,7 @@ class CreditNotInJournal(OperatorError):
 
 
 class TargetPeriod(Struct, frozen=True):
-    """A target's state from one instant to another; `because` has the votes that led to it."""
+    """A target's state from one instant to another. `because` has the probe results that led to it."""
 
     target: str
     starts_at: Instant
@@ -74,8 +74,8 @@ class TargetPeriod(Struct, frozen=True):
 
 
 class StatedTime(Struct, frozen=True):
-    """A time in which a target's state did not come from probes: a person has `corrected` it, or it was
-    `imported` from a former monitor."""
+    """An interval in which a target's state did not come from probes. `source` says whether a person
+    corrected the state, or the state was imported from a former monitor."""
 
     target: str
     starts_at: Instant
@@ -102,7 +102,7 @@ class Explanation(Struct, frozen=True):
     promise: Promise
     starts_at: Instant
     ends_at: Instant
-    """The end of the outage, or of the period's time in service. For a ticket, the deadline."""
+    """When the outage or the period ends (sooner if the subscription ends first), or a ticket's deadline."""
     down_ms: int
     is_ongoing: bool
     """Whether the outage had not ended yet when the credit was granted."""
@@ -114,7 +114,6 @@ class Explanation(Struct, frozen=True):
     corrections: tuple[events.DowntimeCorrected, ...]
     maintenance: tuple[MaintenanceLine, ...]
     terms: Terms
-    """The terms under which the credit was calculated."""
     terms_used: dict[str, str]
     steps: tuple[CalculationStep, ...]
     revisions: tuple[RevisionLine, ...]
@@ -124,7 +123,7 @@ class Explanation(Struct, frozen=True):
     changes: tuple[JournalledEvent, ...]
     """The changes of state at which downtime began or ended, with the probe results that caused them."""
     checkpoints: tuple[int, ...] = ()
-    """The offsets at which the replay started from a checkpoint, whose state it did not verify."""
+    """The journal offsets of the checkpoints that the replay started from. Their state is not verified."""
     replay_notes: tuple[str, ...] = ()
     """Sentences for people on why no checkpoint was used, and on whether the checkpoints were correct."""
     measured_ms: int = 0
@@ -134,7 +133,7 @@ class Explanation(Struct, frozen=True):
     stated_times: tuple[StatedTime, ...] = ()
     """The times in which a correction, not the probes, decides a target's state."""
     late_facts: tuple[LateFact, ...] = ()
-    """The late facts that changed the credit or its downtime, up to its last revision."""
+    """Events like backdated corrections that changed the credit or its downtime, up to its last revision."""
     fee: tuple[FeeLine, ...] = ()
     cap: CapDetails | None = None
     ticket: TicketLateness | None = None
@@ -149,8 +148,8 @@ class Explanation(Struct, frozen=True):
     """The calculation's values as of the last revision, for the fields that have changed since. A change that
     leaves the amount the same causes no new revision."""
     newer_python: str = ""
-    """A note on what differs and what to do, if an earlier release calculated the credit differently because
-    it ran on a newer Python. Otherwise empty."""
+    """Usually empty. Releases up to 0.3.0 could calculate differently on a Python newer than 3.11. If that
+    affected this credit, this note says what differs and what to do."""
     exclusions: tuple[ExcludedDowntime, ...] = ()
     exclusion_ms: int = 0
     """The time from `starts_at` to `ends_at` that does not count because of the `exclusions`."""
@@ -263,7 +262,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
 
 
 def _gives_deadline(day: date | None, terms: Terms, credit: Credit) -> bool:
-    """Whether the time to claim runs from `day`. False if the credit kept a later deadline from before."""
+    """Whether the claim deadline counts from `day`. False if a previous, later deadline still applies."""
     claim, stated = terms.credits.claim, credit.calculation.get("claim", {})
     return bool(day and claim and credit.total and str(claim.deadline(day)) == stated.get("until"))
 
@@ -328,7 +327,7 @@ def _target_periods(
 def _last_evidence(
     target_events: Sequence[JournalledEvent], at: int, state: TimelineState
 ) -> tuple[events.Evidence, ...]:
-    """Returns the votes of the last change to `state` at or before `at`; none if the target was up."""
+    """Returns the probe results behind the last change to `state` at or before `at`. Empty for "up"."""
     if state not in (TimelineState.DOWN, TimelineState.UNMEASURED):
         return ()
     changes = {
@@ -388,10 +387,10 @@ def _corrections(
 def _stated_times(
     view: SubscriptionView, replay: ReplayedCredit, start: int, end: int
 ) -> Iterator[StatedTime]:
-    """Yields the times in which a correction or an import decides a target's state.
+    """Yields the intervals in which a correction or an import decides a target's state.
 
-    The corrections are taken from the timeline, which may have newer ones than `replay.target_events`. To
-    find which one wins where they overlap, imports are laid out as "up" and other corrections as "down".
+    The corrections are taken from the timeline, which may have newer ones than `replay.target_events`.
+    Overlaps are resolved on a scratch timeline, in which "up" stands for imported and "down" for corrected.
     """
     for target in _targets(view, start, end):
         imported = {

@@ -33,10 +33,10 @@ class FeeLine(Struct, frozen=True):
     days: int
     of_days: int
     billed_from: date | None
-    """The start of the billing period that `of_days` counts. None if it counts a calendar month."""
+    """If `of_days` is the length of a billing period, that period's first day. None for a calendar month."""
     exact: str
     is_usage: bool = False
-    """Whether `price` is a month's usage fee, and `of_days` are that month's days in service."""
+    """Whether `price` is a month's usage fee. If so, `of_days` counts that month's days in service."""
 
 
 class EarlierCredit(Struct, frozen=True):

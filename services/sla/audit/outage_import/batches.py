@@ -21,11 +21,11 @@ def divide_into_batches(
     name: str,
     held: HeldCorrections | None = None,
 ) -> list[ObservedSpan]:
-    """Assigns each correction to a batch, and returns them batch by batch, in their order within each.
+    """Assigns each correction to a batch. Returns the corrections sorted by batch, otherwise in their order.
 
     `subscribed` has the targets of each subscription, and `name` is unique to this import. An interrupted
-    import may have left an incomplete batch in `held`. If the corrections for its targets are exactly as many
-    as it lacks, they complete that batch, so that it does not have to time out.
+    import may have left an incomplete batch in `held`. If that batch lacks N corrections and this import has
+    exactly N for the same group of targets, they join that batch, so it need not time out.
     """
     held = held or HeldCorrections()
     targets = {each.target for each in corrections} | {each.target for each in held.corrections.values()}

@@ -45,8 +45,8 @@ def find_misleading_headers(table: Table) -> list[str]:
 
 
 def convert_incident(row: Row) -> Row:
-    """Converts an incident to an outage row, and adds two cells. "open" is filled unless the incident has
-    ended. "no outage" holds the impact or status that rules out downtime, such as "minor"."""
+    """Converts an incident to an outage row with two extra cells. The cell "open" is "yes" unless the
+    incident has ended. The cell "no outage" has any reason not to count it, such as the impact "minor"."""
     cells = {name: "" if text.lower() == "null" else text for name, text in row.cells.items()}
     cells["start"] = cells.get("start") or next(iter(row.alternatives.get("start", ())), "")
     status, impact = (fold_text(cells.get(name, "")) for name in ("state", "impact"))

@@ -1,4 +1,4 @@
-"""Previews an import on the present history, and has the status service publish it."""
+"""Previews the credits that an import of outages would cause, and publishes it through the status service."""
 
 from __future__ import annotations
 
@@ -51,9 +51,9 @@ class ImportPreview(Struct, frozen=True):
 
 
 def digest_of(corrections: Sequence[ObservedSpan], credits: CreditPreview | None) -> str:
-    """Returns a hash of what a person confirms: the corrections, and the credits if they were shown. The ends
-    of "up" spans are left out, because a period that ends "today" ends later in each preview. The outages and
-    credits still identify the import."""
+    """Returns a hash of what a person confirms: the corrections, and the credits if they were shown. It
+    ignores the end times of "up" spans. Otherwise an import that runs until now would get a new hash with
+    every preview."""
     stated = [
         (each.target, each.starts_at, each.state, each.state != "up" and each.ends_at) for each in corrections
     ]
@@ -121,7 +121,7 @@ def correction_event(span: ObservedSpan, at: int) -> DowntimeCorrected:
 
 
 def exclusion_event(target: str, one: ExclusionResponse, at: int, *, withdraws: bool = False) -> Event:
-    """The event that states or withdraws the exclusion, for a preview."""
+    """Builds a preview's event that excludes a target's downtime, or that `withdraws` the exclusion."""
     if withdraws:
         return ExclusionWithdrawn(one.exclusion, target, "", Instant(at))
     times, only = (parse_instant(one.starts_at), parse_instant(one.ends_at)), tuple(one.subscriptions or ())

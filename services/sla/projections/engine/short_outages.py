@@ -1,4 +1,4 @@
-"""Skips the recomputation after a short outage in an open month, which changes no figure or credit yet."""
+"""Skips needless recomputations: a short outage in an open month changes no figure or credit yet."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ _DOWN = (Availability.DOWN, Availability.EXCLUDED_DOWN)
 
 
 def changes_nothing(view: SubscriptionView, since: int) -> bool:
-    """Whether a change to the targets' timelines from `since` (ms) on surely changes no month and no credit.
+    """Whether recomputation can be skipped after the targets' timelines have changed from `since` (ms) on.
 
-    This is true if the targets were up or unmeasured at an instant shortly before `since`, no closed month or
-    credited outage lies after that instant, and all downtime after it is too short for an outage credit. The
-    answer is valid for the subscription's whole cohort.
+    True means that no month and no credit changes, for this subscription or any other in its `Cohort`. That
+    holds if the targets were up or unmeasured at an instant shortly before `since`, no closed month or
+    credited outage lies after that instant, and all downtime after it is too short for an outage credit.
     """
     end, uses = known_until(view) + 1, view.uses
     if uses.requests and end <= (closed_until(view) or 0) + 1 <= since:
@@ -47,7 +47,7 @@ def changes_nothing(view: SubscriptionView, since: int) -> bool:
 
 
 def _concluded_until(view: SubscriptionView) -> int:
-    """The first instant (ms) after all closed months, and after the start of every credited outage."""
+    """The instant (ms) from which a change cannot touch a closed month or a credited outage's start."""
     return max(closed_until(view) or 0, next(reversed(view.subscription.outage_credits), 0) + 1)
 
 
@@ -55,9 +55,9 @@ def _targets_changed_lately(view: SubscriptionView, since: int, end: int) -> boo
     """Whether the subscription's list of targets changed between the start of the month before `since` and
     `end` (both ms).
 
-    After such a change, no recomputation may be skipped. The change can end an outage whose credit is not
-    granted yet, because an observation that is dated later than the journal's time does not grant it. The
-    next report about a target does. If that report were skipped, a replay would emit different events.
+    After such a change, no recomputation may be skipped. The change can end an outage, and if the
+    observations are dated after the journal's time, the outage's credit is granted only on the next report
+    about a target. Skipping that report would make a replay emit different events.
     """
     changes = view.subscription.targets.days[1:]
     if not changes:

@@ -31,8 +31,8 @@ _LINES_READ = 500
 
 
 def is_forward(raw: bytes, subject: str, text: str, ticket_subject: str = "") -> bool:
-    """Whether the email forwards or redirects another email, or is a reply to such a forward. If
-    `ticket_subject` shows that the customer's own email was a forward, "Re: Fwd:" counts as a plain reply."""
+    """Whether the email forwards or redirects another email, or is a reply to such a forward. If the ticket's
+    own subject (`ticket_subject`) already has "Fwd:", then "Re: Fwd:" is only a reply to the ticket."""
     prefixes = subject_prefixes(subject)
     if not FORWARD_PREFIXES.isdisjoint(subject_prefixes(ticket_subject)):
         prefixes = prefixes[:1]

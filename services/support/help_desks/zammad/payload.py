@@ -62,7 +62,7 @@ def _optional(given: Any) -> Any:
 
 
 def _article(given: Any) -> Any:
-    """Return None if there is no article. A custom payload then sends one made of `#{...}` placeholders."""
+    """Turn an empty article into None. In a custom payload, it consists of `#{...}` placeholders."""
     return None if not given or (isinstance(given, dict) and is_unrendered(given.get("id"))) else given
 
 
@@ -80,7 +80,7 @@ _MAKING_GOOD = {
 
 
 class _PayloadPart(BaseModel):
-    """The base of the payload's models. Null fields are dropped, except custom ones, to show they exist."""
+    """The base of the payload's models. Nulls count as missing fields, but custom fields keep them."""
 
     @model_validator(mode="before")
     @classmethod
@@ -123,7 +123,7 @@ class ZammadTicket(_PayloadPart):
 
     @property
     def has_unreadable_field(self) -> bool:
-        """Whether a field that helps to recover lost deliveries was unreadable, and so was ignored."""
+        """Whether an optional field, such as `first_response_at`, was unreadable and so was ignored."""
         return self._has_unreadable_field
 
     @model_validator(mode="wrap")

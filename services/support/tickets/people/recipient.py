@@ -18,10 +18,10 @@ BY_CUSTOMER = ("opened", "joined", "released")
 
 
 def find_recipient(connection: Connection, ticket: Row[Any]) -> Recipient | None:
-    """The requester of a ticket (a row of `tickets`). This is the sender of the opening email, unless the
-    ticket's contact is somebody else. The next choice is the contact's first address. Failing that, a ticket
-    that no email opened uses the customer who wrote last. Returns None if nobody is known or the contact was
-    erased. `read_participants` decides where replies actually go."""
+    """The requester of a ticket (a row of `tickets`). In order of preference: the opening email's sender,
+    unless the ticket's contact is somebody else; the contact's first address; or, if there is no opening
+    email, the last customer who wrote. Returns None if nobody is known or the contact was erased.
+    `read_participants` decides where replies actually go."""
     contact = None
     if ticket.contact is not None:
         try:
