@@ -19,7 +19,7 @@ TERM_MONTHS: dict[str, int] = {"year": 12, "half-year": 6, "quarter": 3, "month"
 PeriodLength = Literal["month", "quarter", "year"]
 """The length of the calendar period for which uptime is compared with the promised percentage."""
 V2_TERMS = ("half-year", "quarter")
-"""The billing periods that need the event `SubscriptionStartedV2`, which earlier releases reject."""
+"""The billing periods whose subscriptions start with `SubscriptionStartedV2`. Earlier releases reject it."""
 COUNTS_WARNING = (
     "Garant 0.2.0 and earlier reject RequestsCounted: upgrade all services, and your own consumers of "
     "uptime.changes and sla.journal"

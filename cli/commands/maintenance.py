@@ -119,5 +119,4 @@ def _print(maintenance: MaintenanceResponse, as_json: bool = False) -> None:
 
 
 def _pick(texts: dict[Language, str]) -> str:
-    """Returns the English text, or else the first text in another language."""
     return texts.get("en") or next(iter(texts.values()), "")

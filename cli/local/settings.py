@@ -11,7 +11,7 @@ from shared.settings import Settings
 
 
 class ImageSettings(Settings):
-    """What a container image says about itself. It can be read even if other settings are invalid."""
+    """Tells whether Garant runs in a Compose container. It can be read even if other settings are invalid."""
 
     model_config = SettingsConfigDict(env_prefix="GARANT_", extra="ignore", env_ignore_empty=True)
 
@@ -45,9 +45,9 @@ class LocalSettings(BrokerSettings):
     receiver_port: int = Field(default=28079, ge=1, le=65_535)
     """The port of the receiver, to which agents and other monitors report."""
     public_apart: bool = False
-    """Leaves out the portal, the receiver and the public status page, for other system users to run."""
+    """Does not start the portal, the receiver and the public status page: other Unix users run those."""
     services_apart: bool = False
-    """Gives each service of an empty installation a process of its own, as the demonstration does."""
+    """Runs each service in its own process even with `garant up --empty`. The demo always does so."""
     status_origin_port: int | None = Field(default=None, ge=1, le=65_535)
     probe_port: int = Field(default=28091, ge=1, le=65_000)
     """The port of the first agent; the others have the ports after it."""

@@ -32,12 +32,11 @@ _FILES = (
 
 
 def settings_template() -> bytes:
-    """Returns the initial content of garant.env for a new server."""
     return (_TEMPLATES / "garant.env").read_bytes()
 
 
 def refuse_other_kafka() -> None:
-    """Raises OperatorError if an outside Kafka is configured, as the portal would have no login there."""
+    """Raises OperatorError if an external Kafka is configured: the portal has no login for such a broker."""
     if "bootstrap" in KafkaSettings().model_fields_set:
         raise OperatorError("One server runs a Kafka of its own: remove GARANT_KAFKA_BOOTSTRAP.")
 

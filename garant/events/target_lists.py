@@ -14,8 +14,8 @@ from garant.events import TargetsObserved
 MAX_LISTS, MAX_LIST_BYTES = 256, 65_536
 """The maximum number of lists in the cache, and the maximum size of one list in bytes."""
 _MAX_REST = 450
-"""The maximum number of bytes that a record may have outside its list of targets. So few bytes cannot be
-nested too deeply for a decoder, so the depth check can be skipped."""
+"""The maximum number of bytes that a record may have outside its list of targets. JSON this short cannot nest
+too deeply for a decoder, so the depth check can be skipped."""
 _BEFORE_LIST = b'{"type":"TargetsObserved","targets":'
 _KEY_BYTES = 100
 

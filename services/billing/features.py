@@ -31,8 +31,8 @@ _DATA = (
 
 
 def read_features(connection: Connection, rules: InvoicingRules, now: int, account: str = "") -> list[str]:
-    """Returns the features that billing knows to be in use. The built-in terms count only once there is a
-    customer. With an `account`, only that account's data counts."""
+    """Returns the features that billing knows to be in use. Features of the built-in terms are ignored until
+    there is a customer. With an `account`, only that account's data counts."""
     own = [subscriptions.c.account == account] if account else []
     has_data = select(*(rows.where(*own).exists() for rows in _DATA))
     has_customers, has_invoices, has_claims, has_on_premises = map(bool, connection.execute(has_data).one())

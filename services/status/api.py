@@ -53,9 +53,9 @@ def build_api(
     serving: Check = list,
     knows_target: Callable[[str], bool] = lambda _: True,
 ) -> FastAPI:
-    """Builds the staff API. `page` returns the current public configuration, and `rules` limit the addresses
-    of webhooks. `more_routes` are the routes that need events. `check_caught_up` raises Unavailable while
-    `page` may lack components. `serving` returns the reasons why there is no page to show."""
+    """Builds the staff API. `page` returns the current public configuration, and `rules` limit webhook
+    addresses. `more_routes` adds the routes that depend on Kafka. `check_caught_up` raises Unavailable until
+    the events behind `page` have been read. `serving` returns the reasons why there is no page to show."""
     api = new_api("Garant status")
     api.description = _DESCRIPTION
     # ProgrammingError is raised until the tables have been created.
@@ -73,8 +73,8 @@ def build_api(
 
     def public_ids(wanted: Collection[str] | None) -> list[str]:
         """The ids of the public components. Raises Unavailable if a `wanted` id is unknown and events are
-        still being read. Known ids never wait for events, so staff can write incidents while Kafka is
-        down."""
+        still being read. If all `wanted` ids are known, it does not raise, so staff can write incidents while
+        Kafka is down."""
         known = [component.id for component in page().components]
         if not set(wanted or ()) <= set(known):
             check_caught_up()

@@ -59,9 +59,9 @@ class PublishedEvent(Struct, frozen=True):
 
 
 def read_published(kafka: KafkaSettings, outbox: EventOutbox, since_ms: int = 0) -> Iterator[PublishedEvent]:
-    """Reads the events that `outbox` published from Kafka, in order within each partition, skipping other
-    producers' records. Starts at the first record appended at or after `since_ms`. Waits for other producers'
-    open transactions. Raises the same errors as `read_topic`."""
+    """Reads back from Kafka the events that `outbox` has published, in order within each partition. Starts at
+    the first record appended at or after `since_ms`. Skips other producers' records, but waits for their open
+    transactions. Raises the same errors as `read_topic`."""
     with open_reader(kafka) as reader:
         _wait_for_transactions(kafka, outbox.topic, reader)
         starts = offsets_since(kafka, outbox.topic, since_ms, reader) if since_ms else None

@@ -84,7 +84,7 @@ def word_exclusion_cost(month: SubscriptionMonth, language: Language) -> str:
 
 
 def word_deciding_target(month: SubscriptionMonth, names: Mapping[str, str], language: Language) -> str:
-    """Explains that each target is judged separately, and names the deciding target if any had downtime."""
+    """Says that each target is judged alone. If any was down, names the target whose uptime counts."""
     locale, target = late_locale(language), month.deciding_target or ""
     if not any(one.down_ms for one in month.by_target.values()):
         return locale.text("each_alone")
@@ -93,7 +93,7 @@ def word_deciding_target(month: SubscriptionMonth, names: Mapping[str, str], lan
 
 
 def word_awaited_usage(month: SubscriptionMonth, language: Language) -> str:
-    """Says that a credit can still rise with the usage fee, or "" if there is no prospect of a credit."""
+    """Returns a note that a pending usage fee may raise the credit, or "" if the note does not apply."""
     judged = month.year or month.quarter or month.uptime
     may_earn = judged and judged.down_ms and not judged.met
     return late_locale(language).text("awaits_usage") if month.awaits_usage and may_earn else ""

@@ -41,9 +41,9 @@ ReportedState = Literal["up", "down"]
 
 
 class Report(NamedTuple):
-    """One state change in a monitor's call. `at` is None if the call has no time. `alert` distinguishes
-    alerts with the same `name`. A reminder repeats a state instead of announcing a change. For an "up"
-    without a time, `since` may give the start of the outage that it ends."""
+    """A state change that a monitor has sent. `at` is None if the monitor gave no time. `alert` distinguishes
+    alerts with the same `name`. A reminder repeats a state instead of announcing a change. In an "up" report
+    without `at`, `since` may say when the outage began."""
 
     name: str
     state: ReportedState
@@ -89,7 +89,7 @@ def add_report(
 
 
 def _is_known(alert: MonitorReported, location: LocationConfigured, report: Report, now: int) -> bool:
-    """Whether a report adds no change to the alert."""
+    """Whether a report can be ignored as a state change: it is a duplicate, outdated or only a reminder."""
     known = alert.changes
     if any((one.since or one.at, one.state) == (report.at, report.state) for one in known):
         return True
@@ -123,17 +123,17 @@ def has_expired(alert: MonitorReported, location: LocationConfigured, now: int) 
 
 
 def _repeats_every_ms(alert: MonitorReported, location: LocationConfigured) -> int:
-    """How often the monitor must repeat an outage, or 0 for never. An ended alert may fire again with its old
-    start time, and that call may only be a late copy. Such an outage must be repeated hourly even if the
-    location sets no interval. Monitors that were set up with Garant 0.4.0 repeat that often."""
+    """The interval at which the monitor must confirm an ongoing outage, or 0 if it need not. If the location
+    sets none, an ended alert that fires again with its old start time still gets one hour, because that
+    report may be a delayed duplicate. Monitors that were set up with Garant 0.4.0 repeat hourly."""
     return (location.repeats_every_s or 0) * SECOND or (HOUR if alert.changes[-1].since else 0)
 
 
 def match_names(
     names: Iterable[str], location: LocationConfigured, targets: Mapping[str, TargetConfigured]
 ) -> dict[str, str]:
-    """Maps a monitor's alert names to target ids: by staff's choice, or else by a target's id or name in any
-    case. Unmatched names are left out. `targets` are the location's assigned targets, by id."""
+    """Maps a monitor's alert names to the ids of `targets`, the location's targets. A mapping set by staff
+    wins; otherwise a target's id or name must match, ignoring case. Unmatched names are left out."""
     known = {one.name.casefold(): target for target, one in targets.items()}
     known |= {target.casefold(): target for target in targets}
     chosen = {name: target for name, target in location.names.items() if target in targets}
@@ -142,7 +142,7 @@ def match_names(
 
 
 def remove_test_prefix(name: str) -> str:
-    """An alert's name without `garant-test-`, in upper or lower case. A test alert named
+    """Strips the prefix `garant-test-` from an alert's name, ignoring case. A test alert named
     `garant-test-shop` shows that alerts about `shop` arrive, and does not count as an outage."""
     return name[len(TEST_PREFIX) :] if name.lower().startswith(TEST_PREFIX) else name
 
@@ -163,8 +163,8 @@ def find_latest_alerts(
 def choose_alerts_to_forget(
     alerts: Collection[MonitorReported], location: LocationConfigured, targets: Mapping[str, TargetConfigured]
 ) -> list[MonitorReported]:
-    """The oldest ended alerts, as far as the monitor has more than MAX_ALERTS. Each target's latest alert is
-    kept, because a target without any alert is shown as untested."""
+    """Returns the oldest ended alerts to drop, so that the monitor stays within MAX_ALERTS. Each target's
+    latest alert is kept, because a target without any alert is shown as untested."""
     if len(alerts) <= MAX_ALERTS:
         return []
     kept = {one.alert for one in find_latest_alerts(alerts, location, targets).values()}
@@ -199,14 +199,14 @@ def vote(
 
 
 def find_lone_monitors(because: Sequence[Evidence]) -> tuple[str, ...]:
-    """The locations whose votes confirmed an outage, or () unless all are third-party monitors."""
+    """If only third-party monitors confirmed an outage, returns their locations. Otherwise returns ()."""
     is_reported = all((one.error or "").startswith(REPORTED_BY) for one in because)
     return tuple(sorted({one.location for one in because})) if is_reported else ()
 
 
 class MissedSpan(NamedTuple):
-    """An interval in which a monitor saw `state` but did not vote for it. `starts_at` is None if the call
-    about its start was lost. `id` stays the same when later reports shorten the interval."""
+    """An interval in which a monitor saw `state`, but its report was late or lost, so no vote shows it.
+    `starts_at` is None for a lost report. `id` stays the same when later reports shorten the interval."""
 
     id: str
     state: ReportedState

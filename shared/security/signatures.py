@@ -76,8 +76,8 @@ def verify(signed: bytes, keys: Iterable[Ed25519PublicKey]) -> Verified:
 
 
 def _signature_line(content: bytes, key: str, signature: bytes) -> bytes:
-    """Builds the signature line. If `content` ends with a ClockAdvanced line, the signature line repeats that
-    event, so that the file can still be replayed."""
+    """Builds the signature line. A replay expects an event on every line. So if `content` ends with a
+    ClockAdvanced event, the signature line repeats that event, and the signed file can still be replayed."""
     last = _split_last_line(content)[1]
     start = last[:-1] + b"," if b'"event":{"type":"ClockAdvanced"}' in last else b"{"
     return b'%s"key":"%s","signature":"%s"}' % (start, key.encode(), b64encode(signature))

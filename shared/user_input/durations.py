@@ -56,8 +56,8 @@ def read_duration(text: str, unit_ms: int | None = None) -> int:
 
 
 def read_seconds(text: str) -> float:
-    """Reads a duration in seconds for an option that scripts may set, so 1.500 and 1e3 are read as plain
-    floats. Raises UnreadableValue."""
+    """Reads a duration and returns seconds. Python's float syntax is tried first, because scripts may pass
+    1.500 or 1e3. Other text, such as "2 min", goes to `read_duration`. Raises UnreadableValue."""
     with suppress(ValueError):
         if 0 <= float(text) * SECOND < inf:
             return float(text)

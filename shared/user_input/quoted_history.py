@@ -44,13 +44,14 @@ _EMBEDDED = re.compile(r"\[cid:([^\s@\[\]]++)@[^\s\[\]]++\]")
 _SCANNED = re.compile(r"https://[\w.-]+/(?:v\d/)?(?:\w*\?u(?:rl)?=(http[^\s&]+)|__((?:(?!__;)\S)+))[^\s>)]*")
 """Matches a link that a mail server has redirected through its scanner, as Safe Links and Proofpoint do."""
 _HYPHEN = re.compile(r"-(?:(?!\d)|(?<=\w-))")
-"""Hyphens, bullets and rules, but no minus sign."""
+"""Matches a "-" that is a hyphen, a bullet or part of a horizontal line, but not a minus sign."""
 _IGNORED = " \t\r*_|'\"‘’‚“”„«»–—•·\xa0\xad\u2009\u200b\u202f\ufeff"
 _QUOTE_LEAST = 40
-"""Text that repeats an earlier email out of order is folded only if it has this many characters. Shorter
-text, such as "Merci", may equal a line of an earlier email by chance."""
+"""The fewest characters that count as a quote, unless the text begins or continues a quote as expected.
+Shorter text, such as "Merci", may equal a line of an earlier email by chance."""
 _INSERTED_LEAST = 300
-"""Like `_QUOTE_LEAST`, for text inside or below a quote. There, an answer may repeat an earlier sentence."""
+"""The fewest characters that count as a further quote inside or below a quote. The limit is high, because an
+answer written there may repeat an earlier sentence."""
 
 
 class Passage(NamedTuple):
@@ -62,10 +63,9 @@ class Passage(NamedTuple):
 
 class _Section:
     """A part of an email that begins at a quote's heading, or at the top, and ends at the next heading.
-
-    `heading` and `body` hold line numbers. `keys` has each line of the body in the form in which it is
-    compared, and `text` is all of them joined. `offsets` and `breaks` are the positions in `text` at which a
-    line begins or ends. `subject` is the heading's subject in the same form, or empty if it has none."""
+    `heading` and `body` hold line numbers. `keys` are the body's lines, normalised for comparison, and `text`
+    is their concatenation. `offsets` lists the line boundaries in `text`, and `breaks` has them as a set.
+    `subject` is the heading's normalised subject, or empty if it has none."""
 
     def __init__(self, keys: list[str], start: int, body: int, end: int) -> None:
         found = _SUBJECT_FIELD.search("\n".join(keys[start:body]))
@@ -77,9 +77,9 @@ class _Section:
 
 
 class QuotedHistory:
-    """Remembers a ticket's emails, to fold quotes of them. Pass each, oldest first, to `remember` or `fold`.
-    `letterhead` is the first line of our HTML emails. Their plain text lacks it, so it is ignored in
-    quotes."""
+    """Remembers a ticket's emails, so that quotes of them can be folded (collapsed) in later emails. Pass
+    every email, oldest first, to `remember` or `fold`. `letterhead` is the first line of our HTML emails.
+    That line is ignored in quotes, because the plain text version of our emails lacks it."""
 
     def __init__(self, earlier: Iterable[str] = (), letterhead: str = "") -> None:
         self._letterhead = _read_keys(f"\n{letterhead}\n")[0]
@@ -94,7 +94,7 @@ class QuotedHistory:
         self._index(_read_sections(text.split("\n"), self._letterhead))
 
     def fold(self, text: str) -> list[Passage]:
-        """Add an email, and return its passages in order. At least one of them is shown."""
+        """Remember an email, and split it into shown and folded passages. Never folds the whole email."""
         text = _EMBEDDED.sub(r"[image: \1]", text)
         lines = text.rstrip().split("\n")
         sections, is_unmarked = _read_sections(lines, self._letterhead), False
@@ -128,7 +128,7 @@ class QuotedHistory:
                         self._places[start] = section, at
 
     def _find_known(self, section: _Section, quoted: list[int], *, is_marked: bool) -> tuple[set[int], bool]:
-        """Return the `quoted` lines that repeat an earlier email, and whether its opening is among them."""
+        """Return the `quoted` lines that repeat earlier emails, and whether they include an email's start."""
         keys = [section.keys[i] for i in quoted]
         text, offsets = "".join(keys), [0, *accumulate(map(len, keys))]
         known: list[int] = []
@@ -170,7 +170,8 @@ def join_passages(passages: Iterable[Passage], *, is_folded: bool) -> str:
 
 
 def _list_starts(text: str, at: int, key: str) -> tuple[str, str, str]:
-    """Return three lookup keys for a line. The first two do not depend on where its paragraph is wrapped."""
+    """Return the keys under which a line is indexed to find quotes of it: the next 128 and 32 characters of
+    `text`, which survive rewrapping, and the line itself."""
     return text[at : at + 128], text[at : at + 32], key
 
 
@@ -206,8 +207,8 @@ def _unwrap_link(found: re.Match[str]) -> str:
 
 
 def _list_passages(lines: list[str], folded: dict[int, bool], is_unmarked: bool) -> list[Passage]:
-    """Group an email's lines into passages. `folded` says by line number whether a line is folded. It omits
-    lines without text, which go with the line above."""
+    """Group an email's lines into passages. `folded` says by line number whether a line is folded. Lines
+    without text are missing from `folded`, and go with the line above."""
     flags, flag = [], False
     for n, line in enumerate(lines):
         flag = folded.get(n, flag and (is_unmarked or line[:1] == ">" or not line.strip()))

@@ -28,11 +28,11 @@ _OTHER_SCRIPT = re.compile(r"[^\0-\x7f]{4}|[a-z][³¹¿¯¥][a-z]|[\udc80-\udcff
 
 
 class TextUnreadable(ValueError):
-    """The file is not readable text. The message is worded to follow the file's name, and gives advice."""
+    """The file is not readable text. Print the file's name before the message, which includes advice."""
 
 
 def find_encoding(data: bytes) -> str:
-    """Guesses a file's encoding. Decoding with the result keeps a byte order mark, as the character `BOM`."""
+    """Guesses a file's encoding. The returned codec does not strip a byte order mark: it decodes as `BOM`."""
     if marked := next((name for bom, name in _BOMS.items() if data.startswith(bom)), None):
         return marked
     head = data[:_SAMPLE_BYTES]

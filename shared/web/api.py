@@ -183,7 +183,7 @@ def add_health(api: FastAPI, live: Check, ready: Check, registry: CollectorRegis
 
     @api.get("/ready", tags=["health"], responses=_HEALTH)
     async def is_ready(request: Request) -> Response:
-        """Whether the service does its work."""
+        """Whether the service is ready for work; if not, the response lists the problems."""
         return respond(ready(), **report_expiring(request.scope))
 
     @api.get("/metrics", tags=["health"], response_class=PlainTextResponse)

@@ -110,7 +110,7 @@ def _check_urls(old: Mapping[str, str], new: Mapping[str, str]) -> None:
 
 
 def _setting(service: str) -> str:
-    """Returns the environment variable for the new database. The usual variable still names the old one."""
+    """Returns the name of the environment variable that holds the new database's URL during the upgrade."""
     return f"GARANT_UPGRADE_{service.upper()}_DATABASE_URL"
 
 

@@ -111,8 +111,8 @@ def find_parties(
     issued_on: date | None = None,
 ) -> dict[tuple[str, str], Parties | InvoiceBlocked]:
     """Returns the seller and customer for each (account, currency), or the InvoiceBlocked that prevents its
-    invoices. The result is empty if invoices are issued without a seller. With `issued_on`, it also checks
-    that an invoice of that date could be paid."""
+    invoices. Returns {} if invoicing is set up without seller details. With `issued_on`, also checks the
+    details that a payment needs, such as a bank account that is usable on that date."""
     try:
         seller = current_seller(connection, rules)
     except InvoiceBlocked as problem:

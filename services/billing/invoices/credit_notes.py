@@ -181,9 +181,9 @@ def _credit_lines(
 
 
 def _read_changes(connection: Connection, subscription: Subscription) -> dict[str, PriceChange]:
-    """Returns the subscription's open price changes, keyed by the first date of their billing period, like
-    "2026-11-01". That key is also the `period` of the credit that `price_credit` makes from a price
-    change."""
+    """Returns the subscription's price changes that are not fully settled. Each key is the first date of a
+    billing period, like "2026-11-01". `price_credit` uses the same date as a credit's `period`, so a credit's
+    price change can be looked up here."""
     changes = read_price_changes(connection, subscription, read_entries(connection, subscription.id))
     return {one.term_start.isoformat(): one for one in changes}
 
@@ -216,7 +216,6 @@ def credit_voided_invoice(
 
 
 def _find_email(connection: Connection, account: str) -> str:
-    """Returns the email address to which the account's invoices go now, or "" if the address is unknown."""
     try:
         return read_customer(connection, account).email
     except (NotFound, ValidationError):

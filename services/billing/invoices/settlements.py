@@ -35,8 +35,8 @@ from shared.database import Clock, lock_name, write_transaction
 
 _KEY_LENGTH = 600
 _UNREADABLE = ("kafka", "webhook", None)
-"""The kinds of external billing system that Garant cannot ask what they have invoiced. None is included
-because a transfer that is recreated after a database restore has no `system` at first."""
+"""The kinds of external billing system whose invoices Garant cannot query. None is included because a
+transfer that is recreated after a database restore has no `system` at first."""
 
 
 def settle_credit(
@@ -52,22 +52,23 @@ def settle_credit(
     is_paid_before: bool = False,
     document_date: date | None = None,
 ) -> bool:
-    """Records that `amount` of a credit was settled without an invoice from Garant.
+    """Records that `amount` of a credit was settled without an invoice from Garant. Returns False if the same
+    settlement was already recorded under the idempotency `key`.
 
-    Without `document`, a positive amount is a payout, and a negative amount waives a debt of the customer.
-    `document` is the number of another billing system's invoice or credit note. With it, a positive amount
-    was deducted on that document, and a negative amount reverses such a deduction.
-    `document_date` is the date on that document. For a credit note of a credit batch, it defaults to the
-    batch's date. To correct only the date of a document that has settled this credit, pass the amount 0.
+    The meaning of `amount` depends on `document`, another billing system's invoice or credit note number:
+    - Without `document`, a positive amount is a payout, and a negative amount waives a customer's debt.
+    - With `document`, a positive amount was deducted there, and a negative amount reverses such a deduction.
+    - With `document` and `document_date`, the amount 0 only corrects the date of an earlier settlement.
 
-    A refund for a price reduction is settled like a credit. A price rise is settled like a negative credit,
-    and `document` is then the invoice that charged it. A credit that was written off can still be settled.
+    `document_date` is the date on the document. A credit batch's credit note defaults to the batch's date.
     `is_paid_before` means that the vendor paid the credit before it began to use Garant. The credit then
     needs no claim, and `amount` must equal its whole unpaid amount.
 
-    `key` is an idempotency key: the function returns False if the same settlement was recorded before. Raises
-    NotFound for an unknown credit. Raises Conflict if the key was used for a different request, or if the
-    document's deduction is booked under another key. Raises InvalidRequest if the amount is more than is
+    A refund for a price reduction is settled like a credit. A price rise is settled like a negative credit,
+    and `document` is then the invoice that charged it. A credit that was written off can still be settled.
+
+    Raises NotFound for an unknown credit. Raises Conflict if the key was used for a different request, or if
+    the document's deduction is booked under another key. Raises InvalidRequest if the amount is more than is
     open, or more than the document can have deducted.
     """
     with write_transaction(engine) as connection:
@@ -195,10 +196,10 @@ def undo_settlement(engine: Engine, credit: str, entry: int, author: str, reason
 
 
 def _is_on_lost_invoice(connection: Connection, balance: CreditBalance, amount: Amount, key: str) -> bool:
-    """Whether a restore has already booked this deduction. `key` names an invoice line, like "2026-000123/1".
+    """Whether a database restore has already booked the deduction on invoice line `key` ("2026-000123/1").
 
-    A restore books the deductions of the invoices that the database has lost. In release 0.1.0, staff had to
-    do that by hand. Without this check, staff who still do so would book the deduction a second time.
+    If the backup lacks an invoice, the restore books that invoice's deductions. In release 0.1.0, staff
+    booked them by hand. This check prevents a double booking by staff who still do so.
     """
     c = ledger_entries.c
     same = c.subscription == balance.subscription, c.credit == balance.credit, c.amount == -amount
@@ -209,11 +210,11 @@ def _is_on_lost_invoice(connection: Connection, balance: CreditBalance, amount: 
 def _follows_approvals(
     connection: Connection, balance: CreditBalance, ledger: list[LedgerEntry], amount: Amount
 ) -> bool:
-    """Whether a settlement of `amount` matches the credit's approved totals, as published on billing.credits.
+    """Whether settling `amount` brings the customer from one approved total of the credit to a later one.
 
-    With the totals 50 and then 80, a customer who has received 50 may get 30 more. A negative amount also
-    matches if it recovers money that was overpaid because the total fell. Offsets between credits are
-    ignored, because a program that reads only the published totals does not see them.
+    For example, if billing.credits has published the totals 50 and then 80, a customer who has received 50
+    may get 30 more. A negative amount also counts if it recovers what was overpaid because the total fell.
+    Offsets between credits are ignored, because a program that reads only billing.credits cannot see them.
     """
     uses = [one for one in ledger if one.credit == balance.credit and one.kind not in ("credit", "write-off")]
     paid = [-one.amount for one in uses if not one.is_offset]
@@ -237,11 +238,11 @@ def _was_sent(connection: Connection, balance: CreditBalance, reference: str) ->
 def _is_deducted(
     connection: Connection, balance: CreditBalance, amount: Amount, key: str, document: str, is_approved: bool
 ) -> bool:
-    """Whether the ledger already has the deduction of `amount` on the external invoice `document`, under an
-    idempotency key other than `key`. That happens if staff or a restore booked the deduction first.
+    """Whether this deduction is a duplicate: the ledger has `amount` for the external invoice `document`
+    under an idempotency key other than `key`. That happens if staff or a restore booked the deduction first.
 
-    A document may also deduct the same amount on two lines. So the result is False if both keys are
-    references of transfers to the external system, or if a further approval explains the second deduction.
+    A document may rightly deduct the same amount twice. The second deduction is no duplicate if both keys are
+    references of transfers to the external system, or if a further approval (`is_approved`) explains it.
     Raises Conflict if neither a transfer, a restore nor an approval explains why the keys differ.
     """
     c = ledger_entries.c
@@ -272,11 +273,11 @@ def _check_deducted(
 ) -> None:
     """Raises InvalidRequest if the external `document` cannot have deducted `amount` of the credit.
 
-    The amount may exceed what is open now, because the credit may have been lowered after the document was
-    issued. The limit is the highest open amount since the credit was last deducted or paid out. That limit is
-    lifted if the transfer `was_sent` to the external system, which may have invoiced it before that payment.
-    A negative amount reverses a deduction, and must not exceed what the document deducted. If the document
-    took money back from the customer, a positive amount may reverse that.
+    No amount may be 0, or exceed the credit's highest total. Also:
+    - A positive amount is limited by `_most_open`, as the credit may have been lowered since the document was
+      issued. It may also return what the document took back from the customer. The limit does not apply if
+      the transfer `was_sent`: the external system may have invoiced it before the credit's last payout.
+    - A negative amount reverses a deduction, and must not exceed what the document deducted.
     """
     entries = [one for one in ledger if one.credit == balance.credit]
     deducted = -sum(one.amount for one in entries if one.document == document)
@@ -293,10 +294,10 @@ def _check_deducted(
 
 
 def _most_open(entries: list[LedgerEntry]) -> int:
-    """Returns the highest open amount that a credit has had since it was last deducted or paid out.
+    """The most that an external invoice can deduct: the credit's highest open amount since it was last paid.
 
-    Write-offs, and offsets against other credits, do not count as payouts. They give the customer nothing,
-    and may be booked after another billing system has already put the credit on its invoice.
+    Paid means deducted or paid out. Write-offs and offsets against other credits do not count: the customer
+    gets nothing, and another billing system may have invoiced the credit before they were booked.
     """
     open_amount = most = 0
     for entry in (one for one in entries if one.kind != "write-off"):

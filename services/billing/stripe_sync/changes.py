@@ -34,7 +34,7 @@ _KEPT_AFTER_END = timedelta(60)
 
 
 class Rules(Struct, frozen=True):
-    """The settings for planning all subscriptions. `language` is the default for customers without one."""
+    """The inputs that the plans of all subscriptions share. `language` is the customers' default language."""
 
     products: Mapping[str, ProductSla]
     terms: TermsVersions
@@ -46,11 +46,11 @@ class Rules(Struct, frozen=True):
 def plan_changes(
     history: History, since: date, before: Subscription | None, rules: Rules, others: Sequence[Subscription]
 ) -> tuple[RowResult, Subscription | None, list[SubscriptionEvent]]:
-    """Plans the events that make the subscription `before` agree with its `history` at Stripe.
+    """Plans the events that bring a subscription in line with its `history` at Stripe.
 
-    Returns a report for the user, the resulting subscription (None if it never had an SLA) and the events.
-    Dates before `since` are not changed. If a problem blocks one date, later changes are not applied either,
-    except a cancellation. `others` are the account's subscriptions that this subscription may replace.
+    `before` is the subscription as Garant has it now. `others` are the account's subscriptions that it may
+    replace. Dates before `since` are not changed. A problem on one date also blocks later changes, except a
+    cancellation. Returns a report for the user, the result (None if it never had an SLA) and the events.
     """
     plan = _Plan(history, before, rules, others)
     if history.is_missing:
@@ -138,8 +138,8 @@ class _Plan:
             unmapped.clear()
 
     def _continues_paid_time(self, day: date, predecessors: Sequence[Subscription]) -> bool:
-        """Whether `day` is in a trial that continues paid time. Either this subscription was paid before the
-        trial, or it began before a predecessor's last billing period ran out."""
+        """Whether `day` is in a trial of a customer who was already paying. The customer either paid for this
+        subscription before the trial, or began it before a predecessor's last billing period ran out."""
         return phase_on(self._phases, day).is_trial and (
             any(start < day and not one.is_free for start, one in self._phases.items())
             or any(end >= min(self._phases) for one in predecessors for _, end in one.terms())
@@ -180,9 +180,9 @@ class _Plan:
             self._add(start(history.account, history.id, starts_on=day, targets=targets, **values))
 
     def _is_covered_already(self, day: date, twins: Sequence[Subscription]) -> bool:
-        """Whether one of the `twins` still covers `day`. Twins are the customer's other subscriptions for the
-        same targets, so an overlap would grant credits twice. Raises Unmapped if a twin has no end date, or
-        if the twins' end dates give no single date on which to take over."""
+        """Whether one of the `twins`, the customer's other subscriptions for the same targets, still covers
+        `day`. This subscription must then start later, or credits would be granted twice. Raises Unmapped if
+        its start is unclear: a twin has no end date, or several different end dates are possible."""
         ends = {one.ends_on or date.max: one.id for one in twins}
         if date.max in ends or sum(end > self._first_read_on for end in ends) > 1:
             raise Unmapped("duplicate", ends[max(ends)])

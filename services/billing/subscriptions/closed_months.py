@@ -39,7 +39,7 @@ def put_closed_months(
     connection: Connection, closed: Iterable[MonthClosed], credits_partition: str, credits_offset: int
 ) -> None:
     """Stores the latest figures of each month. A month's credits count as booked once billing has read
-    `credits_partition` up to `credits_offset`. A restated month replaces even a higher stored revision."""
+    `credits_partition` up to `credits_offset`. Lower revisions are ignored, unless `is_restatement`."""
     for is_restated, group in groupby(closed, is_restatement):
         rows = [
             values_of(event, closed_months)
@@ -103,11 +103,11 @@ def list_months(connection: Connection, account: str, since: date) -> Sequence[R
 
 
 def describe_months(connection: Connection, months: Sequence[Row[Any]]) -> list[dict[str, Any]]:
-    """Adds to the rows of `list_months` their total measured time and the figures of their quarter or year.
+    """Completes each row of `list_months` with its measured time and the figures of its quarter or year.
+    Omits months that were judged by built-in terms which the vendor never offered.
 
-    The terms decide whether excluded time counts as up. That is looked up here and not when a month is
-    stored, because billing may not have the subscription or its terms by then. A month is left out if it was
-    judged by built-in terms that the vendor never offered.
+    Measured time includes excluded time if the terms count that time as up. The terms are looked up only now,
+    because billing may lack the subscription or its terms when it stores a month.
     """
     versions = accepted_terms(connection)
     subscriptions = read_subscriptions(connection, list({one.subscription for one in months}))

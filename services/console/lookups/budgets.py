@@ -38,7 +38,6 @@ def fetch_budgets(
 
 
 def address_of_cause(cause: BudgetCause) -> str:
-    """Returns the URL of the page that lists the error budgets affected by `cause`."""
     return f"/budgets?{urlencode({'cause': cause.target or ''})}"
 
 
@@ -132,8 +131,8 @@ class BudgetWording:
         return self.text("cause_left", target=name, left=self.time(cause.left_ms))
 
     def cause_detail(self, cause: BudgetCause, *, with_left: bool = False) -> str:
-        """Describes how many customers `cause` affects, and the credits at stake. `with_left` adds the
-        remaining budget, for a line whose title does not show it."""
+        """Describes the effect of one target's downtime (`cause`): the customers affected and the credits at
+        stake. `with_left` adds the remaining error budget, for use where no title shows it."""
         parts = [self._locale.count("affected", cause.customers)]
         if cause.left_ms is None:
             parts += [self.text("gone")] * with_left

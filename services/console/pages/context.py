@@ -79,7 +79,7 @@ class PageContext(ABC):
 
     @property
     def named_zone(self) -> str:
-        """The time zone that the page names, as readers may live elsewhere. "" if it is the default zone."""
+        """The time zone to print on the page for readers who live elsewhere, or "" for the default zone."""
         return "" if self.zone == BUILT_IN.zone else self.zone
 
     @property
@@ -128,7 +128,7 @@ class PageContext(ABC):
         return [None]
 
     def uses(self, feature: Feature) -> bool:
-        """Whether to show `feature`: yes if a service reports it as in use, or if one has not answered."""
+        """Whether to show `feature`. True if any service uses it, or if any service has not answered."""
         return any(known is None or feature in known for known in self.features)
 
     @cached_property
@@ -159,7 +159,7 @@ class PageContext(ABC):
         return subscription
 
     def name_credit(self, cause: str, period: str, credit: str = "") -> str:
-        """Returns a label like "Uptime in November 2026". For a late response, pass the id as `credit`."""
+        """Returns a label like "Uptime in November 2026". A late response needs its credit id in `credit`."""
         cause, period = (cause, period) if cause else split_credit_id(credit)[1:]  # transfers have only an id
         if cause == "response":
             return self.locale.text("credit_for_response", ticket=split_credit_id(credit)[2])

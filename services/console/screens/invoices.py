@@ -157,7 +157,7 @@ def issue_final(request: StaffRequest, subscription: str) -> Response:
 
 @SCREEN.post("/next/{subscription}/waive", Role.BILLING)
 def waive(request: StaffRequest, subscription: str) -> Response:
-    """Waives the price rise on the final invoice, unless its amount has changed since the page was shown."""
+    """Waives the price rise that the final invoice would charge. Refuses if the amount shown is outdated."""
     form = request.form
     body = {
         "author": request.person.id,
@@ -176,7 +176,7 @@ def waive(request: StaffRequest, subscription: str) -> Response:
 
 @SCREEN.post("/next/{subscription}", Role.BILLING)
 def issue(request: StaffRequest, subscription: str) -> Response:
-    """Issues the subscription's next invoice now, and those of its other billing periods that have begun."""
+    """Issues the subscription's next invoice now. Other billing periods that have begun are invoiced too."""
     today = request.today.isoformat()
     with request.form.sending():
         through = max(today, request.form.values.get("term_start", today))
@@ -195,7 +195,8 @@ def issue(request: StaffRequest, subscription: str) -> Response:
 
 @SCREEN.get("/waiting")
 def show_waiting(request: StaffRequest, after: str = "") -> Response:
-    """The invoices for billing periods that began before an import: another system may have issued them."""
+    """Lists invoices for periods that began before their subscription was imported. They wait for a decision
+    by staff, because another system may have issued them already."""
     summary, waiting = WaitingSummaryResponse(subscriptions=0, terms=0, totals=[]), []
     with ignore_refusal(404):  # during an upgrade, from an older billing service
         summary = request.billing.call(GET_WAITING_SUMMARY)
@@ -312,7 +313,6 @@ def find_invoice(request: RequestContext, text: str) -> Iterator[Match]:
 
 
 def _render(request: RequestContext, template: str, **values: Any) -> Response:
-    """Renders `template` with helper functions that format months, billing periods and days."""
     locale = request.locale
 
     def month(month: str) -> str:

@@ -10,7 +10,7 @@ from shared.security.certificate_sources import CertificateFile
 
 
 def list_authorities(configuration: Configuration) -> list[CertificateFile]:
-    """Returns each configured `ca_file` and `ca_pem` once. A `ca_pem` is named after its first check."""
+    """Returns each `ca_file` and `ca_pem` once. A `ca_pem` is labelled with the first check that uses it."""
     files, texts = {source.ca_file for source in configuration.prometheus}, dict[str, str]()
     for target in configuration.targets:
         for number, check in enumerate(target.checks, 1):

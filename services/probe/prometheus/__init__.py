@@ -1,1 +1,1 @@
-"""A Prometheus as a location: the agent reads what blackbox_exporter found instead of probing."""
+"""Lets an agent read blackbox_exporter's results from Prometheus, instead of probing the targets itself."""

@@ -30,7 +30,7 @@ if TYPE_CHECKING:  # a file is replayed without a Kafka client
 BATCH = 500
 """How many entries are replayed before their events are yielded."""
 _WORTH_A_PROCESS = 20_000
-"""The fewest entries that justify another process. Starting one takes about a second, like replaying them."""
+"""The fewest entries that justify another process. Replaying this many takes as long as starting one: 1 s."""
 
 
 class Replayed(Struct, frozen=True):
@@ -47,7 +47,8 @@ class Replayed(Struct, frozen=True):
     checkpoints: CheckedCheckpoints | None = None
     """The result of checking the checkpoints, if requested. Only a partition's last report has it."""
     late: tuple[list[LateFact], str] | None = None
-    """The late facts, if any, and their time zone. Set only at the end of a replay from the beginning."""
+    """How events that were recorded late changed the results, and the time zone for showing that. None if
+    there are no such events. Set only at the end of a replay from the beginning."""
 
 
 def new_history(partition: int) -> History:
@@ -63,12 +64,12 @@ def replay_partitions(
     checkpoints_at: KafkaSettings | None = None,
     with_late: bool = True,
 ) -> Iterator[tuple[int, Replayed | None]]:
-    """Replays the partitions in `remaining`, which maps each to the number of entries left to replay.
+    """Replays partitions. `remaining` maps each partition to the number of entries left to replay.
 
-    Yields (partition, progress) in order for each partition, with the partitions interleaved. A progress of
-    None ends a partition. `begin` returns the history from which a partition's replay starts. A replay from
-    the beginning also checks the checkpoints in the Kafka cluster `checkpoints_at`, and finds late facts if
-    `with_late`. Raises JournalCorrupted, ProcessKilled, and the errors of `journal` and `begin`.
+    Yields (partition, progress), and (partition, None) when a partition is done. Partitions are interleaved,
+    but each stays in order. `begin` returns a partition's starting state. A replay from the beginning also
+    checks the checkpoints in the Kafka cluster `checkpoints_at`, and with `with_late` reports the effects of
+    events recorded late. Raises JournalCorrupted, ProcessKilled, and the errors of `journal` and `begin`.
     """
     partitions = sorted(remaining)
     replay = _replay_partition if checkpoints_at is None else partial(_replay_and_check, checkpoints_at)

@@ -1,4 +1,4 @@
-"""Alerts about customers who have gained the right to terminate, once for each period that gives it."""
+"""Alerts staff when a customer gains the right to terminate: once per subscription and missed period."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from services.status.unconfirmed.reviews import mark_review, without_doubts
 
 
 class TerminationWatch:
-    """Finds new rights to terminate. It scans all subscriptions only after a start, or after a month was
-    closed with such a right."""
+    """Finds customers who have newly gained the right to terminate. Scanning all subscriptions is needed only
+    after the replica has started, or after a month has closed that gives a customer this right."""
 
     def __init__(self, replica: JournalReplica) -> None:
         self._replica = replica
@@ -29,7 +29,7 @@ class TerminationWatch:
         replica.listen(self._note_entry)
 
     def note_spans(self, read_spans: Callable[[], Sequence[ReportedSpan]]) -> None:
-        """Reads the downtime that only monitors reported, if the next search for alerts needs it."""
+        """Prepares `find_alerts`: if a scan is due, stores the downtime that only monitors reported."""
         self._spans = None if self._settled == self._replica.generation else read_spans()
 
     def _note_entry(self, _history: History, _entry: object, emitted: Sequence[EmittedEvent]) -> None:
@@ -37,7 +37,7 @@ class TerminationWatch:
             self._settled = None
 
     def find_alerts(self, now: int, checkpoints: Checkpoints) -> Iterator[Finding]:
-        """Yields one finding with the latest new right of each subscription. Raises Unavailable."""
+        """Yields one finding for all new rights to terminate, if there are any. Raises Unavailable."""
         if self._settled == self._replica.generation or self._spans is None:
             return
         with self._replica.reading() as histories:

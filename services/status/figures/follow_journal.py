@@ -109,8 +109,8 @@ async def _read_snapshots(replica: JournalReplica, kafka: KafkaSettings) -> list
 
 
 def _restore_built_in_answer(histories: list[History], kafka: KafkaSettings) -> None:
-    """Looks up whether the built-in terms applied before the first published terms, and sets that in
-    `histories`. Snapshots of earlier releases do not record it."""
+    """Fills in `built_in_applied`, which snapshots of earlier releases lack. That flag says whether the
+    built-in terms applied before the first published terms."""
     if unsure := [
         one.terms for one in histories if one.terms.accepted and one.terms.built_in_applied is UNSET
     ]:
@@ -120,8 +120,8 @@ def _restore_built_in_answer(histories: list[History], kafka: KafkaSettings) -> 
 
 
 def _read_facts(kafka: KafkaSettings) -> dict[int, Facts]:
-    """Reads each partition's events from the saved checkpoints. Unlike snapshots, checkpoints say when an
-    event was recorded. Returns {} if they cannot be read, and the whole journal is then read instead."""
+    """Reads each partition's events with the times at which they were recorded, which snapshots lack. They
+    come from the saved checkpoints. Returns {} if those are unreadable; the whole journal is then read."""
     try:
         return read_saved_facts(kafka)
     except (KafkaError, OperatorError, OSError) as error:

@@ -113,7 +113,7 @@ def location_routes(
 
     @routes.get("/locations/{location}")
     async def show_location(location: _Name) -> RemoteLocationDetails:
-        """A location, with what a monitor has reported and the corrections that this suggests."""
+        """Shows a location. For a monitor, includes its reports and suggested corrections of downtime."""
         return views.describe_fully(find(location), clock())
 
     @routes.post("/locations", status_code=201, dependencies=in_turn)

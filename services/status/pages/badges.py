@@ -35,7 +35,6 @@ def component_badge(component: Component, locale: Locale) -> bytes:
 
 
 def favicon(site: Site) -> bytes:
-    """Renders an SVG favicon that shows the overall state of the status page."""
     return fill_template("favicon.svg", state=overall_state(site), colours=_COLOURS)
 
 

@@ -1,5 +1,5 @@
-"""Publishes history imported from a former monitor. `garant outage import` and the console choose the
-corrections and their order, because they have the journal and preview the credits first."""
+"""Publishes history imported from a former monitor, as corrections. `garant outage import` and the console
+choose and order the corrections, because both first use the journal to preview the credits."""
 
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ def import_routes(
 
     @routes.post("/imported-corrections", status_code=204, dependencies=events.in_turn(UPTIME_CHANGES))
     async def import_corrections(body: ImportedCorrections) -> None:
-        """Publishes history from a former monitor in the given order. If two corrections overlap, the later
-        one counts, so send the observed period as up before its outages. Subscribers are not notified."""
+        """Publishes a former monitor's history in the given order. The later of two overlapping corrections
+        wins, so send one "up" for the whole period first, then the outages. Subscribers are not notified."""
         at = now = clock()
         corrected: dict[str, CorrectionIndex] = {}
         for one in body.corrections:

@@ -25,8 +25,6 @@ _NAMED_MOST = 3
 
 
 class KnownSubscription(Struct, array_like=True, gc=False):
-    """A subscription's account, start and end dates, and plan history."""
-
     account: str
     starts_on: date
     ends_on: date | None = None
@@ -34,11 +32,11 @@ class KnownSubscription(Struct, array_like=True, gc=False):
 
 
 class KnownSubscriptions(Struct):
-    """The subscriptions by journal partition and id. For each partition, `sources` has the last offset seen
-    from each source topic, and `next_offsets` says how far the partition has been applied.
+    """The subscriptions read from the journal, by partition and id. For each partition, `sources` has the
+    last offset seen from each source topic, and `next_offsets` has the next journal offset to apply.
 
-    `is_in_step` is False in a snapshot from a release that did not store this data. The journal up to that
-    snapshot's positions must then be read again first.
+    `is_in_step` says whether this data is as current as the rest of the service's state. Snapshots of older
+    releases lack the data, so the journal must first be read again up to the snapshot's positions.
     """
 
     by_partition: dict[int, dict[str, KnownSubscription]] = {}
@@ -48,7 +46,7 @@ class KnownSubscriptions(Struct):
 
 
 class SubscriptionsAffected(TermsRejected):
-    """New terms conflict with subscriptions in `field`, although the journal would accept them."""
+    """New terms are valid, but would disrupt existing subscriptions. `field` names the offending setting."""
 
     def __init__(self, message: str, field: Literal["zone", "plans"]) -> None:
         super().__init__(message)

@@ -26,9 +26,9 @@ _Words = dict[Language, list[Section]] | None
 def public_terms(
     accepted: Sequence[TermsVersion], plans: Sequence[str], default: Language = "en"
 ) -> tuple[SlaDocument, ...]:
-    """Returns the SLA documents of the base terms and of each of `plans` that exists in some version. The
-    built-in terms are another vendor's promise, so they appear only if the caller puts them in `accepted`.
-    `default` is the vendor's language."""
+    """Returns the SLA documents of the base terms and of each of `plans` that exists in some version.
+    Garant's built-in terms appear only if the caller puts them in `accepted`, because this vendor may never
+    have offered them. `default` is the vendor's language."""
     private = {plan for version in accepted for plan in version.terms.plans} - set(plans)
     versions = partial(_versions, accepted, private=private, default=default)
     documents = (

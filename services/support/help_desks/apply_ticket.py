@@ -91,8 +91,8 @@ def apply_ticket(
 
 
 def _lock_id(connection: Connection, ticket: DeskTicket) -> tuple[str, str | None]:
-    """Locks the ticket's id in Garant. Returns the id and its stored origin, which is None for a new ticket.
-    The id gets a suffix if the number is taken, for example by a ticket from the help desk's sandbox."""
+    """Finds and locks Garant's id for a help desk ticket. Returns it with its stored origin (None if new).
+    The id is "DESK-NUMBER". It gets a suffix if it is taken, say by a ticket from the desk's sandbox."""
     name, origin = f"{ticket.desk}-{ticket.number}", select(tickets.c.origin)
     lock_name(connection, name)
     if (owner := connection.scalar(origin.filter_by(ticket=name))) and not owner.startswith(
@@ -106,8 +106,8 @@ def _lock_id(connection: Connection, ticket: DeskTicket) -> tuple[str, str | Non
 
 
 def _find_restored_report(connection: Connection, own_id: str) -> int:
-    """The time of the ticket's last event that was restored from Kafka and came from the help desk, or 0.
-    Such events have no author."""
+    """After a database restore, tells how far the help desk's reports were already applied: the time of the
+    ticket's last restored event from the desk, or 0. The desk's events are those without an author."""
     c, until = ticket_events.c, read_counter(connection, counters, LAST_RESTORED_AT)
     query = select(c.event).filter_by(ticket=follow_move(connection, own_id), author=None)
     restored = (
@@ -117,9 +117,12 @@ def _find_restored_report(connection: Connection, own_id: str) -> int:
 
 
 def _start_history(ticket: DeskTicket, received_at: int, default: events.Severity) -> DeskTicket:
-    """Returns a new ticket with its histories of severity and kind cut to begin at `received_at`. The first
-    deadline may have passed already, and then a later change of severity would not move it. So a severity
-    that was lowered again is dropped, and an answered ticket starts with its severity at the response."""
+    """Prepares a ticket that is new to Garant: its histories of severity and kind begin at `received_at`.
+
+    A change of severity cannot move a deadline that has passed, so the history is simplified. Before the
+    first response, a severity that was later lowered is replaced by the lower severity. An answered ticket
+    starts with the severity that it had at its first response.
+    """
     responded_at = min((at for at in ticket.responses if at >= received_at), default=None)
     first, *later = _begin_at(received_at, ticket.severities or [(0, default)])
     before = [one for one in later if responded_at is None or one[0] < responded_at]

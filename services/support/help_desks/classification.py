@@ -21,8 +21,8 @@ def read_tags(tags: Iterable[str], name: str) -> list[str]:
 
 
 def choose_value(given: list[str], known: Sequence[_Value]) -> tuple[_Value | None, bool]:
-    """Returns the first `known` value that occurs in `given`, or None. The flag is False if `given` also has
-    any other value, so that the choice is unclear."""
+    """Returns (choice, is_clear). The choice is the first `known` value that occurs in `given`, or None.
+    `is_clear` is False if `given` has any value other than the choice."""
     words = set(map(fold_text, given))
     chosen = next((one for one in known if one in words), None)
     return chosen, words <= {chosen}

@@ -1,4 +1,4 @@
-"""Emails with statements and about credits, which billing requests. They go to the contacts who want
+"""Queues the statement emails and credit emails that billing requests. They go to the contacts who want
 notifications. Billing may repeat a request any number of times without causing a second email."""
 
 from __future__ import annotations

@@ -27,8 +27,8 @@ from shared.database import Clock, insert_missing, lock_name, next_number
 _CLOCK_TOLERANCE_MS = 5 * MINUTE
 """How far a caller's clock may be ahead of ours."""
 DESK_KEY = "zammad-delivery/"
-"""The prefix of the idempotency key for a help desk's work correction. Stored keys have this prefix, so it is
-used for every help desk, not only Zammad."""
+"""The prefix of the idempotency key for a help desk's work correction. All help desks use it, despite the
+name: it cannot change, because keys with this prefix are already stored."""
 _EMAIL_ORIGIN = "email/"
 _StatusChange = events.TicketClosed | events.TicketReopened
 _Judgement = events.FirstResponseSent | events.SeverityChanged | events.TicketClassified
@@ -38,11 +38,11 @@ _Judgement = events.FirstResponseSent | events.SeverityChanged | events.TicketCl
 class NewTicket(Struct, frozen=True):
     """A ticket to open.
 
-    `received_at` (ms) starts the time for the first response. `origin` says where the ticket came from
+    The first response deadline counts from `received_at` (ms). `origin` says where the ticket came from
     ("email/17", "api", "zammad/4711"). `ticket` is an id chosen by the caller; the default is the next
-    number. With `acknowledge`, the requester gets an email that says when the first response is due. The
-    caller stores `text`, the request itself, as the note `opening_note`. `severity_is_assumed` means that a
-    person wrote without naming a severity, so the ticket is `down` if its subscription has an outage.
+    number. With `acknowledge`, the requester is emailed when to expect the first response. The caller stores
+    `text`, the request itself, as the note `opening_note`. `severity_is_assumed` means that a person wrote
+    without naming a severity; an outage of the subscription may then raise the severity to "down".
     """
 
     requester: Requester
@@ -174,8 +174,8 @@ def opening_note(ticket: str) -> str:
 
 
 def note_customer_message(connection: Connection, ticket: str) -> None:
-    """Mark the ticket as waiting for staff, and remove its reminder. A customer's email or a handover causes
-    this."""
+    """Mark the ticket as waiting for staff, and remove its reminder. Called when a customer writes, or when
+    the ticket needs its assignee's attention."""
     update_ticket(connection, ticket, waiting_for_customer=False, remind_at=None)
 
 
@@ -306,7 +306,6 @@ def event_with_key(connection: Connection, key: str | None) -> events.Event | No
 
 
 def _opening_event(connection: Connection, ticket: str) -> events.TicketOpened | None:
-    """The event that opened the ticket; None if there is no such ticket."""
     lock_name(connection, ticket)
     c = ticket_events.c
     first = select(c.event).where(c.ticket == ticket).order_by(c.sequence).limit(1)

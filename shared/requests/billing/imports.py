@@ -95,13 +95,13 @@ class PutColumnMapping(RequestBody):
 
 
 class WaitingQuery(PageById):
-    """The subscriptions to list."""
+    """Selects the imported subscriptions whose earlier billing periods await a decision on invoicing."""
 
     account: AnyId | None = None
 
 
 class DecideWaiting(RequestBody):
-    """Selects the billing periods that await a decision: those of one `subscription`, or `all` of them."""
+    """Selects imported billing periods to invoice or mark as invoiced: of one `subscription`, or `all`."""
 
     subscription: Id | None = None
     all: bool = False

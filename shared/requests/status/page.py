@@ -15,8 +15,8 @@ from shared.requests.status.fields import Components, InstantText, Texts, Title
 class Post(RequestBody):
     """The fields that all status page posts share. They say who is notified.
 
-    A repeated request is recognised by a hash of its fields. These fields are left out of the hash while they
-    have their defaults, so that a request still matches if it was first sent to an earlier release.
+    A repeated request is recognised by a hash of its body. The `notify_` fields are hashed only if they
+    differ from their defaults, so a retry still matches a request sent to a release that lacked them.
     """
 
     notify_subscribers: bool = Field(
@@ -82,7 +82,7 @@ class EditedUpdate(RequestBody):
 
 
 class NewPostMortem(Post):
-    """An incident's first post-mortem is announced with an update. A later one replaces it silently."""
+    """A post-mortem. An incident's first one is announced in an update; a replacement is not announced."""
 
     text: Texts = Field(description="Markdown: headings, lists, emphasis and links")
 

@@ -23,7 +23,6 @@ MAX_NAME_LENGTH = 200
 MAX_TEXT_LENGTH = 4_000
 """The maximum number of characters in a paragraph."""
 MAX_NOTIFICATIONS = 100
-"""The maximum number of notifications in one request."""
 MAX_ACCOUNTS = 5_000
 """The maximum number of accounts whose recipients can be looked up in one request."""
 OPT_OUT_TOKEN = r"^contact[0-9a-f]{40}$"  # noqa: S105
@@ -135,8 +134,8 @@ About = Annotated[
 
 
 class StatusNotification(_Part):
-    """One email to one subscriber. The same message to the same subscriber has the same `id`: it is sent
-    once. `unsubscribe_url` (one click, RFC 8058) is empty only before the subscription is confirmed."""
+    """One email to one subscriber. `id` identifies the message and its recipient, so a repeat is not sent
+    again. `unsubscribe_url` (one click, RFC 8058) is empty only before the subscription is confirmed."""
 
     id: _Id
     contact: str = Field(pattern=r"^status-[0-9a-z]{1,100}$")

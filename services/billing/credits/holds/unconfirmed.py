@@ -1,9 +1,9 @@
 """Marks credit revisions for review if they depend on outages that only an untrusted monitor has reported.
 The status service decides which revisions depend on such outages.
 
-Billing asks the status service before it books a revision, so a credit is never approved too early. To remove
-a mark, billing first reads the mark and only then asks again. An outdated response therefore cannot lift a
-hold.
+Billing asks the status service before it books a revision, so a credit is never approved too early. Before
+billing removes a mark, it reads the mark and then asks again. The response is thus always newer than the
+mark, so an outdated response cannot lift a hold.
 """
 
 from __future__ import annotations
@@ -73,9 +73,9 @@ class OutageCheck:
                 await asyncio.to_thread(self._write, lambda connection: mark_unchecked(connection, doubtful))
 
     async def mark_restated(self, months: Sequence[MonthClosed]) -> None:
-        """Like `mark`, for the booked credits of periods that were closed again after a correction. The
-        correction may remove confirmed downtime, so that an unchanged credit now depends on an unconfirmed
-        outage."""
+        """Checks booked credits for unconfirmed outages again (see `mark`), after a correction has changed
+        their closed period. The correction may have removed confirmed downtime. A credit can then depend on
+        an unconfirmed outage, although its amount is unchanged."""
         missed = (month for month in months if month.revision > 1 and (month.longer or month).met is False)
         positions = {credit_of_period(month): month.journal for month in missed}
 

@@ -42,7 +42,8 @@ def read_list(request: CustomerContext, endpoint: Endpoint[list[_Row]], after: i
 
 
 def read_settlements(request: CustomerContext, credits: list[OwnCredit]) -> dict[str, str]:
-    """Names the documents that settled each credit, by credit. Billing's list lacks them."""
+    """Maps the id of each deducted credit to a text naming the documents that settled it. Billing's list of
+    credits lacks the documents, so each credit is fetched separately."""
     found = {}
     with suppress(RequestRefused, HTTPException):
         for credit in (one.credit for one in credits if one.status == "deducted" and one.granted != "0.00"):

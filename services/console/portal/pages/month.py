@@ -58,7 +58,7 @@ def claim_period(request: CustomerRequest, month: MonthName, subscription: str) 
 
 
 def read_own_month(request: CustomerContext, month: str) -> AccountMonth | None:
-    """The figures of the contact's account in a month such as "2027-01", noting credits under review."""
+    """The signed-in customer's figures for a month like "2027-01". Credits under review are flagged."""
     reviews = {}
     with suppress(RequestRefused):  # if billing is down, the status service uses its own data
         reviews = dict(request.billing.call(GET_OWN_REVIEWS, *request.own_ids()))

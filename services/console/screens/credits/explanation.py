@@ -37,7 +37,7 @@ from shared.terms.credit_periods import period_length
 from shared.terms.wording.locale import terms_locale
 
 _WAIT_S = 5.0
-"""How long a request for more of an explanation waits. The browser asks again."""
+"""How long a browser's poll waits for the next step of an explanation. The browser then polls again."""
 
 
 class SumLine(Struct, frozen=True):
@@ -73,8 +73,8 @@ def _read_sum(request: PageContext, credit: Credit, found: Explanation | None) -
 
 
 def _read_limits(request: PageContext, credit: Credit, found: Explanation | None) -> Iterator[SumLine]:
-    """Yields the calculation's lines for the minimum and the cap. Signed-in readers see each other credit
-    that counted toward the cap. A shared link can be forwarded, so its page shows only their sum."""
+    """Yields the calculation's lines for the minimum and the cap. Signed-in readers get a list of the other
+    credits that counted toward the cap. A shared link can be forwarded, so its page shows only their sum."""
     locale, currency = request.locale, credit.currency
 
     def line(what: str, how: str, amount: str) -> SumLine:
@@ -100,7 +100,7 @@ def _read_limits(request: PageContext, credit: Credit, found: Explanation | None
 def _read_fee(
     request: PageContext, fee: Sequence[FeeLine], currency: str, months: Fraction = Fraction(1)
 ) -> Sum:
-    """Returns a fee's calculation, with a line per range of days. Adds the monthly mean if `months` > 1."""
+    """Shows how a fee adds up, with a line per range of days. If `months` > 1, adds the average per month."""
     locale, lines = request.locale, []
     for one in fee:
         price = locale.money(format_amount(one.price), currency) + (f" / {one.months}" * (one.months > 1))
@@ -178,7 +178,7 @@ def _number(request: PageContext, value: str) -> str:
 
 
 def _describe_rule(request: PageContext, credit: Credit) -> tuple[str, str]:
-    """Returns the label and formula for a credit that is a share of the period's fee, or is no longer due."""
+    """Returns the label and formula of a `tiers` credit. Other rules get the label "Credit no longer due"."""
     locale, calculation = request.locale, credit.calculation
     if calculation["rule"] != "tiers":
         return locale.text("sum_none"), ""
@@ -227,8 +227,8 @@ def word_settlements(request: PageContext, record: CreditRecordResponse | OwnCre
 
 
 def _list_reporters(found: Explanation) -> list[tuple[str, str]]:
-    """The location and the product of each monitor that voted for the downtime. A confirmed period has no
-    votes of its own, but the change at which it began has."""
+    """The location and the product of each monitor that voted for the downtime. A confirmed period stores no
+    votes, so the votes are also read from the state changes."""
     changes = [one.event for one in found.changes if isinstance(one.event, TargetStateChanged)]
     reasons = [one.because for one in changes] + [period.because for period in found.target_periods]
     votes = ((vote.location, vote.error or "") for because in reasons for vote in because)
@@ -258,8 +258,8 @@ def add_explanation(
     may_wait: bool = False,
     read_month: _MonthReader = lambda _: None,
 ) -> dict[str, Any]:
-    """Returns the values for `explanation.html`. The explanation of `record` grows in steps. With `may_wait`,
-    waits until it has more than `after` steps. `read_month` fetches the customer's figures for a month."""
+    """Returns the values for `explanation.html`. The explanation is computed in the background, in steps.
+    `may_wait` waits briefly for a step beyond `after`. `read_month` fetches the customer's month figures."""
     event, wait_s = read_last_revision(record), _WAIT_S if may_wait else 0
     of_any_credit = {"record": record, "event": event, "settled": word_settlements(request, record)}
     if isinstance(event, GoodwillRevision):  # it has a reason, and nothing to replay

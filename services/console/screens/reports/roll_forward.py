@@ -1,4 +1,4 @@
-"""The page with the roll-forward of credits, and its download."""
+"""The roll-forward page and its download: how credits led from an opening to a closing balance."""
 
 from __future__ import annotations
 

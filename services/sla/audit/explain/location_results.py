@@ -80,8 +80,8 @@ def _read_results(
 
 
 def _join_slots(slots: dict[int, set[str]], since: int, until: int) -> Iterator[LocationSpan]:
-    """Divides the time into steps, and merges adjacent steps with the same outcome into one span. A slot's
-    outcome lasts until the next slot."""
+    """Condenses probe results into spans for a chart. `slots` maps each probe time to its outcomes. The time
+    is cut into equal steps, each step gets its most frequent outcome, and equal neighbours are merged."""
     step = max(-(-(until - since) // _STEPS), MINUTE)
     interval = min((later - slot for slot, later in pairwise(sorted(slots))), default=step)
     steps: defaultdict[int, list[str]] = defaultdict(list)

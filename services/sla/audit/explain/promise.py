@@ -26,7 +26,7 @@ from shared.terms.wording.sections import Block, Paragraph
 
 class Promise(Struct, frozen=True):
     """The promise behind a credit: `page` quotes the SLA page, and `plain` adds in English how it is paid.
-    For the built-in terms, `page` is the published French sentence and `plain` gives its whole meaning."""
+    The built-in terms were published in French, so for them `plain` also explains the promise itself."""
 
     page: str
     plain: str
@@ -56,8 +56,8 @@ def describe_promise(cause: str, terms: Terms) -> Promise:
 
 
 def word_promise(cause: str, terms: Terms, language: Language) -> tuple[str, str]:
-    """Returns two texts from the SLA page: what earns a credit of `cause`, and how the customer receives the
-    credit. Both are empty if the terms promise no credit of this kind."""
+    """Returns two texts from the SLA page: what earns a credit, and how the customer receives the credit.
+    `cause` is the kind of credit, such as "uptime". Both are empty if the terms promise no such credit."""
     sections = {str(section.key): section for section in describe.describe_terms(terms, language)}
     if (section := sections.get(f"{cause}_credit")) is None:
         return "", ""
@@ -76,8 +76,8 @@ def _as_sentences(block: Block) -> str:
 
 
 def describe_terms(cause: str, version: TermsVersion, bridge_hours: int | None = None) -> dict[str, str]:
-    """Returns the values in the terms that determine a credit of `cause`, in words and keyed by label. If
-    `version` belongs to a plan, pass the `bridge_hours` of the base terms."""
+    """Returns the values in the terms that determine a credit, as texts by label. `cause` is the kind of
+    credit. For a plan's `version`, pass the base terms' `bridge_hours`, since a plan cannot override them."""
     terms, uptime, outage = version.terms, version.terms.uptime, version.terms.outage
     plan = {} if version.plan is None else {"plan": version.plan}
     if cause == "response" and terms.support and (late := terms.support.late_credit):

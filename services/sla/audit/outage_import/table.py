@@ -80,11 +80,11 @@ Value = TypeVar("Value")
 
 
 class Observations(Struct, frozen=True):
-    """The contents of an imported file. `spans` cover each target's observed period without gaps, and `notes`
-    name the incidents that are still open or are not outages.
+    """The contents of an imported file. `spans` cover each target's observed period without gaps. `notes`
+    tell the user which incidents are still open, or are not outages.
 
-    For Statuspage's JSON, `downtime_ms` is the downtime without and with partial outages. `needs_answer`
-    means that the user must still choose between the two, and `spans` is then empty.
+    For Statuspage's JSON, `downtime_ms` is a pair: (full outages only, partial outages included).
+    `needs_answer` means that the user must still choose which of the two counts; `spans` is then empty.
     """
 
     spans: list[ObservedSpan]
@@ -102,11 +102,11 @@ def read_outages(
     known: KnownTargets,
     count_partial: bool | None = None,
 ) -> Observations:
-    """Reads the outages in the observed `period` (ms) from a table or Statuspage's JSON. Other time is up.
+    """Reads the outages in `period` (ms) from a table or Statuspage's JSON. The remaining time counts as up.
 
     `zone` applies to times without an offset. `named` lists additional targets, or the only target of a table
-    without a target column. "OLD=ID" in it maps a name in the table to a target. Statuspage's partial outages
-    are downtime if `count_partial` is true. Raises ImportRefused with all problems found.
+    without a target column. An item "OLD=ID" maps the table's name OLD to the target ID. Statuspage's partial
+    outages are downtime if `count_partial` is true. Raises ImportRefused with all problems found.
     """
     if is_json(data):
         spans, notes, downtime = read_statuspage(data, period, named, known, count_partial)
@@ -148,7 +148,7 @@ def read_outages(
 
 
 class _Reader:
-    """Reads the rows of one table, and collects their `problems` and the line numbers for each note."""
+    """Reads a table's rows. Collects errors in `problems`, and rows worth a remark in `noted_lines`."""
 
     def __init__(self, table: Table, zone: str | None, known: KnownTargets) -> None:
         self.problems: list[Problem] = []

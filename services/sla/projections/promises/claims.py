@@ -31,8 +31,8 @@ def ends_of_counted_downtime(
     """Returns the end (ms) of each outage, and of each span of failed requests, that counts in `month`'s
     period. `spans`, `outages` and `ends` are the fields of `Findings`.
 
-    The time to claim the period's credit runs from the last of these ends. Long outages have their own
-    credits, but are included so that a correction that makes an outage long cannot shorten that time.
+    The claim deadline is counted from the last of these ends. Long outages are included, although they earn
+    separate credits. Otherwise, a correction that lengthens an outage could bring the deadline forward.
     """
     bounds, uptime = period_bounds(view, month), view.terms_of(month).terms.uptime
     minutes = uptime.credit.longer_than_minutes if uptime and isinstance(uptime.credit, PerDay) else 0
@@ -43,7 +43,7 @@ def ends_of_counted_downtime(
 
 def end_of_removed_downtime(view: SubscriptionView, month: date, now: int) -> int | None:
     """Returns the original end (ms) of the period's last outage that a correction or an exclusion has
-    shortened or removed, or None. The customer may have relied on the deadline that this outage gave."""
+    shortened or removed, or None. The customer may have relied on a claim deadline counted from that end."""
     timelines = {name: view.timeline(name) for name in all_targets(view.subscription)}
     unrelieved = {
         name: replace(its, exclusions={}, corrections=[one for one in its.corrections if one.state == "down"])

@@ -227,8 +227,8 @@ def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) 
 
 
 def last_date_of_period(view: SubscriptionView, month: date, uptime: UptimeTerms) -> date:
-    """The last date of the period that contains `month`, or of the year if uptime is promised by year. The
-    time to claim the period's credit normally runs from this date."""
+    """The date from which the time to claim a credit normally runs: the last date of the period that contains
+    `month`. Under a yearly promise it is the year's last date, even if `month` is judged alone."""
     if uptime.period == "year":  # under a yearly promise, even a month's claim runs from the year's end
         return calendar.period_containing(month, "year").end - _DAY
     return period_of(view, month)[1] - _DAY
@@ -261,7 +261,7 @@ def _by_period_share(
 
 
 def next_close(view: SubscriptionView) -> tuple[int, date] | None:
-    """Returns the closing time (ms) and the first day of the next month to close; None if none will close.
+    """Returns the next month to close, as (closing time in ms, first day of the month), or None if none will.
 
     A month in which the subscription has no service window, no target or no uptime promise is never closed.
     """

@@ -1,4 +1,4 @@
-"""The routes that name our own staff, give them access and sign them in. They need support's token, not the
+"""The routes for staff members' names, access rights and sign-in. They need support's token, not the
 portal's."""
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def staff_routes(engine: Engine) -> APIRouter:
 
     @routes.put("/{person:path}")
     def put(person: StaffPath, body: StaffDetails) -> StaffMember:
-        """Store a console user's details, unless the user was invited by email. This gives no access."""
+        """Store a console user's details, without granting access. Users invited by email are not changed."""
         with write_transaction(engine) as connection:
             upsert(
                 connection, staff, {"person": person, **body.model_dump(exclude_unset=True)}, ~staff.c.invited
@@ -71,7 +71,7 @@ def staff_access_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.post("", status_code=201)
     def invite(body: bodies.Invitation) -> StaffMember:
-        """Let somebody sign in by email. The invitation has the console's address, and no secret."""
+        """Invite somebody to sign in by email. The invitation links to the console, but signs nobody in."""
         with write_transaction(engine) as connection:
             values = {"vendor": apply_profile(connection, settings).vendor, "link": require_console_url()}
             member, key = staff_access.invite(connection, body), secrets.token_hex(12)
@@ -84,13 +84,13 @@ def staff_access_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.post("/{person:path}/roles", status_code=204, response_class=Response)
     def set_roles(person: StaffPath, body: bodies.StaffRoles) -> None:
-        """Replace the roles of somebody who was invited, also in their sessions."""
+        """Replace the roles of somebody who was invited. The change also applies to their open sessions."""
         with write_transaction(engine) as connection:
             staff_access.set_roles(connection, person, body.roles, force=body.force)
 
     @routes.post("/{person:path}/remove", status_code=204, response_class=Response)
     def remove(person: StaffPath, body: bodies.StaffChange) -> None:
-        """End a person's links and sessions, and forget their address. The name stays."""
+        """Revoke a person's sign-in links and sessions, and erase their email address. The name stays."""
         with write_transaction(engine) as connection:
             staff_access.set_roles(connection, person, [], force=body.force)
 
