@@ -46,7 +46,7 @@ def list_zones() -> tuple[str, ...]:
 
 
 def spell_zone(text: str) -> str:
-    """Returns the exact name of a zone typed in any case, or with dots for slashes. Raises UnknownZone."""
+    """Returns a zone's exact name: "europe.zurich" gives "Europe/Zurich". Raises UnknownZone."""
     typed = text.replace(".", "/").casefold()
     return zone(next((name for name in list_zones() if name.casefold() == typed), text)).key
 

@@ -34,8 +34,8 @@ _SECRET_ROWS = (
 
 
 def find_urls(home: Path) -> dict[DatabaseConfig, str]:
-    """Returns each database's URL. Support comes last, so that its dump has every email that the other
-    services have handed over to it."""
+    """Returns each database's URL, in the order for a backup. Support is dumped last, so that its dump has
+    every email that the other services have handed over to it."""
     configs = (BILLING_DATABASE, STATUS_DATABASE, SUPPORT_DATABASE)
     return {one: os.environ.get(one.setting) or f"sqlite:///{home / one.name}.db" for one in configs}
 
@@ -65,8 +65,8 @@ def read_signing_keys(file: str | Path) -> set[str]:
 
 
 def read_identity(url: str, config: DatabaseConfig) -> str:
-    """Returns a digest of the database's random key, or "" if it has none. A copy of the database has the
-    same key, and a newly created database has a different one."""
+    """Returns a fingerprint by which a backup notices that the database was replaced with a new one. The
+    fingerprint is a digest of the database's random key, or "" without a key. Copies have the same one."""
     with _connect(url, config) as connection:
         has_key = sa.inspect(connection).has_table("hash_keys")  # not before the upgrade from 0.5.0
         key = connection.scalar(sa.text("SELECT secret FROM hash_keys")) if has_key else None

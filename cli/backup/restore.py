@@ -92,8 +92,9 @@ def restore_one_database(home: Path, folder: Path, dump: Dump, service: str) -> 
 def _claim_databases(
     home: Path, urls: Mapping[DatabaseConfig, str], dump: str, earlier: list[str]
 ) -> Iterator[str]:
-    """Checks that the databases may be filled, and yields a line of the marker file for each. `earlier` has
-    the lines of a failed attempt, whose files in `home` are deleted. Any other data raises NotEmpty."""
+    """Raises NotEmpty unless `home` and the databases are unused or hold only a failed restore's data. Yields
+    a line for each database, for the file that marks an unfinished restore. `earlier` has the lines that a
+    failed restore left in that file. If there are any, Kafka's and SQLite's files in `home` are deleted."""
     for path in [*home.glob("kafka"), *(file for one in urls for file in home.glob(f"{one.name}.db*"))]:
         if not earlier:
             raise NotEmpty(f"{home} already holds an installation. Move it away, or set GARANT_HOME.")

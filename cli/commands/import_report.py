@@ -68,7 +68,6 @@ def _describe_row(row: RowResult) -> str:
 
 
 def print_documents(report: Report) -> None:
-    """Prints the invoices and emails of a preview."""
     for state, heading in _HEADINGS.items():
         if invoices := [one for one in report.invoices if one.state == state]:
             totals = sum_totals(invoices).items()

@@ -31,7 +31,7 @@ def list_staff(as_json: bool) -> None:
 @click.option("--role", "roles", type=_ROLES, multiple=True, required=True, help="May be repeated.")
 @click.option("--name", default="", help="What colleagues see; the address if left out.")
 def invite(address: str, roles: tuple[str, ...], name: str) -> None:
-    """Give somebody access, or other roles, and print a sign-in link."""
+    """Give somebody access or change their roles, and print a sign-in link."""
     chosen = [one for one in Role if one in roles or "all" in roles]
     body = {"address": address, "name": name, "roles": chosen, "force": True}
     _print_link(SUPPORT.call(staff.INVITE_STAFF_MEMBER, body=body).person)
@@ -78,9 +78,9 @@ def _print_link(person: str) -> None:
 
 
 def _lacks_email_sign_in(page: str) -> bool:
-    """Whether the console has sign-in by email switched off: it serves the sign-in `page`, but no page for
-    links. The console itself is asked, because its settings may differ from this terminal's. In doubt this
-    returns False, so that the link is still printed. It may be somebody's only way in."""
+    """Whether sign-in links are switched off: the console serves the sign-in `page`, but not `page`/link. The
+    console itself is asked, because its settings may differ from this terminal's. In doubt this returns
+    False, so that the command still prints a sign-in link, which may be somebody's only way in."""
     if os.environ.get("GARANT_CONSOLE_EMAIL_SIGN_IN") != "true":
         with suppress(OSError):
             statuses = [send_request("GET", url, timeout_s=3).status for url in (page, f"{page}/link")]

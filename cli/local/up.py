@@ -259,7 +259,7 @@ def _follow_history(supervisor: Supervisor, kafka: KafkaSettings, home: Path, co
 
 
 def _word(key: str) -> str:
-    """Returns the text `key` of the console's progress page, in the terminal's language."""
+    """Looks up `key` among the texts of the console's progress page, in the terminal's language."""
     # Imported late, because the forked agent would otherwise inherit its libraries.
     from services.console.pages.renderer import read_locale
 
@@ -285,8 +285,8 @@ def _check_programs(supervisor: Supervisor, kafka: KafkaSettings, home: Path) ->
 def _choose_content(
     home: Path, kafka: KafkaSettings, settings: LocalSettings, console: Console, *, wants_empty: bool
 ) -> tuple[bool, bool]:
-    """Returns whether this run is without the demonstration, and whether Kafka has the demonstration's terms.
-    Raises HoldsDemonstration."""
+    """Decides whether to start the demo. Returns two flags: the demo is to be skipped, and Kafka already has
+    the demo's terms. Raises HoldsDemonstration."""
     from cli.local.demo.subscription import are_terms_published, has_other_customers
 
     has_demo_terms = are_terms_published(kafka)
@@ -307,7 +307,7 @@ def _choose_content(
 
 
 def _set_up_demo(console: Console, *, with_history: bool) -> None:
-    """Sets up the demo application's subscription, and continues a history that an earlier start created."""
+    """Sets up the demo's subscription. `with_history` also refreshes the demo servers' probe results."""
     from cli.local.demo.history import continue_history
     from cli.local.demo.subscription import set_up_demo
 
@@ -421,8 +421,8 @@ def _activation() -> str:
 
 
 def admit_portal(home: Path, kafka: KafkaSettings) -> None:
-    """Gives the portal and the receiver their permissions at Kafka. Also creates the portal's token, which
-    the portal cannot do itself."""
+    """Grants Kafka permissions to the portal and to the receiver, the service that takes agents' reports.
+    Also creates the portal's token, which the portal cannot do itself."""
     apply_grants(kafka, principals={service: user(kafka, service) for service in KAFKA_PASSWORDS})
     token, _ = create_portal_secrets(home)
     write_atomically(PORTAL_TOKEN.file(home), f"{token}\n".encode())

@@ -82,8 +82,8 @@ def erase_again(engine: Engine, clock: Clock, left: Mapping[str, int]) -> None:
 def _erase_addresses(
     connection: Connection, addresses: list[str], clock: Clock
 ) -> tuple[dict[str, str], int, int]:
-    """Erases the addresses. Returns the former email address of each changed customer by account, the number
-    of changed Stripe copies, and the number of changed rows in the queues."""
+    """Erases the addresses. Returns each changed customer's former email address by account, and two counts
+    of changed rows: in our copy of Stripe's data, and in the emails and contacts queued for support."""
     pattern = address_pattern(addresses, is_strict=True)
     ERASURES.add(connection, addresses, clock())
     emails = _erase_from_customers(connection, pattern, clock)

@@ -21,8 +21,8 @@ from shared.web.support_client import SupportClient
 def describe_database(
     engine: Engine, rules: Callable[[], InvoicingRules], support: SupportClient, clock: Clock
 ) -> WatchedDatabase:
-    """Describes billing's database for `RestoreWatch`. The activity log has no entry for an invoice or credit
-    note that billing issues by itself, so the tables of those documents are watched too."""
+    """Tells `RestoreWatch` which of billing's tables reveal a restore by losing rows. The activity log alone
+    is not enough: it omits the invoices and credit notes that billing issues by itself."""
 
     def begin(connection: Connection, lost_tables: Collection[str]) -> None:
         # `garant archive align --last-invoice` accounts for lost invoices, but not for lost bank details.

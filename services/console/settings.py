@@ -71,8 +71,8 @@ class ConsoleSettings(Settings):
     auditor_addresses: str = ""
     admin_addresses: str = ""
     local_sign_in: bool = False
-    """Lets anyone who reaches the console sign in as anybody, without a password. Otherwise, signing in
-    without a password works only from this machine."""
+    """If true, anyone who reaches the console can sign in as anybody, without a password. If false, only
+    people on this machine can sign in without a password."""
     tunnel_sign_in: bool = False
     """Lets a console without an identity provider listen on the network, as a pod must for its health checks.
     People still sign in only from this machine or through a tunnel."""
@@ -137,7 +137,7 @@ class ConsoleSettings(Settings):
 
     @property
     def is_local_only(self) -> bool:
-        """Whether staff's pages are only for people at this machine, because they need no password."""
+        """Whether staff pages are restricted to this machine, because signing in needs no password."""
         return not (self.oidc_issuer or self.email_sign_in or self.local_sign_in)
 
     @property
@@ -150,7 +150,7 @@ class ConsoleSettings(Settings):
         return ("127.0.0.1", "localhost", "::1", self.host, *(name for name in own if name))
 
     def check_sign_in(self) -> None:
-        """Raises SignInMissing if the settings conflict, or others could use the console without sign-in."""
+        """Raises SignInMissing if the sign-in settings are inconsistent or leave the console exposed."""
         if self.oidc_issuer and self.email_sign_in:
             raise SignInMissing("Set GARANT_CONSOLE_OIDC_ISSUER or GARANT_CONSOLE_EMAIL_SIGN_IN, not both.")
         if self.oidc_issuer:

@@ -21,10 +21,8 @@ _LOOKUP_S = 5.0
 
 def diagnose(configuration: Configuration, location: str | None = None) -> list[Diagnosis]:
     """Tests the prerequisites of the agent at `location`, which must run on this machine. Probes no target.
-
-    Without a `location`, tests for all agents. This machine then might not run any agent, so whatever is
-    missing on it is only a warning.
-    """
+    Without a `location`, the prerequisites of all agents are tested. Anything that this machine lacks is then
+    only a warning, because the agents may run elsewhere."""
     if location is not None and location not in configuration.locations:
         known = ", ".join(configuration.locations)
         return [Diagnosis("error", f"the agents' file has no location {location[:60]!r}; use one of {known}")]

@@ -13,10 +13,10 @@ _TEXTS = ("figure", "account", "name", "subscription", "credit", "document", "cu
 
 
 def write_roll_forward_csv(report: RollForward, csv_format: str, figure: str | None = None) -> bytes:
-    """Writes the roll-forward as CSV, with one line per currency. With a `figure` (its name, or "all"), it
-    writes one line per row of the report instead. Every line repeats the date range and the reasons why the
-    amounts may be uncertain, because a CSV file has no other place for them. For the same reason, a range
-    without credits still gets one line."""
+    """Writes the roll-forward as CSV, with one line of totals per currency. If `figure` names one of those
+    totals or is "all", the report's detail rows are written instead. Every line repeats the date range and
+    the reasons why the amounts may be uncertain, because a CSV file has no other place for them. For the same
+    reason, a range without credits still gets one line."""
     delimiter, decimal_mark = CSV_FORMATS[csv_format]
 
     def as_number(amount: str | None) -> str:

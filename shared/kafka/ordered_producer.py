@@ -1,8 +1,8 @@
 """Publishes records strictly in order: if one fails, no later one is published.
 
-Consumers remember the highest origin of a stream, and drop any record that is not higher. So a record that
-fails while a later one succeeds would be lost for good, which can happen with a producer's own batches. Here
-each batch must be acknowledged before the next one is sent.
+Consumers drop a record as a duplicate unless its `Origin` (the position of its cause) is the highest so far.
+So a record that fails while a later one succeeds would be lost for good, which can happen with a producer's
+own batches. Here each batch must be acknowledged before the next one is sent.
 """
 
 from __future__ import annotations

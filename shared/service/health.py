@@ -44,8 +44,7 @@ def _format_date(second: int) -> bytes:
 
 class Server(uvicorn.Server):
     """A uvicorn server with connection limits. The service handles signals itself, to shut down in order.
-    uvicorn checks `should_exit` ten times a second; this server sleeps until it is set, then stops at
-    once."""
+    Setting `should_exit` stops this server at once, whereas uvicorn polls that flag ten times a second."""
 
     def __init__(self, config: uvicorn.Config) -> None:
         ProxySettings()  # a wrong value stops the service here, instead of failing requests later

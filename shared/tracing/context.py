@@ -1,4 +1,4 @@
-"""The trace that a record belongs to: its header `traceparent`, derived from the record that caused it.
+"""Traces Kafka records. A record's `traceparent` header is derived from the record that caused it.
 
 Ids are derived, never random: a record that is published again after a crash must have the same bytes,
 headers included. So every record has the header, whether spans are exported or not (docs/adr/0016). Each
@@ -74,7 +74,7 @@ class Cause(NamedTuple):
 
 def cause_of(record: ConsumerRecord[bytes, bytes], topic: str) -> Cause:
     """Returns the trace in a consumed record's headers, or starts a new trace if there is none. `topic` is
-    the topic's name in the registry."""
+    the topic's name without the installation's prefix."""
     trace = trace_from_headers(record.headers)
     if trace is not None:
         return Cause(trace, has_span=True)
@@ -85,7 +85,7 @@ def cause_of(record: ConsumerRecord[bytes, bytes], topic: str) -> Cause:
 
 def add_trace_header(headers: dict[str, str], cause: Trace, where: object = "") -> Trace:
     """Adds the `traceparent` header, as a child of `cause`, to a record's `headers`. Returns the record's
-    span. `where` distinguishes records that are published in several places under the same event id."""
+    span. For an event sent to several partitions, pass the partition as `where` to get distinct spans."""
     own = cause.child(headers["ce_source"], headers["ce_id"], where)
     headers[TRACEPARENT] = own.header
     return own

@@ -1,1 +1,1 @@
-"""The checks of `garant verify`, from the probe results to what invoices have deducted."""
+"""The checks of `garant verify`. They cover each step from probe results to credits on invoices."""

@@ -41,8 +41,8 @@ ADDRESS = {
 
 def set_up_demo(now_ms: int, *, invoice: bool = True) -> str:
     """Creates the demo's subscription, terms and contact if they are missing, and returns a summary to print.
-    A new subscription's first month is invoiced at once, or never if `invoice` is false. Either way, credits
-    go on next month's invoice. Raises RequestRefused."""
+    With `invoice`, a new subscription's first month is invoiced now. Without it, that month is never
+    invoiced. Credits go on next month's invoice in both cases. Raises RequestRefused."""
     today = local_date(now_ms, BUILT_IN.zone)
     if not has_subscription():
         month = month_of(today)

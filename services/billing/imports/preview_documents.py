@@ -88,7 +88,8 @@ def _list_documents(
 
 
 class _Forecast(Struct):
-    """Forecasts one subscription's documents. Drafts need no query if it has no invoices or credits yet."""
+    """Forecasts one subscription's invoices and credit notes. `has_history` is False for a subscription
+    without invoices or credits, whose invoices can be drafted without database queries."""
 
     connection: Connection
     subscription: Subscription

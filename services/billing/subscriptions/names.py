@@ -15,7 +15,7 @@ from shared.database.text_search import contains_text
 
 def find_names(connection: Connection, search: str, ids: list[str], today: date) -> list[SubscriptionName]:
     """Returns up to 100 subscriptions that match every word of `search`, limited to `ids` if any are given.
-    The subscription whose id is `search` comes first, then short names, so the limit drops no exact match."""
+    So that exact matches make the cut, an id equal to `search` sorts first, then the shortest names."""
     c, other = subscriptions.c, subscriptions.alias().c
     name = func.coalesce(customers.c.name, c.account).label("customer")
     product = func.coalesce(product_names.c.product, "").label("product")

@@ -22,7 +22,8 @@ from services.probe.checks.web.url import Url
 from services.probe.checks.web.verdict import judge_page
 
 _SEARCHED_AT_ONCE_BYTES = 65_536
-"""A longer body is searched in a thread, because that can take a second and would block other checks."""
+"""The largest body that is searched for text in the event loop. Larger bodies are searched in a thread,
+because the search can take a second and would block other checks."""
 
 
 async def check(

@@ -135,7 +135,7 @@ class RequestQueries(_Section):
         return self
 
     def last_end(self, at_ms: int) -> int:
-        """The end of the last whole interval at `at_ms`. Intervals are counted from the epoch."""
+        """Rounds `at_ms` down to the end of an interval. Intervals are counted from the epoch."""
         return at_ms - at_ms % (self.interval_s * 1_000)
 
 
@@ -156,7 +156,7 @@ class PrometheusLocation(_Section):
     selector: Annotated[str, AfterValidator(_selector)] = "probe_success"
     """The metric that is read for every check without a query of its own."""
     label: Annotated[str, AfterValidator(_label)] = "instance"
-    """The label of `selector`'s series that names the probed host or URL."""
+    """The Prometheus label that holds the probed host or URL, in the metric `selector`."""
     scrape_interval_s: Annotated[int, Field(ge=1, le=300)] = 60
     delay_s: Annotated[float, Field(ge=0, le=600)] | None = None
     timeout_s: Annotated[float, Field(ge=0.1, le=60)] = 10.0

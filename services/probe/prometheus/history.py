@@ -34,15 +34,14 @@ class TargetHistory:
         """For each check, the number of unknown slots by reason. The key None counts slots with a result."""
 
     def split_period(self, start_ms: int, end_ms: int) -> Iterator[range]:
-        """Yields the slots of a period, in the parts that `read_states` takes."""
+        """Splits a period into ranges of slot times (ms), each small enough for one `read_states` call."""
         return split_range(start_ms - start_ms % self.step_ms, end_ms, self.step_ms)
 
     async def read_states(self, slots: range) -> list[State]:
-        """Returns the target's state in each slot, before any confirmation. Raises QueryFailed.
+        """Returns the target's raw state in each slot: a change need not be confirmed. Raises QueryFailed.
 
-        Checks without data are ignored, and the other checks decide. Suppose that a check without data made a
-        slot unmeasured instead, unless another check is down. Then only outages would count in the time
-        before that check's first scrape, and the uptime of that time would be zero.
+        A slot is unmeasured only if no check has data. Requiring data from every check for "up" would give 0
+        % uptime before the newest check's first scrape, because only outages would count in that time.
         """
         by_check = [await self._read_outcomes(name, check, slots) for name, check in self._checks.items()]
         return [
@@ -59,7 +58,7 @@ class TargetHistory:
         return [one.outcome for one in results]
 
     def explain_gaps(self) -> Iterator[str]:
-        """Yields each reason that left a check unknown for at least 1 % of the slots or an hour."""
+        """Yields a line for each cause of a check's missing data (at least 1 % of slots, or 1 h)."""
         for name, reasons in self._reasons.items():
             for reason, count in reasons.most_common():
                 percent, hours = 100 * count // reasons.total(), count * self.step_ms // HOUR

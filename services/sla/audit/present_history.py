@@ -57,7 +57,7 @@ class PresentHistories:
         }
 
     def subscribed_targets(self) -> dict[tuple[str, str], set[str]]:
-        """Returns every target that each subscription ever has, by (account, subscription)."""
+        """Returns each subscription's past, present and future targets, by (account, subscription)."""
         targets: dict[tuple[str, str], set[str]] = {}
         for event in map(_decode, self._subscription_records):
             if isinstance(event, SubscriptionStarted | SubscriptionChanged) and isinstance(
@@ -106,7 +106,7 @@ class PresentHistories:
 
 @contextmanager
 def open_histories(settings: KafkaSettings) -> Iterator[PresentHistories]:
-    """Connects to Kafka and yields the histories. Kafka errors within the block become an OperatorError."""
+    """Connects to Kafka and yields a `PresentHistories`. Kafka errors in the block become OperatorError."""
     try:
         with open_reader(settings) as reader:
             yield PresentHistories(settings, reader)

@@ -59,8 +59,8 @@ def has_reached_rules(journal: Journal, version: int) -> bool:
     """Whether the SLA service runs rules `version` or later. The last entry in journal partition 0 decides,
     and an empty partition counts as yes. Raises the errors of `journal`.
 
-    Check this before publishing a batch of events. An older service would apply the events one by one. The
-    revisions that it published would then differ from a replay under the current rules.
+    Check this before publishing events that must take effect together, as a batch. An older service would
+    apply them one by one, and publish credit revisions that a replay under the current rules does not give.
     """
     last = journal.read_partition(0, max(journal.partition_sizes()[0] - 1, 0))
     return all(int(entry.headers.get(RULES, 1)) >= version for entry in last)

@@ -17,8 +17,8 @@ from shared.topics import SLA_STATE
 class Snapshot(Struct):
     """The saved state of the SLA projection for one journal partition.
 
-    An event's `origin` header names the record that caused it. `origins` has the highest origin (offset,
-    step) in the journal, by topic and stream. The journal writer recognises duplicate events by it.
+    `origins` lets the journal writer recognise duplicate events. An event's `Origin` is the position of the
+    input that caused the event. For each source, `origins` has the highest (offset, step) in the journal.
     """
 
     history: History

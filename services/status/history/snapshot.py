@@ -55,9 +55,9 @@ def _check_terms(state: ProjectionState) -> ProjectionState:
 
 
 def _check_imports(state: ProjectionState) -> ProjectionState:
-    """Returns `state`, or raises ValueError if an earlier release left out one of two marks. One marks
-    outages that only a monitor saw. The other marks imports, which otherwise hide request counts as
-    corrections do."""
+    """Returns `state`, or raises ValueError if an older release saved it without flags that are now needed.
+    Outages that only third-party monitors saw must be flagged. So must imported history, which would
+    otherwise override request counts like a manual correction."""
     for target in state.targets.values():
         if target.last_failure and find_lone_monitors(target.last_failure.because) and not target.monitors:
             raise ValueError("an earlier release has not marked the outages that monitors reported")
@@ -67,8 +67,8 @@ def _check_imports(state: ProjectionState) -> ProjectionState:
 
 
 async def restore_exclusions(projection: PageProjection, replica: JournalReplica) -> None:
-    """Adds the journal's exclusions that the snapshot lacks, and then waits until cancelled. An earlier
-    release that ran beside this one may have skipped their events, and its snapshot does not show that."""
+    """Copies missing exclusions from the journal to the projection, once, and then idles until cancelled. A
+    snapshot can silently lack exclusions, if an older release that skips their events has written it."""
 
     def read() -> dict[str, dict[str, Exclusion]]:
         with replica.reading() as histories:  # every partition has every target

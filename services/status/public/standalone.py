@@ -1,4 +1,4 @@
-"""`garant run status-public`: the public process by itself, as another user or on another machine."""
+"""`garant run status-public`: serves the status pages separately, as another user or on another machine."""
 
 from __future__ import annotations
 

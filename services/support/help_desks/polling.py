@@ -38,7 +38,7 @@ _POLL_EVERY_S = 60.0
 _STANDBY_S = 5.0
 _FAILING_AFTER_MS = 10 * MINUTE
 _UNCERTAIN = "uncertain."
-"""The prefix of the outcome that asks staff to check a ticket. The ticket's number follows the prefix."""
+"""`note_outcomes` records this prefix plus a ticket's number when staff should check that ticket."""
 
 
 class DeskError(OperatorError):
@@ -55,7 +55,7 @@ class TicketSource(Protocol):
 
     url: str
     first_day: date | None
-    """The day from which tickets are imported. If it is None or after the first poll, import starts then."""
+    """Import tickets from this day or from the first poll, whichever is earlier. None: the first poll."""
 
     def list_changes(self, cursor: str | None, since: int) -> tuple[list[str], str | None, bool]:
         """A page of the changed tickets that were created from `since` (ms) on: their numbers, the next
@@ -65,13 +65,13 @@ class TicketSource(Protocol):
         """Reads the ticket's current state. Returns None if the help desk has no trace of the ticket."""
 
     def list_organizations(self) -> Iterator[DeskOrganization]:
-        """All organizations, so that staff can match them before their first ticket."""
+        """All of the help desk's organizations, so that staff can match them to accounts in advance."""
 
 
 async def poll_help_desks(
     engine: Engine, settings: SupportSettings, clock: Clock, may_ingest: asyncio.Event
 ) -> None:
-    """Polls the help desks from when `may_ingest` is set until cancelled. Database errors are raised."""
+    """Waits for `may_ingest`, then polls the help desks until cancelled. Database errors are raised."""
     stopped = threading.Event()
 
     def wait(seconds: float) -> None:
@@ -140,8 +140,8 @@ def poll_desk(
 
 
 def _is_uncertain(connection: Connection, id: str | None, ticket: DeskTicket) -> bool:
-    """Whether staff should check the ticket, whose id in Garant is `id`. One reason is a guess about who
-    wrote. Another is that the help desk now gives a different time of receipt, which Garant cannot change."""
+    """Whether staff should check the ticket, whose id in Garant is `id`. Either its times depend on a guess
+    at an author's role, or the desk now gives another time of receipt, which Garant cannot change."""
     if id is None or ticket.is_deleted:
         return ticket.is_uncertain
     row = get_ticket(connection, id)
@@ -152,7 +152,8 @@ def _is_uncertain(connection: Connection, id: str | None, ticket: DeskTicket) ->
 def _read_position(
     engine: Engine, settings: SupportSettings, desk: str, source: TicketSource, now: int
 ) -> Row[Any]:
-    """Returns the desk's row of `desk_polls`. A new URL or an earlier first day restarts polling."""
+    """Returns the desk's row of `desk_polls`. Polling starts over if the source's URL has changed, or its
+    `first_day` was moved back to before the imported period."""
     query = select(desk_polls).filter_by(desk=desk)
     with write_transaction(engine) as connection:
         row, day = connection.execute(query).one_or_none(), source.first_day

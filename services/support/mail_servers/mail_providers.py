@@ -47,5 +47,5 @@ PROVIDERS = {
 
 
 def find_relay_provider(smtp_host: str) -> MailProvider | None:
-    """The provider whose relay is `smtp_host`, if any, even if the settings name no provider."""
+    """Recognises a known mail provider by its SMTP host alone. Returns None for any other host."""
     return next((one for one in PROVIDERS.values() if one.smtp_host == smtp_host.lower()), None)

@@ -1,7 +1,7 @@
 """Decide which changes of a quota the customer is emailed about, so that every such email is true.
 
-A notification is made whenever usage crosses a threshold or falls back below it. Those of one subscription
-year wait until the latest is due. Then at most one becomes a warning, and at most one retracts warnings.
+Each time usage crosses a threshold, up or down, a notification is queued. All notifications of a subscription
+year wait until the newest is due. Then at most one warning and one retraction are emailed.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _Notices = list[tuple[Row[Any], events.QuotaWarned]]
 
 
 class QuotaUnsettled(Exception):
-    """The quota has changed again. The notification waits until `until` (ms), as staff may correct that."""
+    """A newer quota change is pending. Wait until `until` (ms), as staff may still correct the work log."""
 
     def __init__(self, until: int) -> None:
         super().__init__("waits for corrections of the latest work")
@@ -34,9 +34,9 @@ class QuotaUnsettled(Exception):
 def settle_quota_notice(
     connection: Connection, row: Row[Any], event: events.QuotaWarned, year: Row[Any], now: int
 ) -> set[str] | None:
-    """Decide who gets a due quota notification. `year` is its row of `quotas`. Returns None for a warning,
-    which all contacts get. For a restored quota, retracts the warnings that are no longer true and returns
-    the contacts who got them. Raises QuotaUnsettled and ObsoleteNotification."""
+    """Return who gets the due quota notification `row`; None means all contacts. `year` is the quota year's
+    row in `quotas`. A warning goes to all contacts. A `QuotaRestored` retracts the warnings that are no
+    longer true, and goes only to their recipients. Raises QuotaUnsettled and ObsoleteNotification."""
     c, prefix = notifications.c, make_id("quota", event.subscription, event.year_starts_on) + "/"
     of_year = select(notifications).where(c.notification.startswith(prefix, autoescape=True))
     others: _Notices = [

@@ -33,8 +33,9 @@ class CreditQuery(PageByNumber):
 
 
 class SettleCredit(RequestBody):
-    """Settles a credit: a positive `amount` was paid out, and a negative one is waived. Either a `reason` or
-    a `document` is needed. `settlement` is an idempotency key that the caller chooses."""
+    """Settles a credit without an invoice from Garant. Without a `document`, a `reason` is needed: a positive
+    `amount` is then a payout to the customer, and a negative one waives the customer's debt. `settlement` is
+    an idempotency key that the caller chooses."""
 
     settlement: Annotated[Text, StringConstraints(min_length=1, max_length=600)]
     credit: AnyId

@@ -68,7 +68,7 @@ def _share(share: Share, period: str) -> Fraction:
 def outage_credit(
     uptime: UptimeTerms, outage: OutageTerms | None, minutes: int, credits: CreditTerms | None = None
 ) -> Decimal:
-    """Returns the total credit at the example price for a period's only outage, of up to 30 days."""
+    """Returns a period's credit at the example price, given a single outage of `minutes` (up to 30 days)."""
     earned, credits = _uncapped_credit(uptime, outage, minutes), credits or CreditTerms()
     is_long = promise_rules.is_long_outage(promise_rules.counted_length(minutes * MINUTE, uptime), outage)
     caps = [cap_amount(uptime, cap) for cap in credits.caps if is_long or cap.per != "outage"]

@@ -34,9 +34,9 @@ class Description(Struct, frozen=True):
     """An example value in YAML. The template shows it as a comment if the optional field is not used."""
     is_first_example: bool = False
     synonyms: dict[str | None, tuple[str, ...]] = {}
-    """Other words that are accepted for each choice, and for null under the key None."""
+    """Maps each choice to other words that are accepted for it. The key None has the words for null."""
     if_empty: str = ""
-    """The advice shown if the key has no value. YAML reads that as null, but it is usually an oversight."""
+    """The advice if the field is left blank in YAML. A blank means null, but is usually an oversight."""
     if_null: str = ""
 
     # The console. Texts are keys in services/console/templates/terms/*.toml.
@@ -52,7 +52,7 @@ class Description(Struct, frozen=True):
     heading: str = ""
     """The field's heading in a comparison of two versions. Default: the enclosing field's heading."""
     words: dict[Any, str] = {}
-    """The translation key for each choice, or for None. The default for "days" in `fee` is "fee_days"."""
+    """Translation keys by choice, or for None. Default: FIELD_CHOICE, such as "fee_days"."""
 
     # Shown if an optional field is used. Sentences that combine fields are in shared/terms/wording/.
     statement: tuple[SectionKey, Callable[[TermsLocale, Any], Block]] | None = None
@@ -64,7 +64,7 @@ class Description(Struct, frozen=True):
     preset: str = ""
     """The choice that the form preselects. Default: the first one."""
     item: str = ""
-    """The name for one row of a list. With "cap", the button that adds a row has the text key "add_cap"."""
+    """The word for one row of a list, such as "cap". The add button's translation key is then "add_cap"."""
     least_rows: int = 1
     describe: Callable[[Any, Locale], str] | None = None
     """Formats the value, or one row of a list, for the console. Default: `kind.describe`."""

@@ -1,7 +1,7 @@
 """Puts the terms of one plan into words for customers.
 
 Every sentence states what the projections compute. The text omits whatever is not promised or does not affect
-the customer, such as when staff are warned of a deadline. Terms with equal text are thus equal to a customer.
+the customer, such as when staff are warned of a deadline. So if the text is unchanged, so are the promises.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ def describe_terms(
 ) -> list[Section]:
     """Returns the SLA page's sections for `plan`, in order. None or an unknown plan gives the base terms.
 
-    `terms` is the whole document, because the base terms decide on gaps in measurements for every plan.
+    Pass the whole document as `terms`: the base terms' rule for gaps in measurements holds for all plans.
     Holidays before `since` are left out. The vendor's own texts fall back from `language` to `default`.
     """
     locale, own = terms_locale(language).with_severities(terms.severities, default), terms.for_plan(plan)

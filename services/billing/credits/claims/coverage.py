@@ -5,7 +5,7 @@ that is granted later, and a credit that replaces the claimed credit. A credit i
 moves the outage's start, when a change of plan turns monthly credits into a yearly credit, or when a
 different ticket now completes a series of late responses.
 
-A claim that a contact makes for a period before it has a credit also covers the period's outage credits,
+A contact may claim a period that has no credit yet. Such a claim also covers the period's outage credits,
 because the contact cannot know which kind of credit an ongoing outage will earn.
 """
 
@@ -67,7 +67,7 @@ def apply_claims(
 
 
 def publish_claimed(connection: Connection, balances: Sequence[CreditBalance], now: Instant) -> None:
-    """Publishes the approvals of credits that were just claimed, each in the name of whoever claimed it."""
+    """Publishes that newly claimed credits are approved. Each event's author is the author of the claim."""
     if not balances:
         return
     c = claims.c

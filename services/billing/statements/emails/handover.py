@@ -1,4 +1,4 @@
-"""The code that credit emails and statement emails share to reach the support service, which sends them."""
+"""Hands emails about credits and statements to the support service, which sends them."""
 
 from __future__ import annotations
 
@@ -36,7 +36,8 @@ async def hand_over(support: SupportClient, path: str, account: str, email: Base
 
 
 def read_entered_at(connection: Connection, subscriptions: Collection[str]) -> dict[str, int]:
-    """Returns when each subscription was entered or imported (ms). Earlier times normally cause no email."""
+    """Returns when each subscription was entered or imported (ms). Customers normally get no email about
+    outages and months before that time."""
     c = subscription_events.c
     first = select(c.subscription, func.min(c.recorded_at)).group_by(c.subscription)
     return dict(connection.execute(first.where(c.subscription.in_(subscriptions))).all())

@@ -91,7 +91,7 @@ def show_erasure(request: StaffRequest) -> Response:
 
 @SCREEN.post("/people/erase", Role.SUPPORT)
 def erase_address(request: StaffRequest) -> Response:
-    """Erases whoever has the address, such as a subscriber or a contact who was removed."""
+    """Erases the personal data for the email address in the form, such as a subscriber's or ex-contact's."""
     named = request.form.address("address")
     return _erase(request, {"address": named.address}) if named else show_erasure(request)
 

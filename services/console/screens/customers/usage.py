@@ -32,13 +32,13 @@ _SEPARATORS: dict[str, Separator] = {"thousands": "thousands", "decimal": "decim
 
 @SCREEN.get("/subscriptions/usage")
 def show(request: StaffRequest, account: str = "") -> Response:
-    """Shows the form that uploads a sheet of usage fees or, with an `account`, enters one month's fee."""
+    """Shows the form to upload a sheet of usage fees. With `account`, the form is for one month's fee."""
     return _render(request, account)
 
 
 @SCREEN.post("/subscriptions/usage", Role.BILLING)
 def enter(request: StaffRequest, account: str = "") -> Response:
-    """Sets one month's usage fee. Asks before it replaces an amount, because people may expect a sum."""
+    """Sets one month's usage fee. Asks before replacing a fee, as staff may expect the amounts to add up."""
     form = request.form
     id, month = form.id("subscription"), form.read("month", read_month)
     if form.errors:

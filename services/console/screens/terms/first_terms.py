@@ -24,7 +24,7 @@ class FirstTerms(Struct, frozen=True):
 
 
 def read_first_terms(request: RequestContext, versions: list[TermsResponse]) -> FirstTerms | None:
-    """Returns what the vendor's first terms must cover, or None if terms have already been published."""
+    """Summarizes the subscriptions that exist before any terms do. Returns None once terms are published."""
     if any(one.effective_on for one in versions):
         return None
     subscriptions = list_subscriptions(request.billing)

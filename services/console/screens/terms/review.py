@@ -51,12 +51,13 @@ def fingerprint(draft: TermsPublished, preview: Preview) -> str:
 
 
 def describe_rows(preview: Preview, locale: Locale) -> dict[str, list[ReviewRow]]:
-    """Returns the review's rows by heading, the base first: every field, and each holiday that differs."""
+    """Returns a row for every field and each changed holiday, by heading. Base terms come before plans."""
     return _group_rows((([plan], section, row) for plan, section, row in _list_rows(preview, locale)), locale)
 
 
 def describe_changes(preview: Preview, locale: Locale) -> dict[str, list[ReviewRow]]:
-    """The rows that changed. A change that several plans have is listed once, under all their names."""
+    """Returns only the changed rows of the review, by heading. If several plans have the same change, its row
+    appears once, under a heading that names those plans."""
     plans = defaultdict[tuple[str, ReviewRow], list[str | None]](list)
     for plan, section, row in _list_rows(preview, locale):
         if row.is_changed:
@@ -77,7 +78,7 @@ def _list_rows(preview: Preview, locale: Locale) -> Iterator[tuple[str | None, s
 
 
 def _split_table(row: Row) -> Iterator[Row]:
-    """Splits an optional table of deadlines into a row for each allowance. Yields other rows unchanged."""
+    """Splits a row that holds a table of deadlines into a row per deadline. Yields other rows unchanged."""
     if not isinstance(row.old or row.new, FirstResponseTerms | Allowances):
         yield row
         return

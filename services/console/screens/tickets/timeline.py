@@ -60,8 +60,8 @@ class Entry(Struct, frozen=True):
 
 @takes_json
 def read_timeline(ticket: TicketDetails, letterhead: str = "") -> list[Entry]:
-    """Returns a ticket's timeline, oldest first. `letterhead` is the vendor's name, which customers quote
-    from the top of our emails."""
+    """Returns a ticket's timeline, oldest first. `letterhead` is the vendor's name at the top of our HTML
+    emails. That line is ignored when a customer's quote is matched with the earlier emails."""
     entries = [*_received(ticket, letterhead), *_sent(ticket), *_notes(ticket), *_changes(ticket)]
     return sorted(entries, key=lambda entry: (entry.at, entry.name == "copy"))  # a reply, then its copies
 

@@ -61,7 +61,7 @@ def resume_invoicing(request: StaffRequest) -> Response:
 
 
 def enter_sent_invoice(request: StaffRequest) -> Response:
-    """Records that an invoice was sent after the restored backup was made, so that it is not issued again."""
+    """Records an invoice that was sent but then lost in the restore, so that it is not issued again."""
     form = request.form
     start, _, subscription = form.line("draft").partition("/")
     body: dict[str, object] = {

@@ -46,16 +46,16 @@ class AccountHistory(Struct):
     terms: list[Line] = []
     """The accepted `TermsPublished` events."""
     ignored: set[int] = set()
-    """The offsets of all entries that were rejected, duplicates or held. Evidence must leave them out,
-    because a replay without the other customers would accept some of them."""
+    """The offsets of rejected entries, duplicates, and entries that waited for their batch. Evidence must
+    leave these out, because a replay without the other customers would accept some of them."""
     conclusions: set[int] = set()
-    """The offsets of the entries at which the account's months or credits fell due or were revised."""
+    """The journal offsets where the account's uptime was evaluated, or a month or credit was published."""
     released: dict[int, list[HeldEvent]] = {}
-    """Corrections and counts that were held, by the offset of the entry at which they took effect."""
+    """Corrections and request counts that waited for their batch, by the offset where they took effect."""
 
 
 def partitions_of(journal: Journal, account: str) -> list[int]:
-    """Returns the account's journal partitions. Only version 1 of the rules could use several."""
+    """Returns the account's journal partitions: one, unless version 1 of the SLA rules wrote the journal."""
     partitions = journal.partition_sizes()
     if len(partitions) == 1:
         return list(partitions)

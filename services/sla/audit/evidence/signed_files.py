@@ -1,4 +1,5 @@
-"""Reads a signed file that a customer has kept: evidence, a monthly list, or a statement with that list."""
+"""Reads a customer's signed file: an evidence file, or a monthly list of outages, uptime and credits. The
+list may be attached to a PDF statement."""
 
 from __future__ import annotations
 
@@ -24,7 +25,8 @@ from shared.user_input.text_files import decode_text
 
 
 class SignedFile(Struct, frozen=True):
-    """A file with a valid signature. `key` is the key's id. Only evidence has `lines` and `history`."""
+    """A file with a valid signature by the key with the id `key`. `lines` and `history` are set for an
+    evidence file, but not for a monthly list."""
 
     key: str
     figures: MonthlyList
@@ -33,7 +35,7 @@ class SignedFile(Struct, frozen=True):
 
 
 class _Versions(Struct):
-    """The versions of the rules and of tzdata that the last line of an evidence file names."""
+    """The last line of an evidence file, reduced to the versions of the SLA rules and of tzdata."""
 
     rules: int | None = None
     tzdata: Annotated[str, Meta(pattern=TZDATA_VERSION)] | None = None

@@ -1,4 +1,4 @@
-"""The counted requests behind a period's uptime, summed up for each target."""
+"""Sums each target's total and failed requests, to explain an uptime that is based on request counts."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from services.sla.projections.measures.timeline import Count
 
 
 class RequestSum(Struct, frozen=True):
-    """A target's request totals for the `counted_ms` in which request counts determined its uptime. If only
-    part of a counted interval was used, its requests are added pro rata."""
+    """A target's total and failed requests. `counted_ms` is how long request counts determined its uptime. If
+    only part of an interval was used, that interval's requests are added pro rata."""
 
     target: str
     counted_ms: int

@@ -138,7 +138,7 @@ def credit_conditions(version: TermsVersion, last_day: date) -> dict[str, Any]:
 
 def rate_line(view: SubscriptionView, day: date) -> dict[str, Any]:
     """Returns the inputs of the daily rate of `day`, for a credit's `calculation`: the price, and the days of
-    the billing period. If the month has a usage fee, that fee and the month's days in service are added."""
+    the billing period. A month with a usage fee also gets `usage` and `usage_days`, its days in service."""
     subscription = view.subscription
     price = subscription.prices.on(day)
     line = {"date": day, "price": format_amount(price), "term_days": term_days(subscription, day)}

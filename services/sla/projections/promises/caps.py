@@ -47,9 +47,9 @@ def apply_caps(
 ) -> dict[CreditKey, CreditAmount]:
     """Returns the `earned` credits in order of time, each reduced to fit its caps.
 
-    Granted credits that are not in `earned` also use up the caps, with their current totals. To save work
-    over several forecasts, pass the result of `granted_totals` and a `cache` for this subscription. Pass no
-    cache when emitting events: an event must quote a cap as written, but the cache treats 30.0 % as 30 %.
+    Granted credits that are not in `earned` also use up the caps, with their current totals. `granted` (from
+    `granted_totals`) and `cache` only speed up repeated forecasts for one subscription. Pass no cache when
+    emitting events: they must quote a cap as written, but a cached "30.0" % could stand in for "30" %.
     """
     granted = granted_totals(view) if granted is None else granted
     capped, sums = dict[CreditKey, CreditAmount](), [(0, 0)]
@@ -64,10 +64,8 @@ def apply_caps(
 def _within_caps(
     view: SubscriptionView, key: CreditKey, amount: CreditAmount, sums: list[tuple[int, int]], cache: CapCache
 ) -> CreditAmount:
-    """Returns `amount`, reduced to what the earlier credits have left under each of its caps.
-
-    `sums` begins with (0, 0), and then has each earlier credit's `at` with the total up to that credit.
-    """
+    """Returns `amount`, reduced to what the earlier credits have left under each of its caps. `sums` is the
+    running total of the earlier credits, as pairs of (`CreditKey.at`, total) that begin with (0, 0)."""
     capped = amount
     for cap in amount.rules.caps:
         if cap.per == "outage" and key.cause != "outage":

@@ -32,8 +32,8 @@ class PastedFile(Part, frozen=True):
     size: int
 
     def decoded(self, raw: bytes, most: int) -> bytes:  # noqa: ARG002
-        """Decode the whole file, ignoring `most`. It works in chunks, as unquoting needs much more memory
-        than the text itself."""
+        """Decode the whole file, although the size hint `most` would allow cutting it short. Decoding goes
+        chunk by chunk, because unquoting needs much more memory than the text itself."""
         pieces = (
             unquote_to_bytes(unescape(decode_text(piece[0], self.parameters["charset"])))
             for piece in _PIECE.finditer(raw, self.start, self.end)

@@ -34,7 +34,7 @@ class HeaderInjection(ValueError):
 
 
 class AttachedFile(Struct, frozen=True):
-    """A file to send with an email. Its name says what kind of file it is."""
+    """A file to send with an email. Its Content-Type is derived from the extension of `name`."""
 
     name: str
     content: bytes

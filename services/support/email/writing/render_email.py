@@ -85,10 +85,8 @@ def render_email(
     longest_value: int = _LONGEST_VALUE,
     markdown: str = "",
 ) -> RenderedEmail:
-    """Render the template ("quota") in `language`; a value is cut after `longest_value` characters.
-
-    Raises jinja2.UndefinedError if a value is missing.
-    """
+    """Render the template with the name `template`, such as "quota", in `language`. Each value is cut after
+    `longest_value` characters. Raises jinja2.UndefinedError if a value is missing."""
     source = _fill_template(template, language, _sanitize(values, longest_value))
     source = elide_articles(source, language)
     subject, *parts = [part for part in re.split(r"\n[ \t]*\n", source.strip()) if part.strip()]
@@ -103,8 +101,8 @@ def render_email(
 
 
 def render_reply(text: str, language: Language, ticket: str, sender: str) -> RenderedEmail:
-    """Render a staff reply with its line breaks and a footer that names the sender. `ticket` is the
-    subject."""
+    """Render a staff reply with its line breaks and a footer that names the sender. The ticket id `ticket` is
+    used as the email's subject line."""
     footer = _fill_template("reply", language, {"ticket": ticket, "sender": sender}).strip()
     text = text.strip("\n") + f"{FOOTER_MARK}{footer}\n"
     blocks = [Block(lines=part.split("\n")) for part in text.strip("\n").split("\n\n")]

@@ -12,7 +12,7 @@ from services.support.help_desks.zendesk.payload import Audit, AuditEvent, Zende
 
 
 class TicketAuthors:
-    """Tells agents from customers among a ticket's authors, using the ticket's audits (oldest first)."""
+    """Classifies a ticket's authors as agents or customers. `audits` is its change log, oldest first."""
 
     def __init__(
         self, ticket: ZendeskTicket, audits: list[Audit], users: Mapping[int | None, ZendeskUser]
@@ -34,7 +34,7 @@ class TicketAuthors:
 
     def judge(self, id: int | None, at: datetime, comment: AuditEvent | None = None) -> tuple[str, bool]:
         """Returns the author's role at the time `at` ("agent" or "user"), and whether the role is certain.
-        Omit `comment` for a message that the conversation log attributes to an end user."""
+        `comment` is what the author wrote. Pass None if Zendesk labels the message as an end user's."""
         user, until = self._users.get(id), self._assigned_until.get(str(id))
         if (comment and user and user.role != "end-user") or (until and at <= until):
             return "agent", True

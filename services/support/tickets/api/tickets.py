@@ -143,8 +143,8 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
     def respond(
         ticket: TicketId, body: bodies.Respond, response: Response, key: IdempotencyKey = None
     ) -> Ticket:
-        """Record a response by a person. If it has a text, the text is emailed too. Only the earliest
-        response counts for the deadline. The same text is sent once, or once for each idempotency key."""
+        """Record a response by a person, and email its text, if any. Only the earliest response counts for
+        the deadline. A repeated text is sent again only with a new idempotency key."""
         files = read_files(body.attachments)
         with write_transaction(engine) as connection:
             row = lock_current_ticket(connection, ticket)
@@ -171,7 +171,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
 
     @routes.post("/{ticket}/participants")
     def choose(ticket: TicketId, body: bodies.ChooseParticipant) -> TicketDetails:
-        """Stop or start sending replies to somebody in the ticket. Later emails don't change that."""
+        """Set whether a participant gets the ticket's replies. Later emails don't override this choice."""
         with write_transaction(engine) as connection:
             _refuse_moved(ticket, lock_current_ticket(connection, ticket).ticket)
             choose_participant(connection, settings, ticket, body.address, gets_replies=body.gets_replies)
