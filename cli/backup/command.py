@@ -140,7 +140,7 @@ def _read_name(file: Path) -> str:
     "--only", type=click.Choice(get_args(Service)), help="Restore one lost database, and keep all else."
 )
 def restore(target: str, name: str | None, without_secrets: bool, only: Service | None = None) -> None:
-    """Restore a backup into a new GARANT_HOME, or empty servers."""
+    """Restore a backup into a new GARANT_HOME or onto empty servers."""
     home, passphrase = home_folder().absolute(), ""
     with _open(target, home) as (storage, folder):
         if not (names := dumps.list_dumps(storage)):

@@ -98,8 +98,8 @@ maintenance_changes = Table(
     CheckConstraint("action IN ('planned', 'changed', 'cancelled')", name="known_action"),
     info=PRIMARY,
 )
-"""Each planning, change and cancellation of maintenance. The last plan or change holds the texts that the
-page shows, by language and as they were written. The times are on `uptime.changes`."""
+"""The history of each maintenance: planned, changed or cancelled. The page shows `title` and `text` (by
+language, as written) from the latest row that has them. The maintenance's times are on `uptime.changes`."""
 
 published_terms = Table(
     "published_terms",
@@ -129,7 +129,7 @@ announced = Table(
 )
 """The status page's changes that were already considered for a notification, so that nobody is told twice."""
 FEED_REVISIONS = "feed-revisions"
-"""The key in `announced` for the time since which each change of a maintenance gets a new id in the feeds."""
+"""The key of the row in `announced` whose time is `Site.feed_revisions_since`."""
 
 subscription_requests = Table(
     "subscription_requests",
@@ -176,8 +176,8 @@ counters = Table(
     Column("last", BigInteger, nullable=False),
     info=PRIMARY,
 )
-"""After a database restore: when it was noticed, and until when the data is intact. Kept until support has
-these times for its review."""
+"""Named values that describe a database restore: when it was noticed, and until when the data is intact. The
+rows are kept until these times are reported to the support service, where staff review the restore."""
 
 notifications = Table(
     "notifications",
@@ -280,7 +280,7 @@ conditions = Table(
     Column("cases", Text, nullable=False),
     info=PRIMARY,
 )
-"""The active conditions, and what staff were told about them. `cases` is a `TrackedCondition` as JSON."""
+"""Current problems that need a person, and what staff were told. `cases` is a `TrackedCondition` as JSON."""
 
 lone_votes = Table(
     "lone_votes",
@@ -291,8 +291,8 @@ lone_votes = Table(
     Column("monitors", JSON, nullable=False),
     info=PRIMARY,
 )
-"""Outages that only third-party monitors still report. `monitors` are their locations. No agent has voted
-down after `since`. `down_at` is when the target went down."""
+"""Outages that only third-party monitors still report. `monitors` are their locations. `down_at` is when the
+target went down, and `since` is the time after which none of Garant's agents has reported it as down."""
 
 expired_outages = Table(
     "expired_outages",
@@ -302,8 +302,8 @@ expired_outages = Table(
     Column("monitor", String(200), primary_key=True),
     info=PRIMARY,
 )
-"""Outages that `monitor` should have kept repeating, but then neither repeated nor ended. `down_at` is when
-the target last went down before the repeats stopped."""
+"""Outages about which `monitor` fell silent: it should resend its alert while an outage lasts, but stopped
+without reporting a recovery. `down_at` is when the target last went down before the alerts stopped."""
 
 activity = activity_table(metadata)
 

@@ -97,11 +97,11 @@ counter's row stays locked until the transaction ends. Some rows hold a time ins
 the time in "notifications.begin" cause no notification. The rows whose names begin with "news." say when the
 last emails about new tickets and replies were sent."""
 HELD_UNTIL, RESTORED_AT = "restore.held_until", "restore.at"
-"""The names of two rows in `counters` that exist until staff have reviewed a restore. The first holds when
-any service's database was last restored, and the second when support's own database was."""
+"""The names of two rows in `counters` that exist until staff have reviewed a restore. `HELD_UNTIL` stores the
+time of the last restore of any service's database. `RESTORED_AT` stores it for support's own database."""
 REREAD_SINCE, REREAD_UNTIL = "reread.since", "reread.until"
-"""The names of the rows in `counters` that bound the period whose emails the last restore may have lost. They
-are kept after the review of the restore, because staff may confirm it before the mailbox is read again."""
+"""The names of two rows in `counters`: the start and end of the period in which the last restore may have
+lost emails. The rows outlast the review of the restore, which may end before the mailbox is reread."""
 
 contacts = Table(
     "contacts",
@@ -148,8 +148,8 @@ hash_keys = hash_key_table(metadata)
 OPT_OUTS = Leavers(leavers, hash_keys)
 """The people who have opted out of emails about incidents, by hashed address and hashed contact id."""
 ERASURES = Leavers(leavers, hash_keys, "erased ")
-"""The record of what was erased, as hashes. A person is recorded by address and by id, a customer by the text
-"account ID", and an email by its content digest."""
+"""Hashes of what was erased, so that imports and restores do not bring it back. The hashed values are a
+person's addresses and contact id, "account " plus a customer's id, and an email's content digest."""
 
 customer_domains = Table(
     "customer_domains",
@@ -429,9 +429,8 @@ messages = Table(
 - `contact`: for a bounce, this can also be the status page subscriber to whom the bounced email went.
 - `decided_at`, `decided_by`: when staff released or discarded the email, and who did.
 - `is_note`: the email is an internal note, which the customer has not received.
-- `adds_copies`: the people whom the email names get copies of replies by default. It is false if an earlier
-  release stored the email, or if the email was read again after a restore, because it is then unknown whom
-  staff had left out or erased."""
+- `adds_copies`: whether this email's addresses get copies of replies by default. False if an earlier release
+  stored the email, or if it was read again after a restore: staff may have removed or erased some of them."""
 
 participant_choices = Table(
     "participant_choices",
@@ -444,8 +443,8 @@ participant_choices = Table(
     info=PRIMARY,
 )
 """The decisions about each participant of a ticket, keyed by the SHA-256 of the address. `gets_replies` is
-staff's choice, or NULL if they made none. `left_after` is set when the ticket moves to another customer or
-the person is erased. Emails up to that number then no longer make the person a participant."""
+staff's choice, or NULL if they made none. `left_after` is an email's number: emails up to it no longer make
+the person a participant. It is set when the ticket moves to another customer or the person is erased."""
 
 raw_messages = Table(
     "raw_messages",
@@ -480,9 +479,9 @@ mailbox_connections = Table(
     info=PRIMARY,
 )
 """The first connection to each mailbox. `last_uid` is the highest UID that the folder had when it was first
-opened with this UIDVALIDITY.
-A row with an empty `mailbox` comes from upgrading a release that did not record connections and had ingested
-nothing from a folder. Its `connected_at` is the time of that release's first start."""
+opened with this UIDVALIDITY. Older releases did not record connections. If such a release had ingested no
+email from a folder, the upgrade adds a row with an empty `mailbox`. In that row, `connected_at` is when the
+older release first started."""
 
 mailbox_backlog = Table(
     "mailbox_backlog",
@@ -515,9 +514,9 @@ desk_tickets = zammad_tickets = Table(
     Column("matched_account", String(200)),
     info=PARTLY_REBUILT,
 )
-"""The tickets that come from any external help desk, despite the table's name. A report from the help desk
-that is older than `updated_at` does not change the severity, kind or state. `matched_account` is the account
-that the ticket got through its organization."""
+"""The tickets from external help desks. The SQL name says Zammad, but the table serves all help desks.
+Updates older than `updated_at` do not change a ticket's severity, kind or state. `matched_account` is the
+account that the ticket got through its organization."""
 
 organizations = Table(
     "organizations",
@@ -684,7 +683,6 @@ staff_signatures = Table(
     Column("text", Text, nullable=False),
     info=PRIMARY,
 )
-"""The signature that is added to each staff member's replies."""
 
 reply_templates = Table(
     "reply_templates",
@@ -806,7 +804,6 @@ skipped_steps = Table(
     author_column(),
     info=PRIMARY,
 )
-"""The setup steps that staff have chosen to skip."""
 
 refresh_tokens = Table(
     "refresh_tokens",

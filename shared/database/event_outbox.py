@@ -72,7 +72,7 @@ class EventOutbox(Struct, frozen=True):
 
     @property
     def stream(self) -> str:
-        """The name of the stream in the events' origin."""
+        """ "SERVICE.NAME", the first part of each event's origin, by which consumers detect duplicates."""
         return f"{self.service}.{self.name}"
 
     @property
@@ -210,11 +210,9 @@ async def publish_outbox(
 async def _publish(
     connection: KafkaConnection, topic: Topic, events: Sequence[PendingEvent], beat: Callable[[], None]
 ) -> None:
-    """Sends the events in order, and returns once the broker has acknowledged them.
-
-    Only consecutive events for the same partition are sent together. So Kafka never has an event without all
-    earlier ones, which restoring a database from Kafka relies on.
-    """
+    """Sends the events in order, and returns once the broker has acknowledged them. Only consecutive events
+    for the same partition are sent together, so Kafka never has an event without all earlier events.
+    Restoring a database from Kafka relies on this."""
     broker, name = connection.broker, connection.kafka.topic(topic)
     retry = partial(_retry, connection, beat)
     partitions = await retry(events[0], partial(count_partitions, broker, name))

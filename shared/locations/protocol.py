@@ -17,7 +17,7 @@ receiver's URL ends with this prefix, and the paths below are appended to that U
 CHECK_IN_PATH, RESULTS_PATH, MONITOR_PATH = "/agent/check-in", "/agent/results", "/monitor"
 INSTALL_PATH = "/agent/install"
 MAX_RESULTS_AT_ONCE = 1_000
-"""How many results an agent may send in one request. A probe interval without results counts as one."""
+"""How many results an agent may send in one request. An empty `SentSlot` counts as one result."""
 
 
 def new_token(location: str) -> str:
@@ -35,8 +35,8 @@ def digest_token(token: str) -> str:
 
 
 class CheckIn(Struct, frozen=True):
-    """An agent's request for its targets. `version` comes from the last answer since the agent started, and
-    `clock` is the agent's own time. `conditions` are sent once a minute."""
+    """An agent's request for its targets. `version` is that of its last `Assignment`, or None after a start.
+    `clock` is the agent's own time. `conditions` are its operational problems, sent once a minute."""
 
     clock: Instant
     version: int | None = None

@@ -1,5 +1,5 @@
-"""The files that give the status page and the portal the vendor's look. Their content security policy allows
-neither inline styles nor data URLs."""
+"""The stylesheet and logo that give the status page and the portal the vendor's look. These are separate
+files because the pages' content security policy allows neither inline styles nor data URLs."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from garant.client.support.profile import Brand
 from shared.profile.colours import readable_shade
 
 _LIGHT, _DARK = "#eceff3", "#222b37"
-"""The link backgrounds with the least contrast, in the light and the dark colour scheme."""
+"""The worst-case backgrounds of the light and the dark theme. The link colour must be readable on them."""
 
 
 class BrandFile(NamedTuple):

@@ -9,7 +9,7 @@ _Subject = Literal["host", "port", "page"]
 
 class _Kind(NamedTuple):
     subject: _Subject
-    """What the check probes. This decides what follows the kind in its name: nothing, a port, or a path."""
+    """What the check probes. It decides the form of a check name: "icmp", "tcp:443" or "https:/health"."""
     example: str
     usual_port: int = 0
     """The default port of an HTTP or HTTPS check, which the check's name leaves out."""

@@ -69,7 +69,7 @@ class _PageCutter:
 
 
 async def _new_cutter(request: Request, response: Response) -> _PageCutter:
-    """Creates the cutter. It is a coroutine, because FastAPI would run a plain class in another thread."""
+    """The dependency behind `CutPage`. It is a coroutine, as FastAPI would run a plain class in a thread."""
     return _PageCutter(request, response)
 
 

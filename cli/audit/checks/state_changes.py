@@ -44,7 +44,7 @@ _NO_POLICIES: tuple[Mapping[str, QuorumPolicy], int] = {}, -1
 
 
 class _Result(Struct):
-    """The findings for one partition. The counters count state changes and observed hours by event type."""
+    """One partition's findings. `compared` and `left_out` count events by type, once for each target."""
 
     differences: list[Difference] = []
     stated: list[tuple[int, str]] = []
@@ -53,16 +53,16 @@ class _Result(Struct):
     left_out: Counter[str] = msgspec.field(default_factory=Counter)
     is_whole: bool = True
     exact_since: int | None = None
-    """When (ms) a replay that began in the middle was first sure of some target's state. None if it never
-    was, or if the replay began at the partition's first record."""
+    """For a replay that lacks earlier probe results: when (ms) it first knew any target's state for certain.
+    None if that never happened, or if the replay began at the partition's first record."""
     has_snapshot: bool = True
 
 
 def compare_states(
     source: TopicSource, settled_ms: int, since_ms: int | None = None, processes: int | None = None
 ) -> Findings:
-    """Compares uptime.changes with a replay of the probe results, all or those since `since_ms`. An event is
-    not reported as missing if its cause is from `settled_ms` or later. Errors of `source` propagate."""
+    """Compares uptime.changes with a replay of the probe results (from `since_ms` on, if given). Results from
+    `settled_ms` on are too recent for their events to count as missing. Errors of `source` propagate."""
     ranges = source.ranges(PROBE_RESULTS)
     starts = {} if since_ms is None else source.offsets_since(PROBE_RESULTS, since_ms)
     tasks, records = [], 0
@@ -168,7 +168,7 @@ def _read_policies(source: TopicSource, partition: int) -> tuple[Mapping[str, Qu
 
 
 class _Comparison:
-    """Compares the events of one partition in the order of their causes."""
+    """Compares one partition's published events with a replay, one probe result at a time."""
 
     def __init__(self, partition: int, published: PublishedChanges, settled_ms: int) -> None:
         self.partition = partition
@@ -217,8 +217,8 @@ class _Comparison:
                 self.result.exact_since = record.timestamp_ms
 
     def end_range(self, replay: UptimeReplay, offset: int) -> None:
-        """Notes that every probe result before `offset` has been replayed. An event that still waits for a
-        cause before `offset` has none. It is reported as unexpected if the replay is exact for its target."""
+        """Notes that every probe result before `offset` has been replayed. Reports the unmatched events that
+        name one of these results as their cause, unless the replay is unsure of the target's state."""
         self._end = offset
         if self._waiting and self._waiting[0][0] < offset:
             for _, published in self._take_before(offset):
@@ -248,9 +248,9 @@ class _Comparison:
     def _match(
         self, replay: UptimeReplay, published: Sequence[PublishedChange], caused: Sequence[UptimeEvent]
     ) -> list[tuple[str, UptimeEvent]]:
-        """Records a difference for each `published` event that the replay has not `caused`. Returns the
-        caused events that were not published, each with its target. It compares target by target, because the
-        replay may be exact for only some targets of an event."""
+        """Records a difference for each `published` event that is not among the replay's events, `caused`.
+        Returns (target, event) for the replay's events that were not published. An event can cover several
+        targets. Targets whose state the replay does not know for certain are skipped."""
         ended = {name for offset, event in published if offset in self._endings for name in targets_of(event)}
         expected = {
             (target, _claim(event)): event
@@ -285,5 +285,5 @@ class _Comparison:
 
 
 def _claim(event: UptimeEvent) -> TargetStateChanged | int:
-    """Returns what an event says of its targets: the change of state, or until when they were observed."""
+    """Returns the part of an event to compare: a whole state change, or the `through` of an observation."""
     return event.through if isinstance(event, TargetsObserved) else event

@@ -1,5 +1,5 @@
-"""Converts the keys by which the status page remembers its announcements. Format 1 had other keys for
-maintenance and corrections. Without the new keys, subscribers would get the last three days' news again."""
+"""Converts the keys that record what the status page has announced. Keys for maintenance and corrections have
+changed since format 1. Without this, subscribers would get the last three days' news again."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ _ANY_ZONE_MS = 14 * HOUR
 
 
 def find_new_keys(announced: Mapping[str, int], events: Iterable[object]) -> dict[str, int]:
-    """Returns today's keys for those `events` that the status page has already announced, each with the time
-    of the announcement (ms). `announced` has the old keys with these times."""
+    """Returns the new-format keys of the `events` that the status page has already announced. Both the result
+    and `announced`, which has the old keys, map a key to the time of the announcement (ms)."""
     corrected = [
         (*_parse_correction(key), at) for key, at in announced.items() if key.startswith("corrected/")
     ]

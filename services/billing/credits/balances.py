@@ -79,15 +79,13 @@ class LedgerEntry(Struct, frozen=True):
     claim_until: date | None = None
     forfeits: bool = False
     claimed: bool = False
-    """Whether this revision needs a claim and the customer has claimed the credit by now.
-
-    The terms set `needs_claim`, `claim_until` (the last date for the claim) and `forfeits` (whether unused
-    credit is lost when the subscription ends) for each revision.
-    """
+    """Whether this revision needs a claim and the customer has claimed the credit by now. The three fields
+    above come from the terms: `needs_claim`, `claim_until` (the last date for the claim) and `forfeits`
+    (whether unused credit is lost when the subscription ends)."""
     review: ReviewReason | None = None
     """Why this revision needs a person's review. None if it needs no review, or if staff have released it."""
     has_claim_hold: bool = False
-    """Whether a claim began to wait for approval at this revision, and staff have not released it."""
+    """Whether this revision put the customer's claim on hold, and staff have not yet approved the claim."""
     settlement_key: str | None = None
     decline_reason: str | None = None
     """The reason for a decline, if this write-off changes the declined amount. An empty string means that the
@@ -102,8 +100,8 @@ class LedgerEntry(Struct, frozen=True):
     """The date on the other billing system's `document`, if known. The date that was given last for a
     document applies to all of the credit's entries with that document."""
     is_renewed: bool = False
-    """Whether the claim deadline was renewed. If a staff decision, such as a correction, first makes a credit
-    claimable, the time to claim counts from that decision."""
+    """Whether the customer got a new period to claim. That happens when a staff decision, such as a
+    correction, makes a credit claimable for the first time. The new period counts from that decision."""
 
     def __post_init__(self) -> None:
         if self.purpose is None and self.kind in ("settlement", "write-off"):
@@ -156,8 +154,8 @@ class CreditBalance(Struct, frozen=True):
     """The amount that was settled without an invoice from Garant. It is positive if staff paid the credit out
     or another billing system deducted it, and negative if a debt of the customer was waived."""
     held_amount: Amount = Amount(0)
-    """The sum of the credit's revisions that a daily limit holds. It is zero or negative if later revisions
-    have cancelled the increase that exceeded the limit."""
+    """The net amount of the revisions that are on hold because of a daily credit limit. It is zero or
+    negative if later revisions have cancelled the increase that exceeded the limit."""
     number: int = 0
     booked_at: Instant = Instant(0)
     needs_claim: bool = False
@@ -176,19 +174,19 @@ class CreditBalance(Struct, frozen=True):
     conditions: tuple[_Conditions, ...] = ()
     """The conditions of each revision whose total was not zero, in the order of the revisions."""
     owed: Amount = Amount(0)
-    """The unpaid amount that the customer keeps although the credit `forfeits`. An amount is kept if an
-    invoice had room to deduct it, or if the subscription has a successor. Only `read_with_owed` fills it
-    in."""
+    """The unpaid amount that the customer keeps, although the terms forfeit unused credit at the
+    subscription's end. The customer keeps what an invoice could have deducted, or everything if the
+    subscription has a successor. Only `read_with_owed` fills this field in."""
     has_claim_hold: bool = False
     """Whether staff have yet to approve the claim. Unlike `awaits_approval`, this stays true after a
     decline."""
     declined: Amount = Amount(0)
-    """The declined amount. It is kept apart from `written_off`, because an invoice may still deduct that."""
+    """The amount that staff declined. Unlike the amount in `written_off`, no invoice may deduct it."""
     decline_reason: str | None = None
     """Why staff declined the credit, or None. It stays set even if a revision lowers `declined` to 0."""
     declined_revision: int = 0
-    """The credit's latest revision when the decline last changed. After a restore, the ledger may have the
-    decline but still lack this revision."""
+    """The revision that the credit had reached when the declined amount last changed. If a restored ledger
+    has the decline but still lacks this revision, the credit is `incomplete`."""
 
     @property
     def payable(self) -> Amount:
@@ -385,13 +383,10 @@ class UnsettledCredit(Struct, frozen=True):
 def find_unsettled(
     balances: Iterable[CreditBalance], *, account: str | None, currency: str | None, ended: bool
 ) -> list[UnsettledCredit]:
-    """Returns the open or incomplete credits of a subscription that no invoice settles unless somebody acts.
-
-    `account` is None for a subscription that was never started. `ended` is whether all of the subscription's
-    billing periods are invoiced. Deductible credits are netted first: credits of -30 and 20 leave -10
-    unsettled. If a credit is forfeited at the subscription's end, only the part that is still `owed` counts
-    as left over.
-    """
+    """Returns a subscription's credits that need attention because no invoice will settle them. Only open or
+    incomplete credits count. `account` is None if the subscription was never started. `ended` is whether all
+    of its billing periods are invoiced. Deductible credits are netted first: credits of -30 and 20 leave -10
+    unsettled. After the end, a credit that `forfeits` is reported only if part of it is still `owed`."""
     unsettled: list[UnsettledCredit] = []
     deductible: list[CreditBalance] = []
     for balance in balances:

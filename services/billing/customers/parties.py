@@ -106,9 +106,9 @@ def check_required_details(seller: Seller) -> None:
 class InvoicingRules(Struct, frozen=True):
     """The vendor's invoicing settings.
 
-    `zone` is the time zone of dates, and `round_to_5_cents` applies to totals in CHF. An invoice waits up to
-    `issue_after_hours` from the start of its billing period for the earlier months to be closed. A final
-    invoice can be waived for `final_invoice_after_days` before it is issued.
+    `zone` is the time zone of dates, and `round_to_5_cents` applies to totals in CHF. An invoice waits for
+    the SLA service to close the preceding months, but at most `issue_after_hours` from the start of its
+    billing period. A final invoice waits `final_invoice_after_days`, so that staff can waive it.
 
     The seller comes from `seller_file`, or else from the database. A preview overrides both with
     `proposed_seller`. Without a seller, invoices wait if `requires_seller` is set. Otherwise they have

@@ -1,7 +1,7 @@
-"""Protects against duplicates of the invoices and credit notes that a restored database has lost.
+"""Prevents duplicates of the invoices and credit notes that a restored database has lost.
 
-Kafka knows a document only if it used a credit, and even then only its number. So billing continues after the
-highest number that it finds. Anything that a lost invoice may have charged waits for staff.
+Kafka has only the numbers of documents, and only of those that used a credit. Numbering therefore continues
+after the highest number found. Charges that may have been on a lost invoice wait for staff's decision.
 """
 
 from __future__ import annotations
@@ -52,9 +52,9 @@ NUMBER = re.compile(r"(?P<prefix>.*?)(?P<year>\d{4})-(?P<number>\d{6,18})")
 def find_settled_by(
     connection: Connection, event: CreditSettled, at: Instant, rules: InvoicingRules
 ) -> SettledBy | None:
-    """Returns what settled the credit in `event`, such as "invoice". Events of release 0.1.0 lack this field,
-    so it is inferred from the document's number. The result is then None if staff or another system settled
-    it."""
+    """Returns what settled the credit, such as "invoice". This is normally `event.by`. Events of release
+    0.1.0 lack that field, so the answer is inferred from the document's number. For those events, None means
+    that staff or another system settled the credit."""
     if event.by is not None:
         return event.by
     if find_voided_deduction(connection, event) is not None:
@@ -73,8 +73,8 @@ def find_settled_by(
 def note_lost_document(
     connection: Connection, event: CreditSettled, by: SettledBy | None, at: Instant
 ) -> None:
-    """If `event` names a lost document of Garant, keeps its number from being reused and its billing period
-    from being invoiced twice. If the event voids an invoice that the database still has, marks it as void."""
+    """Prevents duplicates if `event` names a document that Garant issued and the database has lost: neither
+    its number nor its billing period is used again. If `event` voids a stored invoice, that is recorded."""
     if by not in ("invoice", "void", "credit-note") or not NUMBER.fullmatch(event.document):
         return
     skip_invoice_numbers(connection, event.document)
@@ -122,7 +122,7 @@ def end_needless_hold(connection: Connection, subscription: Subscription, today:
 
 
 def finish_voids(connection: Connection, subscription: str, now: Instant) -> None:
-    """Reverses what voided invoices still deduct. Kafka may have received only the first events of a void."""
+    """Reverses the remaining deductions of voided invoices, in case Kafka got only some of the reversals."""
     c = ledger_entries.c
     waiting = select(unbooked_events.c.credit).where(unbooked_events.c.subscription == subscription)
     is_void = c.invoice.in_(select(voids.c.number))
@@ -159,7 +159,7 @@ def ask_for_confirmation(
 ) -> bool:
     """Pauses all invoices and credit notes until staff resume them, because the database may have lost
     invoices, addresses and bank details. Returns False and does nothing if another system has issued all
-    invoices. Even one old invoice of Garant needs the pause, as voiding it can issue a credit note."""
+    invoices. If Garant ever issued an invoice, the pause is needed: voiding it can issue a credit note."""
     if with_chosen_issuer(connection, rules).credits_only and not read_last_number(connection):
         return False
     insert_missing(connection, unconfirmed_restores, [{"restored_at": now}])

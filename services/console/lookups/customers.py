@@ -1,4 +1,4 @@
-"""Names and finds customers by their company names (from billing) and their contacts (from support)."""
+"""Looks up customers' names, and searches customers by company name (in billing) or contact (in support)."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ class Customers:
         return self.name_all(self.find_ids(text))
 
     def name_all(self, accounts: Iterable[str]) -> dict[str, str]:
-        """Returns the names of any number of accounts, by account, with one request for all names."""
+        """Maps each account to its name, or else to its id. One request suffices, however many there are."""
         names = self._read_all_names("")
         return {account: names.get(account, account) for account in sorted(accounts)}
 
@@ -83,7 +83,7 @@ class Customers:
         return {row.account: row for row in self._support.read_all(LIST_ACCOUNTS)}
 
     def find_ids(self, text: str) -> list[str]:
-        """Returns the accounts of all customers that `text` finds as in `search`."""
+        """Returns the account ids of all customers that match `text`. See `search` for what matches."""
         accounts = self._list_ids(text)
         if text and (named := self._read_all_names(text).keys() - accounts):
             accounts += [one for one in self._list_ids("") if one in named]  # support says who is a customer

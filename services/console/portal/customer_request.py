@@ -103,7 +103,7 @@ class CustomerContext(PageContext):
 
     @cached_property
     def own_account(self) -> OwnAccount | None:
-        """The contact's account, or None if billing is down. Assign it if already read, to save a call."""
+        """The contact's account, or None if billing is down. A handler can set this to save the request."""
         with suppress(RequestRefused):
             return self.billing.call(GET_OWN_ACCOUNT, self.account, timeout_s=_NAMES_TIMEOUT_S)
         return None
@@ -115,7 +115,7 @@ class CustomerContext(PageContext):
 
     @cached_property
     def plans(self) -> dict[str, str | None]:
-        """The plan to show in each subscription's name. It is today's plan unless a page assigns another."""
+        """The plan in each subscription's display name: today's plan, or one that the handler has set."""
         return (
             {one.subscription: one.plan for one in self.own_account.subscriptions} if self.own_account else {}
         )
@@ -128,7 +128,7 @@ class CustomerContext(PageContext):
 
     @cached_property
     def target_names(self) -> dict[str, str]:
-        """The names of the account's targets, by id. Assign them if already read, to save a call."""
+        """The names of the account's targets, by id. A handler can set this to save the request."""
         with suppress(RequestRefused):
             return self.status.call(
                 GET_PORTAL_MONTH, self.account, "current", timeout_s=_NAMES_TIMEOUT_S
@@ -160,7 +160,7 @@ class CustomerContext(PageContext):
         return self.account, *ids
 
     def own(self, *parts: str | int) -> str:
-        """The path of a file of this account in a service's API: `own("invoices", number, "pdf")`."""
+        """Builds an API path below this account: `own("invoices", 7)` is /portal/accounts/ID/invoices/7."""
         return "/".join(["/portal/accounts", *(quote_path(str(part)) for part in self.own_ids(*parts))])
 
     def add_texts(self, *screens: str) -> None:

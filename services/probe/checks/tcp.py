@@ -1,8 +1,8 @@
 """TCP checks, thousands at once: non-blocking sockets on a selector of their own.
 
-An accepted connection is up, even if it is reset afterwards. A refused, unreachable or late one is down.
-Checks have no task or timer of their own: a burst is prepared before its slot, starts together, and expires
-together. That keeps starts close to their slot: see docs/reference/benchmarks.md.
+A check is up if the connection is accepted, even if a reset follows. It is down if refused, unreachable or
+timed out. To start on time, checks have no task or timer of their own. All checks that are due at one time
+are prepared in advance, start together and time out together (see docs/reference/benchmarks.md).
 """
 
 from __future__ import annotations

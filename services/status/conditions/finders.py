@@ -1,4 +1,4 @@
-"""Finds those conditions of the status service that no metric shows."""
+"""Finds the status service's conditions (problems that need a person) that cannot be read from a metric."""
 
 from __future__ import annotations
 
@@ -49,8 +49,8 @@ def find_in_events(state: ProjectionState, results: LatestResults, now: int) -> 
 
 
 def find_in_alerts(engine: Engine, now: int) -> list[Finding]:
-    """Finds two problems: a webhook does not receive alerts, or support does not accept them. Each problem
-    lasts until an alert gets through, even if the failed alerts were given up. Raises DBAPIError."""
+    """Finds failing alert delivery: to a webhook, or to the support service, which emails the alerts. A
+    problem lasts until an alert gets through, even if retries have stopped. Raises DBAPIError."""
     with read_transaction(engine) as connection:
         hooks = _check_webhooks(connection, now)
         found = [
@@ -81,8 +81,8 @@ def _check_webhooks(connection: Connection, now: int) -> Iterator[tuple[Row[Any]
 
 
 def would_nobody_be_told(engine: Engine, support: SupportClient, now: int, last_known: bool = False) -> bool:
-    """Whether neither a chat nor an email would get an alert. Returns `last_known` if no chat works and the
-    support service does not answer. Raises DBAPIError."""
+    """Whether an alert would reach nobody, because no chat webhook works and no email recipient is set.
+    Returns `last_known` if no chat works and the support service does not answer. Raises DBAPIError."""
     with read_transaction(engine) as connection:
         if any(one.format != "json" and not why for one, why in _check_webhooks(connection, now)):
             return False

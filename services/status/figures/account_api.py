@@ -53,7 +53,7 @@ def account_routes(
         spans: Sequence[ReportedSpan] = reported,
     ) -> AccountMonth:
         """A customer's uptime, outages, first responses and quota in a month, or in the `current` one.
-        `signed` adds the signed list for a statement, which needs the database."""
+        `signed` adds the month's outages and credits as a signed file. Signing needs the database."""
         first_day = None if month == "current" else date.fromisoformat(f"{month}-01")
         # The replica must not change between reading the figures and their signed list.
         with replica.reading() as histories:
@@ -93,14 +93,14 @@ def account_routes(
 def consequence_routes(
     replica: JournalReplica, clock: Clock, read_spans: _ReadSpans = _no_spans
 ) -> APIRouter:
-    """The route for a customer's rights to terminate and zero credits, for the console's customer page."""
+    """The route for termination rights and credits reduced to zero, for the console's customer page."""
     routes, reported = APIRouter(tags=["figures"]), Depends(read_spans)
 
     @routes.get("/accounts/{account}/consequences")
     def list_consequences(
         account: AnyId, held: _Credits, released: _Credits, spans: Sequence[ReportedSpan] = reported
     ) -> list[Consequences]:
-        """A customer's rights to terminate, and credits that amounted to zero, in the last twelve months."""
+        """A customer's termination rights in the last twelve months, and the credits reduced to zero."""
         now, reviews = clock(), CreditReviews(held=held, released=released)
         with replica.reading() as histories:
             found = {shown.subscription: shown for shown in read_consequences(replica, account, now)}
@@ -117,7 +117,7 @@ def consequence_routes(
 
 
 def late_fact_routes(replica: JournalReplica) -> APIRouter:
-    """The route for a customer's late facts. It is for staff only, because they name authors and reasons."""
+    """The route for events that were recorded late. It is for staff only, as it shows authors and reasons."""
     routes = APIRouter(tags=["figures"])
 
     @routes.get("/accounts/{account}/late-facts")

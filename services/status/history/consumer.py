@@ -1,5 +1,5 @@
-"""Feeds the projection from Kafka, from where the last run stopped: `uptime.changes`, `probe.targets`, the
-terms, and the journal's verdicts on the terms.
+"""Keeps the status page's projection up to date from Kafka, resuming where the last run stopped. It reads
+`uptime.changes`, `probe.targets`, the terms, and the journal, which says whether the terms were accepted.
 
 The page shows a change of state as soon as it is published, whether the SLA service runs or not. The journal
 is read separately, so that a problem with the journal cannot delay the display of an outage.
@@ -48,8 +48,8 @@ RETRY_S = 1.0
 CHECK_EVERY_S = 5.0
 _ENDS_TIMEOUT_S = 4.0
 _TURNS_TO_END = 150
-"""How many times `read_to_end` polls: three seconds. With the request for the end offsets before it, that is
-less than the console waits for an answer."""
+"""How often `read_to_end` polls before it gives up, which takes three seconds. Even with the initial request
+for the end offsets, the call must end before the console's timeout."""
 _SAVING_SHARE = 50
 """At most a fiftieth of the time goes into saving snapshots."""
 _CATCHING_UP = "events from Kafka are still being read"
@@ -71,11 +71,9 @@ class _InStep(Exception):
 
 class EventConsumer:
     """Applies events to `projection`, and saves it at `snapshot_path` every `save_every_s` seconds and at the
-    end. All users of the projection must run in the same thread.
-
-    `caught_up` is True once all events that existed when Kafka was reached are applied, and the journal has
-    been read as far as the page depends on it.
-    """
+    end. All users of the projection must run in the same thread. `caught_up` becomes True once the backlog
+    found on connecting to Kafka is applied. Of the journal, only the part that affects the page is
+    required."""
 
     def __init__(
         self,
@@ -106,7 +104,7 @@ class EventConsumer:
         return [] if self._events.reached_at else ["Kafka has not been reached yet"]
 
     def check_caught_up(self, topic: Topic | None = None) -> None:
-        """Raises Unavailable while answers about `topic`, or any events, would be incomplete."""
+        """Raises Unavailable while catching up. The terms `topic` also needs the journal's verdicts."""
         if not self.caught_up or (topic is TERMS_EVENTS and not self._has_verdicts):
             raise _unavailable(next(iter(self.problems()), _CATCHING_UP))
 
@@ -203,8 +201,8 @@ class EventConsumer:
             self._on_change()
 
     def _take_verdicts(self) -> bool:
-        """Gives the page the terms that the journal has accepted. Does nothing while unread journal entries
-        could still change the page. Returns whether the page may be different now."""
+        """Applies the terms that the SLA service has accepted, and returns whether the page may have changed.
+        At startup it does nothing until enough of the journal is read to know which terms apply."""
         journal, projection = self._journal, self._projection
         if not journal.has_caught_up_on(TERMS_EVENTS):
             return False

@@ -129,8 +129,8 @@ def set_withdrawal(connection: Connection, incident: str, at: int | None) -> Inc
 
 
 def write_post_mortem(connection: Connection, incident: str, new: NewPostMortem, clock: Clock) -> Incident:
-    """Stores the post-mortem. The first one is announced by an ordinary update, which feeds, webhooks and
-    emails already know how to carry. Raises what `update_incident` raises."""
+    """Stores or edits the incident's post-mortem. A new post-mortem also adds an ordinary update, so that
+    feeds, webhooks and emails announce it. Raises what `update_incident` raises."""
     earlier, text = _lock_incident(connection, incident).post_mortem, in_every_language(new.text)
     if earlier is None:
         page_texts = partial(read_translations, "services.status.pages", "translations")
@@ -144,7 +144,7 @@ def write_post_mortem(connection: Connection, incident: str, new: NewPostMortem,
 
 
 def choose_outage(connection: Connection, incident: str, outage: ChosenOutage, now: int) -> Incident:
-    """Adds an outage to the incident, or removes it. Raises NotFound and InvalidRequest."""
+    """Links a target's outages to the incident, or unlinks them. Raises NotFound and InvalidRequest."""
     found = _lock_incident(connection, incident)
     if found.is_private and outage.target not in found.targets:
         raise InvalidRequest(f"target: the incident is private; first add {outage.target} with an update")

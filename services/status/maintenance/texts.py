@@ -51,8 +51,8 @@ def store_change(
     audience: Post | None = None,
     **more: str | None,
 ) -> None:
-    """Stores an action on a maintenance. Without a new `plan`, the texts stay. Without a new `audience`, the
-    same people as before are notified of its start and end."""
+    """Records that a maintenance was planned, changed or cancelled. Without `plan`, its title and text remain
+    unchanged. Without `audience`, the same people as before are notified of its start and end."""
     audience = audience or find_audience(read_changes(connection, [maintenance])[maintenance])
     texts = {"title": plan.title, "text": plan.text, "ends_at": plan.ends_at} if plan else {}
     change = {"maintenance": maintenance, "action": action, "at": now, **texts, **more}

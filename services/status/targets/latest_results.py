@@ -53,9 +53,10 @@ Results = Mapping[tuple[str, str], LatestResult]
 class LatestResults:
     """Consumes `probe.results`, and keeps each target's latest results in memory. Times are in ms.
 
-    `locations` has each location's latest slot (scheduled probe time), and `last_slots` each target's highest
-    slot that the SLA service counts. Results were read without a gap since `read_from`. `is_read` is False
-    until this process has caught up. `on_declared` is called with each target that an agent declares.
+    `locations` maps each location to its latest slot (scheduled probe time). `last_slots` does so for
+    targets, except slots that the SLA service ignores. Results were read without a gap since `read_from`.
+    `is_read` is False until this process has caught up. `on_declared` gets each target that an agent
+    declares.
     """
 
     def __init__(
@@ -69,7 +70,7 @@ class LatestResults:
         self.read_from, self.is_read = 0, False
 
     def of(self, target: str) -> Results:
-        """The latest results of a target, or of a trial."""
+        """The latest results of a target. For a test run of its checks, prefix the id with TRIAL_PREFIX."""
         return self._results.get(target, {})
 
     def forget(self, target: str) -> None:
@@ -143,7 +144,8 @@ class LatestResults:
 
 
 def find_ahead(last_slots: Mapping[str, int], known: Mapping[str, int], now: int) -> dict[str, int]:
-    """Maps each target whose last probe time (ms) is over 10 minutes in the future to that time. `known` is
-    the previous result. Its targets stay in the new result until the clock has reached their times."""
+    """Finds targets probed with a wrong clock: their last slot (ms) is over 10 minutes ahead of `now`.
+    Returns these slots by target. Entries of the previous result, `known`, stay until their slot is
+    reached."""
     waiting = {target: slot for target, slot in known.items() if slot > now}
     return waiting | {target: slot for target, slot in last_slots.items() if slot > now + MAX_CLOCK_AHEAD}

@@ -40,7 +40,7 @@ class WrittenTexts(Struct, frozen=True):
     incidents: tuple[Incident, ...] = ()
     maintenance: dict[str, MaintenanceText] = {}
     feed_revisions_since: int | None = None
-    """See `Site.feed_revisions_since`."""
+    """Since when (ms) a maintenance gets a new feed id with each change. See `Site.feed_revisions_since`."""
     keys: tuple[PublicKey, ...] = ()
     brand: Brand = Brand()
     private_incidents: tuple[Incident, ...] = ()

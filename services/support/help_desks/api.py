@@ -34,7 +34,7 @@ def help_desk_routes(engine: Engine, settings: SupportSettings, clock: Clock) ->
 
     @routes.get("/organizations", responses=PAGED)
     def show_organizations(page: Annotated[PageById, Query()], cut: CutPage) -> Sequence[Organization]:
-        """The organizations of the help desks, by id."""
+        """The customer organizations in the help desks, sorted by id."""
         with read_transaction(engine) as connection:
             rows = list_organizations(connection, page.after, page.limit + 1)
         return cut(rows, page, lambda row: row.organization)

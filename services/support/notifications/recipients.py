@@ -19,8 +19,9 @@ from shared.database import insert_missing
 
 
 def list_invited(connection: Connection, role: Role | None) -> list[str]:
-    """The addresses of the invited people with `role`. If nobody has it, the admins take their place, and
-    without an admin everybody does. With no `role`, it is everybody who is not just an auditor."""
+    """The addresses of the invited staff who have `role`. If there are none, falls back to the admins, and
+    then to staff with any role. If `role` is None, returns all staff with a role other than auditor, or else
+    auditors."""
     invited = find_staff(connection, invited=True)
     # Earlier releases invited addresses like anna@example,com, which must not stop the emails to the others.
     people = {one.email: set(one.roles or ()) for one in invited if one.email and is_valid_address(one.email)}
@@ -44,7 +45,7 @@ def list_ticket_staff(connection: Connection, settings: SupportSettings) -> Sequ
 
 
 def _without_mailbox(addresses: Sequence[str], settings: SupportSettings) -> Sequence[str]:
-    """Leave out our own mailbox unless it is the only address, since a one-person vendor may read it."""
+    """Drop our own support mailbox. Keep it if it is the only address: a one-person vendor may read it."""
     others = [address for address in addresses if not is_our_mailbox(address, settings)]
     return others if 0 < len(others) < len(addresses) else addresses
 
@@ -72,9 +73,9 @@ def switch_ticket_emails(connection: Connection, address: str, *, is_on: bool) -
 
 
 def receives_alerts(connection: Connection, address: str, now: int) -> bool:
-    """Whether alerts reach `address`. False if an alert was refused, bounced or deferred for over an hour,
-    and the relay has accepted no later alert. After a bounce, that later alert must also be an hour old,
-    since it may still bounce too."""
+    """Whether alerts reach `address`. An alert has failed if it was refused, if it bounced, or if it has been
+    deferred for over an hour. The address works again once the relay accepts a later alert. After a bounce,
+    that later alert must be an hour old, since it may still bounce too."""
     c = outgoing_emails.c
     theirs = select(c.state, c.created_at).where(c.recipient == address.lower(), c.purpose == "alert")
     is_put_off = (c.state == "waiting") & (c.deferred_at < now - HOUR)

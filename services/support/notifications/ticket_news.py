@@ -1,8 +1,8 @@
-"""Email staff about new tickets and about customers' replies.
+"""Email staff about new tickets and about customers' replies, together called "news".
 
-Every new row of `tickets` and `messages` is marked as news, however it came in. One transaction removes the
-marks and queues the emails, so neither a crash nor a second instance loses or repeats any. News that has to
-wait is bundled into one email with the news that arrives meanwhile.
+New rows of `tickets` and `messages` have the flag `is_news`, whatever their source. One transaction clears
+the flags and queues the emails, so a crash or a second instance cannot lose or repeat news. Emails are rate
+limited, and all news that piles up meanwhile goes into one email.
 """
 
 from __future__ import annotations
@@ -84,9 +84,9 @@ def announce_tickets(engine: Engine, settings: SupportSettings, clock: Clock) ->
 
 
 def _find_free_slot(connection: Connection, now: int) -> str | None:
-    """Pace the emails about news. Five counters hold the times of the last five emails. Returns the counter
-    with the oldest time, for the next email to overwrite, or None if no email may be sent now. Urgent tickets
-    have five counters of their own, so that a busy half hour does not delay the first report of an outage."""
+    """Rate-limit the emails about news. Five rows of `counters` store when the last five emails were sent.
+    Returns the oldest row's name, to be overwritten, or None if no email may be sent now. Urgent tickets have
+    their own five rows, so that a busy half hour does not delay the first report of an outage."""
     opened = connection.execute(_NEW_TICKETS).all()
     waiting_since = [row.at for row in (*opened, *connection.execute(_NEW_REPLIES))]
     if not waiting_since or 0 <= now - min(waiting_since) < _GATHER_MS:
@@ -100,7 +100,7 @@ def _find_free_slot(connection: Connection, now: int) -> str | None:
 
 
 def _choose_tickets(connection: Connection, opened: Sequence[Row[Any]], now: int) -> _Found:
-    """Yield news for the new tickets that wait for staff. A known ticket that was only moved is not news."""
+    """Yield news for the new tickets that wait for staff. A ticket that replaces a known one is not news."""
     earlier = select(_t.moved_to).where(~_t.is_news)
     moved = {
         row.moved_to for row in select_in(connection, earlier, _t.moved_to, (one.ticket for one in opened))
@@ -136,8 +136,8 @@ def _is_ours_and_open(ticket: Row[Any]) -> bool:
 
 
 def _is_new_email(connection: Connection, email: Row[Any]) -> bool:
-    """Whether a received email is news. History and a mailbox's backlog are not. Nor is an email to staff
-    that came back: if a staff address forwards to our mailbox, announcing it would start a loop."""
+    """Whether staff should hear of a received email. Not if it is historical, or older than the mailbox's
+    first connection. Nor if it is our own email to staff, forwarded back to us: that would start a loop."""
     connected_at = connection.scalar(
         select(mailbox_connections.c.connected_at).filter_by(mailbox=email.mailbox)
     )
@@ -171,8 +171,8 @@ def _email_news(
 def _distribute(
     connection: Connection, settings: SupportSettings, found: Sequence[tuple[News, str | None]]
 ) -> dict[str, list[News]]:
-    """The news for each address, with each ticket once and the most urgent first. Whoever has had an alert
-    or a handover about a new ticket is not told of it again."""
+    """Map each staff address to its news, with each ticket once and the most urgent first. A new ticket is
+    left out for anyone who was already emailed about it, such as in an alert or a handover."""
     readers = {one.address: one for one in list_ticket_emails(connection, settings)}
     support = [address for address, reader in readers.items() if reader.is_support]
     people = {person for one, author in found for person in (author, one.ticket.assignee) if person}

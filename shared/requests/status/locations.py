@@ -50,7 +50,7 @@ class LocationChange(RequestBody):
 
 
 class CreditTotal(RequestBody):
-    """A revision of a credit, and the entry of the journal that caused it."""
+    """A credit's total to check for unconfirmed outages, and the position of the journal entry behind it."""
 
     subscription: str
     credit: str

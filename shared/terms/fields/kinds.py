@@ -34,8 +34,8 @@ if TYPE_CHECKING:
 
 LIMIT = re.compile(r"(?P<hours>[^/]+?)(?: per | an? | ?/ ?)(?P<per>[a-z ]+)")
 OPEN_TIME = re.compile(r"(?i)\b(?:business|working) (?=hour|minute)")
-"""Matches "business" in "4 business hours". Allowed times count business hours anyway, so the word can be
-dropped. It is a mistake only in a time that runs around the clock."""
+"""Matches "business" in "4 business hours". Response and resolution times count business hours anyway, so the
+parser drops the word. For a deadline that runs around the clock, the word is refused as a mistake."""
 _YES_OR_NO = {"true": ("yes", "on", "ja", "oui", "sì"), "false": ("no", "off", "nein", "non")}
 
 
@@ -64,7 +64,7 @@ class ValueKind(Struct, frozen=True, eq=False):
     form_most: int | None = None
     """The largest value that the editor accepts, if that is lower than the model's limit."""
     is_amount: bool = False
-    """The value may have thousands separators, so that 1.125 is ambiguous."""
+    """Whether input may have thousands separators. If so, files get 1.1250, as 1.125 could mean 1,125."""
     is_group: bool = False
     """The value is a mapping that is shown field by field."""
     is_inline: bool = False
@@ -123,7 +123,7 @@ def _describe_rule(rule: UptimeRule, locale: Locale) -> str:
 
 
 def format_share(share: Share) -> str:
-    """A share of the fee as "10 %" or "24 h"."""
+    """Formats a credit's size as a percentage of the fee ("10 %") or as hours' worth of the fee ("24 h")."""
     return f"{share.hours_of_fee} h" if share.percent_of_fee is None else f"{share.percent_of_fee} %"
 
 
@@ -151,7 +151,7 @@ def describe_cap(cap: Cap, locale: Locale) -> str:
 
 
 def describe_termination(rule: Termination, locale: Locale) -> str:
-    """A right to terminate as "below 99% in 2 of the last 3 periods"."""
+    """Formats a termination rule for the console, such as "below 99% in 2 of the last 3 periods"."""
     below = (
         locale.text("the_commitment")
         if rule.below_percent is None
@@ -248,7 +248,7 @@ ALLOWANCE_TABLE = ValueKind(is_group=True, describe=describe_allowance)
 PLANS = ValueKind()
 PLAN_CHANGES = ValueKind()
 TEXTS = ValueKind()
-"""The vendor's own text in several languages: a mapping from language to WORDS."""
+"""The vendor's own text in several languages: a mapping from language to text."""
 PRICES = ValueKind(
     format=lambda prices: values.format_prices(prices) or "none",
     describe=lambda prices, _: values.format_prices(prices),

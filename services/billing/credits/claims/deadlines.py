@@ -1,9 +1,9 @@
 """Extends a credit's claim deadline beyond the date in its calculation, when the customer is owed more time.
 
 The SLA service derives the deadline from the end of the period or outage. A correction or an exclusion must
-not shorten the deadline, even if it moves an outage's start and so creates a credit with a new id. It may
-also make a credit claimable for the first time. The customer then gets the full time to claim, which the SLA
-service offers as a renewed deadline. Billing decides, because only its ledger knows the earlier deadlines.
+not shorten the deadline, even if it moves an outage's start and so creates a credit with a new id. If such a
+change first makes a credit claimable, the customer gets the full time to claim. For this case the SLA service
+offers a renewed deadline. Billing decides, because only its ledger knows the earlier deadlines.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ def read_renewal(headers: Mapping[str, str]) -> date | None:
 
 
 def read_deadlines(connection: Connection, credits: Sequence[Credit]) -> defaultdict[str, Deadlines]:
-    """Returns the booked revisions of each subscription for which one of `credits` needs a claim."""
+    """Returns the booked revisions by subscription, for the subscriptions whose `credits` need a claim."""
     found, c = defaultdict[str, Deadlines](list), ledger_entries.c
     if ids := {one.subscription for one in credits if "claim" in one.calculation}:
         zone = accepted_terms(connection).zone
@@ -63,12 +63,11 @@ def read_deadlines(connection: Connection, credits: Sequence[Credit]) -> default
 def keep_deadline(
     credit: Credit, booked: Deadlines, zone: str, today: date = date.max, renewal: date | None = None
 ) -> dict[str, Any]:
-    """Returns the conditions of a revision that is booked `today`, and adds the revision to `booked`.
-
-    The claim deadline is the latest of: the revision's own deadline, any earlier renewed deadline, the
-    deadlines of the revisions that an outage credit replaces, and `renewal` if the customer had no chance to
-    claim the credit before.
-    """
+    """Returns the conditions of a revision that is booked `today`, and adds the revision to `booked`. The
+    claim deadline is the latest of these dates:
+    - The revision's own deadline, and any deadline that was renewed earlier.
+    - For an outage credit, the deadlines of the revisions that covered the same downtime before.
+    - `renewal`, if the customer has had no chance to claim the credit yet."""
     conditions, is_renewed = read_conditions(credit), False
     if until := conditions.get("claim_until"):
         earlier = {one.credit.credit for one in booked if _is_same_credit(credit, one.credit)}
@@ -83,9 +82,9 @@ def keep_deadline(
 
 
 def _had_chance(new: Credit, earlier: BookedRevision, booked: Deadlines) -> bool:
-    """Whether the customer had the full time to claim the revision `earlier`. False if `earlier` had no
-    deadline, or if the next revision was booked by that deadline. A next revision that arrives together with
-    `new` is ignored."""
+    """Whether the customer had the full time to claim the revision `earlier`: it had a deadline, and was not
+    superseded until after that deadline. A revision that stems from the same journal entry as `new` does not
+    count as superseding it."""
     following = earlier.credit.credit, earlier.credit.revision + 1
     return earlier.until is not None and not any(
         (one.credit.credit, one.credit.revision) == following

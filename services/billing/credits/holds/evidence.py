@@ -1,5 +1,5 @@
-"""Finds the held and released credits that determine which of a customer's uptime figures are under
-review."""
+"""Lists a customer's credits that were held because the measured downtime was in doubt. The status service
+uses the list to mark uptime figures as under review."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _MAX_REVIEWS = 200
 def read_credit_reviews(connection: Connection, account: str, today: date) -> CreditReviews:
     """Returns the account's latest credits that are held because of unconfirmed outages or unmeasured time,
     and the credits that staff have released despite unconfirmed outages. Other holds, such as a daily limit,
-    are left out, because they question only the amount."""
+    are left out, because they cast no doubt on the measured uptime."""
     entry, mark = ledger_entries.c, unconfirmed_credits.c
     own = select(subscriptions.c.subscription).filter_by(account=account)
     reviews = connection.execute(UNDER_REVIEW.where(entry.subscription.in_(own)).order_by(entry.sequence))

@@ -136,12 +136,11 @@ def release_credit(
 def release_credits(
     engine: Engine, amounts: Mapping[str, Amount], key: str, author: str, reason: str, clock: Clock
 ) -> list[str]:
-    """Releases up to MAX_IN_QUERY held credits in one transaction, and returns the ids of the released
-    credits.
+    """Releases up to MAX_IN_QUERY held credits in one transaction, and returns the ids of those released.
 
     `amounts` maps each credit's id to the amount that `author` expects to release. A credit is skipped if it
-    is unknown, is not held, is held with a different amount, or was already released with the same `key`.
-    A claim that awaits approval is skipped too, so that it does not pass unseen among other holds.
+    is unknown, is not held, is held with a different amount, or was already released with the same `key`. A
+    claim that awaits approval is skipped too, so that staff do not approve it unnoticed in a bulk release.
     """
     subscriptions = list({credit_subscription(one) for one in amounts})
     # Release keys must be unique within a subscription, which may have several of these credits.

@@ -39,8 +39,8 @@ FORMULA = re.compile(r"(?=\s*[=+\-@＝＋－＠])")
 def choose_taxes(
     countries: Mapping[str, str], named: Mapping[str, str], options: ImportOptions
 ) -> dict[str, str]:
-    """Returns the tax rate of each account in `countries`: its country's rate in `named`, or `options.tax` if
-    its country is unknown. Raises InvalidRequest if the import needs a rate that is missing."""
+    """Maps each account to a tax rate. `countries` maps accounts to countries, and `named` maps countries to
+    rates. An unknown country gets `options.tax`. Raises InvalidRequest if a needed rate is missing."""
     taxes = {account: named.get(code, "") if code else options.tax for account, code in countries.items()}
     # QuickBooks needs no tax codes from a vendor who charges no tax, and otherwise one on every line.
     is_needed = options.format == "xero" or (options.format == "quickbooks" and any(taxes.values()))

@@ -1,4 +1,4 @@
-"""The gaps in monitoring that a credit rests on, each with the way to correct it."""
+"""Lists the unmonitored times in a credit's period, with links to the forms that can correct them."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _SHOWN_MOST = 20
 
 
 class GapRow(TypedDict):
-    """A monitoring gap, its target's status, and the URLs to correct the time or change the subscription."""
+    """A monitoring gap, its target's status, and the URLs to correct the gap or change the subscription."""
 
     span: ObservedSpan
     status: str

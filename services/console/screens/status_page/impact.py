@@ -31,10 +31,10 @@ from services.console.staff.task import call_if_offered
 
 MAX_LISTED = 200
 _GOODWILL_WITHIN_MS = 90 * DAY
-"""An incident's page shows goodwill given until this long after its end, as goodwill names no incident."""
+"""Goodwill is not linked to incidents, so the page shows goodwill up to this long after the resolution."""
 _COST_TIMEOUT_S = 2
-"""Short, because the page must open quickly during an outage. After a timeout, the status service goes on
-calculating the cost, and the page asks again."""
+"""How long the page waits for an incident's cost in credits. It is short, because the page must open quickly
+during an outage. After a timeout, the status service goes on calculating, and the page asks again."""
 
 
 class CustomerRow(Struct, frozen=True):

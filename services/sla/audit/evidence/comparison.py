@@ -1,7 +1,7 @@
-"""Finds what an evidence file has lost or changed since an earlier signed file or list.
+"""Detects rewritten history, by comparing an evidence file with an earlier signed file or `MonthlyList`.
 
-The newer file is replayed only up to the time of the earlier one. Honest corrections are recorded after that
-time, so they do not show as changes.
+The newer file is replayed only up to the time of the earlier file. Legitimate corrections are recorded after
+that time, so they do not show as changes.
 """
 
 from __future__ import annotations
@@ -44,16 +44,17 @@ _WIDENING = (
     | events.TermsPublishedV2
     | events.TermsPublishedV3
 )
-"""The events that can add targets or time in service to an account. Terms can do so by their time zone. After
-such an event, a newer file may rightly have old lines that an earlier file lacks."""
+"""The events that can extend which targets or dates an account's file covers. A new time zone in the terms
+can shift the dates. After such an event, a newer file may rightly have old lines that the earlier file
+lacks."""
 
 ZONE_SHIFT_MS = 2 * HOUR
 """The most by which another version of tzdata is assumed to shift a local time."""
 
 
 class Change(NamedTuple):
-    """A difference between two signed files. `subject` is the line or figure concerned, or None if no
-    difference in software versions could excuse the change."""
+    """A difference between two signed files. `subject` is the changed line or figure, used to check whether
+    another software version explains the change. It is None if that explanation is ruled out."""
 
     text: str
     subject: ReplayLine | SignedOutage | SignedVerdict | SignedCredit | None = None
@@ -97,8 +98,8 @@ def find_revised(earlier: SignedFile, later: SignedFile) -> list[str]:
 
 
 def _false_probes(signed: MonthlyList, later: SignedFile, then: History) -> Iterator[str]:
-    """Reports lines that pose as probe results but shorten a signed outage. Real probes never revise an
-    outage that they saw end. Such a line would hide a correction from the list of late facts."""
+    """Reports corrections that are disguised as probe results and shorten a signed outage. Real probes never
+    revise an outage after its end. The disguise would keep a correction from being listed as a `LateFact`."""
     probed = defaultdict[str, Timeline](Timeline)
     for number, line in enumerate(later.lines, 1):
         event = decode_event(line.event)
@@ -202,8 +203,8 @@ def _only_adds_plans(line: ReplayLine, new: events.Event) -> bool:
 
 
 def _facts(lines: Sequence[ReplayLine]) -> Iterator[tuple[int, events.Event, bytes]]:
-    """Yields (index, event, key) for each line that later files must keep. Lines are matched by `key`, which
-    leaves out the plans of terms, because terms may gain plans in a later file."""
+    """Yields (index, event, key) for each line that must also appear in later files. `key` identifies the
+    line across files. It ignores the terms' `plans`, because a later file may list more plans."""
     for number, line in enumerate(lines):
         event = bare = decode_event(line.event)
         if isinstance(event, events.TermsPublished):

@@ -59,7 +59,7 @@ class ArchivedRecords(Protocol):
 
 
 ReadArchive = Callable[[Topic, int, int], ArchivedRecords | None]
-"""A function that reads an archived (topic, partition) from the day of an instant (ms). None if absent."""
+"""Takes (topic, partition, time in ms). Returns the archived records from that day on, or None if absent."""
 
 
 def find_evidence(

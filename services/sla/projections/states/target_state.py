@@ -60,18 +60,15 @@ MIN_PATIENCE: Final = MINUTE
 """Slots wait for a silent voter for this time (ms) or for three probe intervals, whichever is longer."""
 
 MAX_LAG: Final = 15 * MINUTE
-"""How long (ms) a slot waits for a voter that is still reporting older slots. The slot waits three probe
-intervals instead if that is longer.
-
-After all voters were silent, there is a grace period as long as the silence. This value caps that too.
-"""
+"""The longest that a slot waits (ms) for a voter that is still reporting older slots. The limit is three
+probe intervals instead if that is longer. `MAX_LAG` limits `TargetState.grace_until` in the same way: after
+all voters were silent, the grace period is as long as the silence, up to that limit."""
 
 MAX_UNDECIDED: Final = 10_000
 """The most undecided slots that a target can have. Beyond this, the oldest is decided with its votes so
 far."""
 
 _GRACE_UNTIL, _TIMER = -2, -1
-"""The indexes of `grace_until` and `timer` in `TargetState.times`."""
 
 _NOBODY: Final[Mapping[str, int]] = {}
 """The empty default for `QuorumPolicy.voters`: a check that is not required has no voters."""
@@ -349,8 +346,8 @@ def end_target(before: TargetState) -> Step:
     """Makes a silent target unmeasured, after deciding its waiting slots with the votes that they have.
 
     The newest slot stays undecided: agents that were cut off during that slot can still deliver its missing
-    votes. If there is nothing to publish, the old state is returned, because a replay would never learn of
-    the change.
+    votes. If there is nothing to publish, the state stays as it was. A replay learns of this call only from
+    the published events, so it would otherwise end up with a different state.
     """
     draft, effects = replace(_draft_of(before), status=replace(before.status)), Effects()
     if draft.undecided is not None and len(draft.undecided) > 1:
@@ -364,7 +361,6 @@ def end_target(before: TargetState) -> Step:
 
 @lru_cache(maxsize=4_096)
 def initial_state(policy: QuorumPolicy) -> TargetState:
-    """Returns the state of a target that was declared for the first time."""
     return TargetState(
         policy=policy,
         status=TargetStatus(policy.interval),

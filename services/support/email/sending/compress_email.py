@@ -1,8 +1,8 @@
 """Compresses an email as its difference from another one, and restores it byte for byte.
 
-The result is a Zstandard frame (RFC 8878) with a checksum, whose raw dictionary is the other email. Before
-that, both emails become a MessagePack array in which text alternates with decoded base64, because the same
-file looks different in base64 wherever it has moved. Databases hold this format: never change it.
+Each email first becomes a MessagePack array in which text alternates with decoded base64. Decoding lets equal
+data match even at different offsets. The array is then compressed to a Zstandard frame (RFC 8878) with a
+checksum, using the other email's array as the raw dictionary. Databases hold this format: never change it.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _BASE64_LINES = re.compile(rb"^((?:[A-Za-z0-9+/]{76}\r\n)++)", re.MULTILINE)
 
 def compress_email(email: bytes, base: bytes | None = None) -> bytes:
     """Compresses an email, or any bytes, as its difference from `base`. `base` must be another email that
-    this function compressed without a base. The result reveals nothing of `base` that `email` lacks."""
+    this function compressed without a base. Content that only `base` has does not leak into the result."""
     parts = _BASE64_LINES.split(email)
     parts[1::2] = map(b64decode, parts[1::2])
     compressor = ZstdCompressor(_LEVEL, _make_dictionary(base), write_checksum=True)

@@ -44,7 +44,7 @@ class ZendeskClient:
         return _convert(path, answer.get(key) if key else answer, kind)
 
     def read_pages(self, path: str, kind: type[list[_T]], key: str) -> Iterator[_T]:
-        """Yields all items of a paged list. An archived ticket's audits come in one page, without `meta`."""
+        """Yields the items under `key` from every page. `meta` may be absent, as for archived tickets."""
         query: dict[str, str | int] = {"page[size]": 100}
         while True:
             answer = self._request(path, query)
