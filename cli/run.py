@@ -89,7 +89,7 @@ def _add_service(service: str, what: str, package: str = "") -> None:
 
 @app.command("services", hidden=True)
 def shared_services() -> None:
-    """Run the private services in one process, for `garant up`."""
+    """Run the SLA, billing, support, status and console services in one process, for `garant up`."""
     loaded = {name: _load_service(name, f"services.{name}") for name in SHARING_SERVICES}
     _identify("services", traced=False)
     with _watch_certificates({name: settings for name, (settings, _) in loaded.items()}):
@@ -150,9 +150,9 @@ _add_service("receiver", "Take the reports of agents and other monitors.", "serv
     help="Serve the service's own folder of pages, instead of keeping a copy.",
 )
 def status_public(origin: str, port: int | None, folder: Path | None) -> None:
-    """Serve the status page apart from the status service.
+    """Serve the status page from a separate process or machine.
 
-    This needs no secret. It keeps a copy of the pages in GARANT_HOME, and passes subscriptions on.
+    This needs no secret. It copies the pages to GARANT_HOME, and forwards visitors' sign-ups to --origin.
     """
     from services.status.public.origin_client import Origin
     from services.status.public.settings import PublicSettings
@@ -179,7 +179,7 @@ def status_public(origin: str, port: int | None, folder: Path | None) -> None:
 def status_web(port: int | None, workers: int, folder: Path | None) -> None:
     """Serve only the files of the status page.
 
-    This needs neither Kafka nor a database, and may run beside `garant run status` for more visitors.
+    This needs neither Kafka nor a database. Run it beside `garant run status` to handle more visitors.
     """
     from services.status.public.static_server import serve_only
     from services.status.settings import StatusSettings

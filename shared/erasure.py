@@ -48,11 +48,10 @@ class Erasure:
 def erase_person(
     person: KnownPerson, billing: ServiceClient, status: ServiceClient, support: ServiceClient
 ) -> Erasure:
-    """Erases the person in every service that responds. It can be repeated with any of the person's
-    addresses.
+    """Erases the person in every service that responds. Can be repeated with any of the person's addresses.
 
-    Support comes last, because billing and status send emails and contacts to it. Also, only support knows a
-    contact's addresses, which are needed again if the erasure is interrupted.
+    Support comes last, for two reasons. Until billing and status have erased the person, they may send
+    support new emails and contacts. And only support knows a contact's addresses, which a retry needs.
     """
     erasure, body = Erasure(person), person.model_dump(include={"addresses", "spared_addresses"})
 

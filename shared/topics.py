@@ -254,7 +254,6 @@ TOPICS: tuple[Topic, ...] = (
 )
 
 TOPIC_OF: dict[type[Any], Topic] = {record: topic for topic in TOPICS for record in topic.records}
-"""The topic of each kind of event."""
 
 
 HOLD_MANY_TARGETS: tuple[type[Any], ...] = (events.ProbeResults, events.TargetsObserved)

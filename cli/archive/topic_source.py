@@ -43,8 +43,8 @@ class TopicSource(Protocol):
         """When the latest archive run began (ms), or None if the source is the live Kafka."""
 
     def ranges(self, topic: Topic) -> dict[int, list[range]]:
-        """Returns each partition's offset ranges whose records are all still there, in order. There is at
-        least one range, and the last one ends where the partition ends."""
+        """Returns, by partition, the offset ranges in which no record is missing, in ascending order. Each
+        partition has at least one range, and its last range ends where the partition ends."""
 
     def offsets_since(self, topic: Topic, time_ms: int) -> dict[int, int]:
         """Returns each partition's first offset appended at `time_ms` or later, if it has such an offset."""

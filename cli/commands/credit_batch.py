@@ -32,7 +32,7 @@ _WARNINGS = {
 @click.option("--dry-run", is_flag=True, help="Only list the credits.")
 @yes_option
 def make_batch(credits: tuple[str, ...], key: str, dry_run: bool, yes: bool, **only: Any) -> None:
-    """Freeze CREDITS in a batch.
+    """Put CREDITS in a new batch, for your billing system to import.
 
     By default, it takes the first 500 credits that are to be deducted and have an empty `caution` column.
     """
@@ -134,10 +134,10 @@ def settle_batch(batch: str, rejected: tuple[str, ...], yes: bool) -> None:
 @click.option("--reason", required=True, type=click.Choice(["not-imported", "deleted"]))
 @click.option("--line", "lines", multiple=True, metavar="NUMBER", help="Only this credit note.")
 def cancel_batch(batch: str, reason: str, lines: tuple[str, ...]) -> None:
-    """Return the credits of BATCH to the list.
+    """Cancel BATCH, so that its credits can go into another batch.
 
-    If the batch was imported, settle it instead, or first delete its credit notes in your billing system.
-    With --reason deleted, a settled batch is reversed.
+    If your billing system has imported the batch, settle it instead. To undo an import, even a settled one,
+    delete its credit notes in that system first, then cancel with --reason deleted.
     """
     _report(BILLING.call(batches.CANCEL_BATCH, batch, body={"reason": reason, "lines": lines}, timeout_s=600))
 

@@ -85,8 +85,8 @@ def list_quarantine(automatic: bool | None, as_json: bool) -> None:
 def release_email(email: int, **values: Any) -> None:
     """Release an email from quarantine: it opens or joins a ticket.
 
-    The deadline counts from when the email was received. An automatic reply or a discarded email that was a
-    request after all can be released, too.
+    The deadline counts from when the email was received. You can also release a real request that was
+    discarded or mistaken for an automatic reply.
     """
     released = SUPPORT.call(RELEASE_EMAIL, email, body=values)
     click.echo(f"released: email {email} belongs to {released.ticket or 'no ticket'}")

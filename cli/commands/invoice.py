@@ -107,7 +107,7 @@ def show_invoice(number: str, pdf: Path | None, as_json: bool) -> None:
 def preview_invoice(file: Path, seller: Path | None, language: Language, currency: str | None) -> None:
     """Write a sample invoice, to see what yours will look like.
 
-    With a file about the seller, no service is needed.
+    If --seller names a file with your company's details, no service needs to be running.
     """
     from msgspec.structs import replace
 
@@ -257,7 +257,7 @@ def release_waiting(subscription: str | None, every: bool, author: str) -> None:
 @click.option("--all", "every", is_flag=True, help="Include all subscriptions.")
 @author_option
 def mark_invoiced_elsewhere(subscription: str | None, every: bool, author: str) -> None:
-    """Mark invoices that wait after an import as sent elsewhere.
+    """Mark invoices held after an import as sent by another system.
 
     To have some of a subscription's billing periods invoiced here, use `garant subscription invoice-from`.
     """

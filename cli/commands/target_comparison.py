@@ -1,4 +1,4 @@
-"""Decides whether `garant target add --if-changed` repeats a target that already exists."""
+"""For `garant target add --if-changed`: checks whether the target exists with the same settings."""
 
 from __future__ import annotations
 

@@ -40,8 +40,8 @@ _OWED_WITH_USAGE = (
     .having(func.sum(ledger_entries.c.amount) > 0)
 )
 _MONTHS_REVISED = select(func.sum(closed_months.c.revision)).where(HAS_USAGE)
-"""The query that counts the revisions of closed months, if the vendor has entered any usage fee.
-`ChangeCache` does not notice when a month is revised, so this count is part of the cache key."""
+"""The query for a number that grows when a closed month is revised, which `ChangeCache` does not notice. It
+goes into the cache key. Only the checks of usage fees need it, so it is NULL until a usage fee is entered."""
 _ledger_cases: WeakKeyDictionary[Engine, ChangeCache[list[Finding]]] = WeakKeyDictionary()
 
 

@@ -66,12 +66,12 @@ def overview_routes(
 def read_overview(
     connection: Connection, rules: InvoicingRules, now: Instant, cache: ChangeCache[Summaries] | None = None
 ) -> Overview:
-    """Returns the overview as of `now`. If `cache` is given, it replaces the cache that all routes share."""
+    """Returns the overview as of `now`. A given `cache` is used instead of the routes' shared cache."""
     return _describe_overview(connection, read_summaries(connection, rules, now, cache), None)
 
 
 def _describe_overview(connection: Connection, summaries: Summaries, known: Promises | None) -> Overview:
-    """Builds the overview. If `known` is given, only the targets that differ from it are listed."""
+    """Builds the overview. `known` is the client's target list. If it is given, only changes are listed."""
     return Overview(
         subscriptions=len(summaries.by_id),
         targets=summaries.promised_targets if known is None else _list_changes(known, summaries.promises),

@@ -58,8 +58,8 @@ async def keep_gauges(
 
 
 async def targets_not_up(projection: PageProjection, views: TargetViews, now_ms: int) -> Series:
-    """When each target that is not up entered its state (Unix time, s), by target and state. Targets that are
-    up are left out, because thousands of series would slow the public page at each scrape."""
+    """The start of each target's current state (Unix time, s), by target and state. Targets that are up are
+    left out, because thousands of series would slow the public page at each scrape."""
     found: dict[tuple[str, ...], float] = {}
     state = projection.state
     async for name in with_pauses(views.perhaps_not_up(now_ms)):

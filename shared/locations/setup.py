@@ -23,7 +23,7 @@ def install_command(receiver_url: str, token: str) -> str:
 def describe_setup(
     monitor: str | None, receiver_url: str, token: str, repeats_every_minutes: int | None = None
 ) -> tuple[str, str | None]:
-    """Returns a monitor's setup text and heartbeat setup text, or an agent's install command and None."""
+    """For a monitor, returns (alert setup, heartbeat setup). For an agent, (install command, None)."""
     if monitor is None:
         return install_command(receiver_url, token), None
     texts, address = FORMATS[monitor], f"{receiver_url.rstrip('/')}{MONITOR_PATH}/{token}"

@@ -18,9 +18,9 @@ _TIMEOUT_S = 3.0
 
 
 class KnownProfile:
-    """Caches the vendor's profile, even while the support service is unreachable. `ask` is `SUPPORT.call` in
-    the console and commands, and `SupportClient.get` in a service. `last` is None until support has
-    answered."""
+    """Caches the vendor's profile, so that it stays available while the support service is unreachable. `ask`
+    makes the request: pass `SUPPORT.call` in the console and commands, and `SupportClient.get` in a service.
+    `last` is the cached profile, or None until support has answered."""
 
     def __init__(self, ask: Callable[..., Any], clock: Clock = wall_clock) -> None:
         self._ask, self._clock, self._ask_at = ask, clock, 0

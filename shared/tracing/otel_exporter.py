@@ -1,4 +1,4 @@
-"""Exports spans with OpenTelemetry's SDK, using Garant's derived ids. Imported only if tracing is on."""
+"""Exports spans with OpenTelemetry's SDK. Imported only if tracing is on."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _current: ContextVar[Trace] = ContextVar("the span that is being exported")
 
 
 class _OwnIds(IdGenerator):
-    """Gives spans Garant's derived ids instead of the SDK's random ones."""
+    """Makes the SDK use the ids in our records' `traceparent` headers, instead of random ones."""
 
     def generate_trace_id(self) -> int:
         return int(_current.get().trace_id, 16)

@@ -20,7 +20,7 @@ WEB_ADDRESS = re.compile(
 _AFTER_SCHEME = re.compile(rf"://[^\W_](?:{_CHARACTER}|\({_CHARACTER}*\))*(?<=[^\W_]|\))")
 """Matches a URL from `://` to its last letter, digit or `)`. A later `*` or `_` may close an emphasis."""
 _MAX_NESTING, _MAX_STEPS, _MAX_HTML_LENGTH = 40, 40_000, 200_000
-"""The limits for one text. Each list level uses two levels of nesting, and a table cell about three steps."""
+"""Limits for one text. A step is a unit of parser work. A table cell takes about 3; a list nests 2 deep."""
 _TOP_HEADING = 3
 """The level of a text's highest heading. The page has the `h1`, and the surrounding section the `h2`."""
 
@@ -114,7 +114,7 @@ def render_whole(text: str) -> Markup:
 
 def _keep_hidden_text(tokens: list[Token], lines: list[str], used_labels: set[str]) -> None:
     """Show what Markdown hides: the words after an opening ```, and definitions that no link uses, such as
-    "[10:02]: https://example.com". Raises UnrenderableText for a cell beyond its table's header."""
+    "[10:02]: https://example.com". Raises UnrenderableText if a table row has more cells than the header."""
     width = 0
     for token in tokens:
         if token.type in ("table_open", "th_open"):

@@ -62,8 +62,9 @@ def compare_with_stripe(billing: Engine, clock: Clock, get: Get | None = None) -
 def _check_start(
     history: History, subscription: Subscription, predecessors: Sequence[Subscription], zone: str
 ) -> Iterator[Difference]:
-    """Yields a difference if a subscription overlaps a predecessor or started late. Release 0.3.0 set some
-    starts too early or too late, and synchronising with Stripe never corrects a start."""
+    """Yields a difference if the subscription starts too early (it overlaps one that it replaces) or too late
+    (it omits days on which its price at Stripe was unreadable). Release 0.3.0 set such starts, and
+    synchronising with Stripe never corrects a start."""
     about, starts_on = f"{history.id} of {history.account}", subscription.started.starts_on
     for other in predecessors if not history.is_missing else ():
         day = max(starts_on, other.started.starts_on)

@@ -93,7 +93,7 @@ def _split(arguments: Sequence[str]) -> Iterator[_Word]:
 
 
 def _match(row: Command, words: list[_Word]) -> list[_Word] | None:
-    """Returns the words that remain after matching `row.old`, or None if the row does not match."""
+    """If `words` invoke the old command `row.old`, returns the words left to translate. Otherwise None."""
     wanted = list(_split(row.old.split()))
     names = [word for word in wanted if not word.is_option]
     if not names:  # the row is an option that every command group had

@@ -1,9 +1,9 @@
 """After a database restore, books the events that were recovered from the topic billing.credits.
 
-The restored database may also lack the credit of such an event, until the credit arrives again from
-sla.credits. The event then waits. A starting instance books all events that it can before it serves requests,
-and any other event is booked in the same transaction as its credit. That instance therefore never shows a
-paid credit as open, or a released credit as held. This module publishes no events.
+The restored database may also lack an event's credit, until the credit arrives again from sla.credits. Such
+an event waits, and is then booked in the same transaction as its credit. The other events are booked at
+startup, before the instance serves requests. So the instance never shows a paid credit as open, or a released
+credit as held. This module publishes no events.
 """
 
 from __future__ import annotations
@@ -55,8 +55,8 @@ STANDING_DEDUCTIONS: Select[Any] = (
 def book_restored_events(
     connection: Connection, subscription: str, credit: str, until: int | None = None
 ) -> bool:
-    """Books the events of a credit that a restore recovered from billing.credits. Events keep waiting if the
-    ledger still lacks their credit or revision, or if they were recorded after `until` (ms).
+    """Books the recovered events of one credit into the ledger. An event keeps waiting if the ledger still
+    lacks its credit or revision, or if it was recorded after `until` (ms).
 
     Returns whether the events approve the credit's last revision. The caller must hold the lock of the
     subscription.
@@ -103,8 +103,8 @@ def book_restored_events(
 
 
 def restore_decline(connection: Connection, event: CreditApproved | CreditSettled, sequence: int) -> None:
-    """Books the decline in a recovered `event`, if any, once the ledger has some revision of the credit. If
-    the declined revision is still missing, the credit counts as incomplete, so nothing pays it meanwhile."""
+    """If a recovered `event` declines a credit that the ledger has, books the decline. This need not wait for
+    the revision that was declined: until it arrives, the credit counts as incomplete, and is not paid."""
     if isinstance(event, CreditApproved) and event.decision and event.decision.kind == DECLINE:
         last = select(func.max(ledger_entries.c.revision)).filter_by(credit=event.credit)
         if revision := connection.scalar(last):
@@ -171,9 +171,9 @@ def _release(
 def _find_unclaimed(
     connection: Connection, event: CreditApproved, is_waiting: bool = False
 ) -> Row[Any] | None:
-    """Checks whether the database has lost the claim for the revision in `event`. If so, returns a row with
-    the deadline `claim_until`, and otherwise None. A claim is expected if the revision needs one, or if
-    `is_waiting` says that the event records a claim awaiting approval."""
+    """Detects a customer's claim that the restore lost: `event` implies a claim, but the database has no
+    accepted one. Returns a row with the deadline `claim_until`, or None if nothing was lost. An event implies
+    a claim if it approves a revision that needs one, or records a claim awaiting approval (`is_waiting`)."""
     c, claim = ledger_entries.c, claims.c
     is_approval = (c.total == event.total) | (event.amount > 0)  # a declined part is not in the event's total
     accepted = select(claim.sequence).filter_by(subscription=event.subscription, credit=event.credit)
@@ -193,10 +193,10 @@ def _claim(
     """Recreates a claim that the restored database has lost. If `event` approved a revision that needs a
     claim, the customer must have made one.
 
-    Only a claim that was `waiting` for approval has a known date. Other claims get the date of the approval.
-    But if staff caused the approval, the claim gets the date on which the credit was booked. Otherwise the
-    time on hold would count as the customer's delay, which can make the credit lapse. Such an estimated date
-    is never later than the deadline, because a timely claim may have been recorded late.
+    A claim that was `waiting` for approval keeps its date. Any other claim's date is estimated as the day of
+    the approval. If staff caused the approval, the day the credit was booked is used instead, so that the
+    time on hold does not count as the customer's delay and make the credit lapse. The estimate is capped at
+    the claim deadline, because a claim that was made in time may have been recorded after the deadline.
     """
     if (unclaimed := _find_unclaimed(connection, event, waiting is not None)) is None:
         return

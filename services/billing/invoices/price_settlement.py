@@ -48,9 +48,8 @@ class _Settled:
 def is_waiver(entry: LedgerEntry) -> bool:
     """Whether a ledger entry records that a charge for a price change was waived.
 
-    A waiver has the cause PRICE and a positive amount. Two other kinds of entry look the same, but really
-    charged the customer: an entry for a credit note that subtracted an earlier refund, and an entry for
-    another billing system's invoice.
+    A waiver has the cause PRICE and a positive amount. So do real charges, but their entries name a document:
+    another billing system's invoice, or a credit note that took back an earlier refund.
     """
     is_charged = entry.document is not None or entry.credit_note is not None
     return entry.cause == PRICE and entry.amount > 0 and not is_charged
@@ -62,8 +61,8 @@ def read_price_changes(
     """Returns the price changes in invoiced billing periods that are not fully settled, oldest period first.
     `entries` are the subscription's ledger entries.
 
-    If a billing period's invoice was voided, the period's price change reverses everything that was charged
-    or refunded for earlier price changes in that period.
+    For a period whose invoice was voided, the result has a reversal instead: it undoes all that was charged
+    or refunded for price changes in that period.
     """
     terms = read_invoiced_terms(connection, subscription.id)
     return _open_changes(subscription, terms, _read_settled(connection, subscription.id, entries))
@@ -112,8 +111,8 @@ def read_fee(
 ) -> Amount:
     """Returns the fee for the billing period `term`, which is normally the price on its first date.
 
-    A replacement invoice keeps the voided invoice's fee if a difference from that fee was already settled or
-    waived. Otherwise the difference would be counted twice.
+    A replacement for a voided invoice keeps the old fee if a price change in the period was already settled
+    or waived. Invoicing the new price would count that change twice.
     """
     settled = _read_settled(connection, subscription.id, entries)[term[0]]
     if (settled.amount or settled.waived or settled.not_owed) and (

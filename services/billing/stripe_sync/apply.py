@@ -90,9 +90,9 @@ def plan_histories(
 def read_predecessors(
     connection: Connection, histories: Sequence[History], zone: str
 ) -> defaultdict[str, list[Subscription]]:
-    """Maps each history's id to the same customer's subscriptions that it may replace. A subscription
-    qualifies if it is not synced from Stripe, if Stripe no longer has it, or if it had ended at Stripe by the
-    time that the history was first read."""
+    """For each Stripe subscription in `histories`, by id: the customer's other subscriptions that it may be
+    the successor of. These are the ones that are not synced from Stripe, that Stripe no longer has, or that
+    had ended at Stripe when we first read the new subscription."""
     c, by_account, predecessors = subscriptions.c, defaultdict(list), defaultdict(list)
     ids = connection.scalars(
         select(c.subscription).where(c.account.in_({one.account for one in histories}))

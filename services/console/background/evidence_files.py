@@ -51,9 +51,9 @@ class EvidenceFiles:
     def prepare(
         self, account: str, version: Hashable = None, wait_s: float = 0, *, again: bool = False
     ) -> EvidenceTask:
-        """Prepares the account's evidence file in the background, and waits up to `wait_s` for it. A file is
-        reused for ten minutes if `version` is the same, so pass the revisions of the credits shown. `version`
-        misses changes that only the status service knows, so pass `again` on a person's first request."""
+        """Prepares the account's evidence file in the background, and waits up to `wait_s` for it. The file
+        is cached for ten minutes under `version`: pass the revisions of the credits shown. The evidence can
+        also change without a new revision, so bypass the cache with `again` on a person's first request."""
         request = partial(self._tasks.request, (account, version), EvidenceTask, partial(self._make, account))
         task = request(again=again, wait_s=wait_s)
         if task.evidence is not None and monotonic() - task.made_at > _FRESH_S:

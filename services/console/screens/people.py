@@ -39,9 +39,8 @@ def switch_ticket_emails(request: StaffRequest) -> Response:
 def _list_own_switches(
     request: StaffRequest, people: Sequence[staff.StaffMember]
 ) -> list[staff.TicketEmails]:
-    """Returns the addresses whose ticket emails the person may switch on or off: normally only their own.
-    Admins and people without an address also get the addresses that belong to nobody, such as a team's
-    list."""
+    """Returns the addresses for which the user may switch ticket emails on or off: normally only their own.
+    An admin, or a user who has no address, may also switch ownerless addresses such as a team's list."""
     if not request.uses("tickets"):
         return []
     known = {one.person: one.email.lower() for one in people if one.email and one.roles != []}

@@ -1,4 +1,4 @@
-"""The results of single check runs and of whole slots, with a short, stable reason for each failure."""
+"""Check results. A failure's reason is short and stable: the same fault always gives the same text."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def failure(number: int | None, local: bool = False) -> CheckResult:
 
 
 class LookupFailed(Exception):
-    """A name could not be resolved; the message is the stable reason."""
+    """A host name could not be resolved. The message becomes the check's `error`, so its wording is fixed."""
 
     @property
     def result(self) -> CheckResult:

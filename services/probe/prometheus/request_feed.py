@@ -50,8 +50,8 @@ class RequestFeed:
     async def run(
         self, location: str, current: Callable[[], Configuration], has_targets: Callable[[], bool]
     ) -> None:
-        """Catches up after each interval and each change of the configuration, until it is cancelled.
-        `has_targets` says whether the console's targets were read."""
+        """Publishes new request counts after each interval and each change of the configuration, until it is
+        cancelled. Nothing is published until `has_targets` says that the console's targets were read."""
         tried, task = None, asyncio.current_task()
         while not (task and task.cancelling()):  # the Kafka client can swallow a cancellation
             configuration = current()

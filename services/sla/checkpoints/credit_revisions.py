@@ -65,7 +65,7 @@ class RevisionCause(Struct, frozen=True):
     """The journal entry that caused a revision. `event` is None if the entry's event cannot be decoded."""
 
     previous_at: Instant
-    """When the entry before it was recorded."""
+    """When the previous journal entry was recorded."""
     recorded_at: Instant
     event: Event | None
 
@@ -78,16 +78,16 @@ class ReplayedCredit(Struct, frozen=True):
     entries: int
     """How many journal entries were replayed."""
     target_events: dict[str, list[JournalledEvent]]
-    """By target: changes of state, corrections, maintenance and batched counts, in journal order."""
+    """By target, in journal order: state changes, corrections, maintenance, `ImportBatch` request counts."""
     causes: dict[int, RevisionCause]
     """The cause of each revision, by the offset of its journal entry."""
     revisions: list[bytes] | None
-    """The bytes of each revision, as the replay gives them; None for a state from a snapshot."""
+    """Each revision as the replay recomputed it, encoded. None if a snapshot was loaded instead."""
     checkpoints: tuple[int, ...] = ()
     """The offsets at which the replay resumed from a checkpoint, or empty for a full replay. If there are
     any, `history` has only the credit's subscription and its targets."""
     facts: Facts | None = None
-    """The events needed to find late facts, or None if the state comes from a snapshot."""
+    """The events, kept to find those that changed a result after the fact. None if a snapshot was loaded."""
 
 
 def find_revisions(
@@ -217,7 +217,6 @@ def decode_cause(previous: Record, record: Record) -> RevisionCause:
 
 
 def _decode_journalled(record: Record) -> JournalledEvent | None:
-    """Returns the event in a journal record, or None if the event cannot be decoded."""
     entry = decode_entry(record.value or b"")
     try:
         event = decode_event(entry.event)

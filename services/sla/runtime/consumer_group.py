@@ -69,7 +69,6 @@ class KeepPartitions(AbstractPartitionAssignor):  # type: ignore[misc]
     def assign(
         cls, cluster: ClusterMetadata, members: Mapping[str, ConsumerProtocolMemberMetadata]
     ) -> dict[str, ConsumerProtocolMemberAssignment]:
-        """Returns each member's new partitions, by member id."""
         (topic,) = {topic for member in members.values() for topic in member.subscription}
         owned = {name: _owned_partitions.decode(member.user_data) for name, member in members.items()}
         shares = share_partitions(cluster.partitions_for_topic(topic) or (), owned)

@@ -1,8 +1,8 @@
-"""Renews the claim deadline of credits that arise only from a staff decision.
+"""Gives the customer a new claim deadline when a staff decision creates a credit late.
 
-A correction or a change of exclusions can grant a credit whose deadline has long passed. The events of stored
-histories must stay identical byte for byte, so the new deadline is sent in a header. Billing applies it
-unless the customer has had a chance to claim the credit before.
+A correction or a change of exclusions can grant a credit whose deadline has long passed. The new deadline is
+sent in a Kafka header, because replaying an old journal must give the same events byte for byte. Billing
+applies the new deadline unless the customer has had a chance to claim the credit before.
 """
 
 from __future__ import annotations
@@ -59,8 +59,8 @@ def apply_entry(
 def _renew(
     history: History, grants: list[Credit], applied: list[Event], previous_at: int
 ) -> Iterator[tuple[JournalPosition, date]]:
-    """Yields the journal position and the new claim deadline of each credit in `grants` that gets one.
-    `applied` has the events that took effect in the same journal entry."""
+    """Yields (journal position, new claim deadline) for the credits in `grants` whose time to claim a staff
+    decision has cut short. `applied` has the events that took effect in the same journal entry."""
     decided = {one.target for one in applied if isinstance(one, _DECISIONS)}
     imported = {one.target for one in applied if isinstance(one, events.DowntimeCorrected) and one.imported}
     for credit in grants:
@@ -80,11 +80,11 @@ def _is_claimable_grant(credit: Credit) -> bool:
 
 
 def renew_at_close(view: SubscriptionView, credit: Credit, previous_at: int, now: int) -> date | None:
-    """Gives a new last day for claiming a credit whose period has just closed. Returns None if none is due.
+    """Returns a later claim deadline for a credit whose period has just closed, or None to keep the deadline.
 
-    Under `from: outage`, the time to claim starts before the period closes. Staff may add downtime or
-    withdraw an exclusion when part of that time has passed. The customer then gets the full time from the
-    close. `previous_at` and `now` are the times (ms) of the previous journal entry and of this one.
+    Under `from: outage`, the time to claim runs from the outage. If staff add downtime or withdraw an
+    exclusion later, the customer has already lost some of that time. So the time restarts when the period
+    closes. `previous_at` and `now` are the times (ms) of the previous journal entry and of this one.
     """
     claim, dates = _find_claim(view, credit), period_dates(credit.period)
     if not (claim and dates and claim.runs_from == "outage" and _is_claimable_grant(credit)):

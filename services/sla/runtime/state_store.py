@@ -105,7 +105,7 @@ class StateStore:
         return await self.write_pieces(broker, [compressed[start : start + PIECE_BYTES] for start in starts])
 
     async def write_pieces(self, broker: KafkaBroker, data: Sequence[bytes]) -> tuple[Piece, ...]:
-        """Writes the pieces of a state. Returns them once they are acknowledged."""
+        """Writes a snapshot's chunks. Returns their offsets and checksums once Kafka has stored them."""
         sent = [
             await self._send(broker, f"{self._half}/{number}".encode(), piece)
             for number, piece in enumerate(data)

@@ -34,7 +34,7 @@ class _Threshold(Struct, frozen=True):
 
     @property
     def cause(self) -> str:
-        """The cause in the checkpoint's key. Terms can have both thresholds, so each needs its own."""
+        """The key under which the warning is noted as sent. An outage can get one warning of each kind."""
         return "outage" if self.is_own else "outage per day"
 
 
@@ -44,7 +44,7 @@ _Affected = list[tuple[_Threshold, BudgetGroup, Payer]]
 def find_outage_alerts(
     targets: Sequence[TargetOutages], budgets: BudgetBook, now: int, checkpoints: Checkpoints
 ) -> Iterator[Finding]:
-    """Yields one finding for all subscriptions whose outage is close to a credit. Raises Unavailable."""
+    """Yields at most one finding, listing the subscriptions about to earn a credit. Raises Unavailable."""
     down = {one.target for one in targets if one.outages[-1].ends_at is None}
     affected: _Affected = []
     began = first_start(checkpoints)
@@ -68,8 +68,8 @@ def find_outage_alerts(
 
 
 def _near_threshold(budget: TimeBudget) -> _Threshold | None:
-    """The first threshold that the ongoing outage is close to, or None. A `per-day` threshold counts only if
-    it earns a credit: the period's promise is missed by then, or the terms have `even_if_met`."""
+    """The first threshold of which the ongoing outage has reached `NEAR_PERCENT`, or None. A `per-day`
+    threshold is ignored if crossing it earns nothing: uptime would still be met, and `even_if_met` is off."""
     thresholds = []
     if isinstance(rule := budget.promise.credit, PerDay) and budget.next_step is not None:
         thresholds.append(_Threshold(rule.longer_than_minutes * MINUTE, budget.next_step.until, is_own=False))

@@ -1,4 +1,4 @@
-"""Alerts about targets that go down or come back up. Targets that are found together share one alert.
+"""Alerts about targets that go down or come back up. Changes noticed at the same time share one alert.
 
 A target is flapping from its third outage within an hour. It then counts as down until it has settled, so
 staff's latest alert is never more optimistic than the truth.
@@ -61,8 +61,8 @@ def _describe(
 
 
 def _find_change(target: TargetOutages, alerted: TargetAlerted, now: int) -> _Change | None:
-    """Returns the target's change to alert about and the new checkpoint, or None if nothing is new. An
-    instance that lags behind the others gets None, because the checkpoint already covers all it knows."""
+    """Compares the target's outages with the checkpoint `alerted`, which records what staff were told.
+    Returns the news and the next checkpoint, or None if nothing is new or this instance lags behind."""
     new = [
         one
         for one in target.outages

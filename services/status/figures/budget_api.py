@@ -83,7 +83,7 @@ def budget_routes(book: BudgetBook, name_of: Callable[[str], str] = lambda _: ""
 
     @routes.get("/uptime-ranks")
     def rank_uptimes() -> list[list[str]]:
-        """Lists the accounts that have an uptime so far, grouped by their worst uptime, lowest first."""
+        """Ranks accounts by their worst current uptime, lowest first. Tied accounts share a list."""
         ranks = defaultdict(list)
         for account, uptime in find_worst_uptimes(list_uptimes()).items():
             ranks[uptime.uptime_percent].append(account)

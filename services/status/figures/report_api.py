@@ -1,4 +1,4 @@
-"""The route of the report, and the task that keeps its figures ready."""
+"""The route of staff's report on uptime, credits and support, and the task that keeps its figures ready."""
 
 from __future__ import annotations
 

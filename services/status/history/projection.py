@@ -77,8 +77,8 @@ class ConfiguredTarget(Struct, frozen=True):
 
 class JournalState(Struct):
     """The state read from `terms.events` and the journal. `positions` and `origins` are as in
-    `ProjectionState`. `to_order` queues targets' events in the journal's order. Each waits there until the
-    page has also read it from `uptime.changes`."""
+    `ProjectionState`. `to_order` is the queue for `follow_journal_order`: target events, in the journal's
+    order. An event stays queued until the page has also read it from `uptime.changes`."""
 
     positions: dict[str, int] = {}
     origins: dict[str, tuple[int, int]] = {}
@@ -91,11 +91,12 @@ class JournalState(Struct):
 class ProjectionState(Struct):
     """The projection's state, which is saved in snapshots.
 
-    `positions` has the next offset by "topic/partition", and `origins` how far each source topic was read.
-    `terms` are the terms that the whole journal accepted, and `recorded_at` is the time of the last terms
-    (ms). `targets` has every target that ever existed, and `declared` the ones that agents say they probe.
-    `removed` has when staff removed a target (ms), and `former_names` its last name. `scattered` has the
-    targets with events in several partitions. `partial` means that the topics were never read to their end.
+    - `positions`: the next offset by "topic/partition". `origins`: the latest origins, to detect duplicates.
+    - `terms`: the terms that every journal partition accepted. `recorded_at`: the last terms' time (ms).
+    - `targets`: every target that ever existed. `declared`: the targets that agents say they probe.
+    - `removed`, `former_names`: the time (ms) at which staff removed a target, and its last name.
+    - `scattered`: the targets with events in several partitions.
+    - `partial`: the topics were never read to their end.
     """
 
     positions: dict[str, int] = {}
@@ -125,10 +126,11 @@ class UnusableRecord(ValueError):
 class PageProjection:
     """The public page's state, built from events. It resumes from `state`, saved by an earlier projection.
 
-    `config` is the page's configuration file plus the components that staff have added. While Kafka is
-    unreachable, `consumed_until` is the time up to which all events were read (ms). `knows_subscriptions` is
-    False while the state's subscriptions may be incomplete. A target's state is unknown while its last result
-    is dated in the future. `ahead_since` has those targets, each with when that was noticed (ms).
+    - `config`: the page's configuration file plus the components that staff have added.
+    - `consumed_until`: while Kafka is unreachable, the time (ms) up to which all events were read.
+    - `knows_subscriptions`: False while the state's subscriptions may be incomplete.
+    - `ahead_since`: by target, the time (ms) at which its last result was found to be dated in the future.
+      Such a target's state is unknown.
     """
 
     def __init__(
@@ -200,8 +202,8 @@ class PageProjection:
         """Applies the record at `offset`, and returns whether the page may have changed. Raises
         UnusableRecord, after which the next record can still be applied.
 
-        Terms take effect at once, so `timestamp_ms` must be when the journal recorded them. A caller that
-        does not know that time must pass terms to `note_terms` instead.
+        Terms are applied without waiting for the journal to accept them. For terms, `timestamp_ms` must be
+        when the journal recorded them. A caller that does not know that time must use `note_terms` instead.
         """
         position = f"{topic.name}/{partition}"
         if offset < self.positions.get(position, 0):
@@ -247,7 +249,7 @@ class PageProjection:
             journal.to_order.append((entry.source, entry.event))
 
     def judged_terms(self, partitions: int = 0) -> list[JudgedTerms]:
-        """All terms with the journal's verdicts. `partitions` is the minimum number of journal partitions."""
+        """All terms, accepted or not. Unread journal partitions, up to `partitions`, count as undecided."""
         records = self.state.journal.terms
         for number in range(partitions):
             if number not in records.entries:
@@ -269,12 +271,12 @@ class PageProjection:
         return True
 
     def follow_journal_order(self) -> bool:
-        """Applies some events again, in the order of the journal's first partition. Returns whether the page
-        may have changed.
+        """Reapplies events that may have been read out of order, in the order of the journal's first
+        partition. Returns whether the page may have changed.
 
-        This concerns events that a repair added, and targets with events in several partitions. Other
-        producers choose partitions differently, and Kafka orders records only within a partition. In the
-        wrong order, a cancellation would be lost, or would count although the journal rejected it.
+        This concerns events that `garant journal repair` added, and targets whose events different producers
+        put in different partitions: Kafka orders records only within a partition. In the wrong order, a
+        cancellation would be lost, or would count although the journal rejected it.
         """
         waiting, done, changed = self.state.journal.to_order, 0, False
         for source, event in waiting:
@@ -343,11 +345,8 @@ class PageProjection:
         return bool(changed)
 
     def _apply_observation(self, names: Iterable[str], through: int) -> bool:
-        """Notes that targets were observed up to `through` (ms).
-
-        The page shows the last state of a target until its hourly report is overdue. A report that comes in
-        time only confirms that, and is no reason to write pages.
-        """
+        """Notes that targets were observed up to `through` (ms). Returns whether the page may have changed. A
+        timely hourly report changes nothing, as the page shows the last state until a report is overdue."""
         overdue_before = self._now.at - self._silent_after_ms
         has_news = False
         for name in names:
@@ -398,8 +397,8 @@ class PageProjection:
         return calendar.day_start(calendar.add_months(first, -1), self.state.terms.zone)
 
     def refresh(self, now_ms: int) -> Iterator[None]:
-        """Updates the components for a page at `now_ms`, and yields after each one. A long history takes some
-        ms, so the caller can do other work in between."""
+        """Recomputes the page's components for `now_ms`. A component with a long history takes milliseconds,
+        so this yields after each component to let the caller do other work."""
         first_month = self._now.first_month
         now = page_time(now_ms, self.state.terms.zone, self._silent_after_ms, self._consumed_until())
         self._now = replace(now, ahead_since=self.ahead_since)
@@ -465,7 +464,7 @@ class PageProjection:
         return self._sla
 
     def _collect_changes(self) -> None:
-        """Merges all components' lists of changes, for each month in which one of the lists has changed."""
+        """Rebuilds the page's list of status changes from all components, for each outdated month."""
         for month in self._months_changed:
             found = [change for one in self._components for change in one.changes.get(month, ())]
             self._changes[month] = tuple(sorted(found, key=lambda change: (-change.at, change.component)))
@@ -494,7 +493,7 @@ def _decode_new(
     headers: Iterable[tuple[str, bytes]],
     origins: dict[str, tuple[int, int]],
 ) -> Event | None:
-    """Decodes a record's event. Returns None if its origin header shows a repeat. Raises UnusableRecord."""
+    """Decodes a record's event. Returns None for a duplicate of an earlier record. Raises UnusableRecord."""
     try:
         origin = origin_of(headers)
         if origin and not remember_origin(origins, origin_scope(topic.name, partition, origin), origin):
@@ -508,7 +507,7 @@ def _decode_new(
 
 
 def _choose_by_component(incident: Incident, config: PageConfig) -> Incident:
-    """The incident with staff's outage choices translated from targets to their components."""
+    """Staff link outages to an incident by target. Returns the incident with those links by component."""
     choices = tuple(
         replace(choice, target=component.id)
         for choice in incident.outage_choices

@@ -24,9 +24,9 @@ from shared.topics import TERMS_EVENTS
 
 class TermsRecords(Struct):
     """The terms that were read from Kafka. `published` has the terms on `terms.events` by offset. `entries`
-    has each journal partition's entries with terms, each with its offset. The other fields describe the
-    release that did the reading. `knows_v2` is whether it understood `TermsPublishedV2`, and `known_form` is
-    the latest schema version of the terms that it knew."""
+    maps each journal partition to (offset, entry) pairs that contain terms. The other fields reveal whether
+    the Garant release that saved this state may have skipped terms. `knows_v2` is whether it understood
+    `TermsPublishedV2`, and `known_form` is the latest schema version of the terms that it knew."""
 
     published: dict[int, AnyTermsPublished] = {}
     entries: dict[int, list[tuple[int, bytes]]] = {}
@@ -67,7 +67,7 @@ def has_terms(entry: bytes) -> bool:
 
 
 def judge_terms(records: TermsRecords) -> list[JudgedTerms]:
-    """All terms with their verdicts: those that the journal has, in its order, and then the others."""
+    """All terms with their verdicts, in journal order. Terms that have not reached the journal come last."""
     judged: dict[Source | bytes, JudgedTerms] = {}
     for partition, entries in sorted(records.entries.items()):
         history = History(partition=partition)

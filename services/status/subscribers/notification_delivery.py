@@ -56,7 +56,8 @@ _AT_ONCE = 20  # support sends none of a request's emails until it has written t
 
 class QueuedNotification(NamedTuple):
     """A notification that is due. `email` is the payload for support. It is None if the recipient is gone or
-    is to be erased, or the incident was withdrawn. `has_opted_out` marks an erasure after unsubscribing."""
+    is to be erased, or the incident was withdrawn. `has_opted_out` means that the recipient is to be erased
+    because they unsubscribed."""
 
     id: str
     purpose: str
@@ -245,8 +246,8 @@ async def _send_batch(
     items: Sequence[_Item],
     write_body: Callable[[Sequence[_Item]], object],
 ) -> AsyncIterator[tuple[_Item, _Answer | Refusal]]:
-    """Sends `items` in one request. If support refuses it, because one item is invalid or the request is too
-    large, sends each item alone. Yields each answer with its request's first item. Raises SupportAway."""
+    """Sends `items` in one request, and yields (first item, answer). If support refuses it (an invalid item,
+    or too large a request), sends each item alone and yields (item, answer) for each. Raises SupportAway."""
     answer = await support.call(endpoint, body=write_body(items))
     if isinstance(answer, Refusal) and len(items) > 1:
         for item in items:
@@ -256,7 +257,7 @@ async def _send_batch(
 
 
 def _note_states(engine: Engine, delivered: Sequence[QueuedNotification], states: dict[str, str]) -> None:
-    """Removes the `delivered` notifications from the queue, and counts the results in `states`."""
+    """Removes `delivered` from the queue, and updates the metrics from `states`, support's answers by id."""
     with write_transaction(engine) as connection:
         for one in delivered:
             state = states.get(one.id, "")

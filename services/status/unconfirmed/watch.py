@@ -1,9 +1,9 @@
-"""Detects outages that only external monitors still report, and outages whose report has expired.
+"""Detects doubtful outages: those that only external monitors still report, and those that have expired.
 
-The first kind arises when the agents die. It also arises when the agents see the target up again, but the
-monitor's recovery call was lost: the tied vote keeps the target down. Only the latest results show such an
-outage, so it is stored in the database. Expired reports are stored too, because the history shows only those
-that left a target unmeasured.
+Each location's latest result is a vote on the target's state. A monitor can be the only one to vote down
+because the agents died. Or its "up again" webhook was lost, and a tie with the agents keeps the target down.
+An outage expires when a monitor that should resend its alert regularly stops doing so. Both kinds are stored
+in the database: the history never shows the first, and shows the second only if it left a target unmeasured.
 """
 
 from __future__ import annotations
@@ -46,8 +46,8 @@ _ASKED_WITHIN_MS = 15 * MINUTE
 def judge_votes(
     target: TargetConfigured, results: Results, since: int, now: int
 ) -> tuple[int, list[str], bool]:
-    """Evaluates the latest votes on a down target. Returns when an agent last voted down (ms, at least
-    `since`), the monitors that still vote down after a grace period, and whether any location votes up."""
+    """For a target that is down, returns three things: when an agent last reported it down (ms, at least
+    `since`), the monitors that still do so after a grace period, and whether any location reports it up."""
     checks = {one.check for one in target.checks if one.required} or {one.check for one in target.checks}
     votes = [(at, one) for (at, check), one in results.items() if check in checks and at in target.locations]
     failed = (one for _, one in votes if one.outcome == "down")
@@ -59,21 +59,21 @@ def judge_votes(
 
 
 def _find_expired_votes(target: TargetConfigured, results: Results) -> dict[str, int]:
-    """The monitors that have stopped repeating an outage of the target, each with its latest slot (ms)."""
+    """Maps each monitor that stopped resending its alert about the target to its last result's time (ms)."""
     checks = [one.check for one in target.checks if one.required]
     votes = ((at, results.get((at, check))) for at in target.locations for check in checks)
     return {at: vote.slot for at, vote in votes if vote and vote.error == REPEATS_STOPPED}
 
 
 def _recorded_expiries(state: ProjectionState) -> Iterator[tuple[str, int, str]]:
-    """The expired outages that the history shows, including those from times when this service was off."""
+    """Yields (target, outage start, monitor) for the history's expiries, even if this service was off."""
     for target, history in state.targets.items():
         for down_at, monitors in history.expired.items():
             yield from ((target, down_at, monitor) for monitor in monitors)
 
 
 def _last_outage(line: Timeline, until: int) -> int:
-    """The instant (ms) of the last change to down up to `until`, or `until` itself if there is none."""
+    """The start (ms) of the latest outage that had begun by `until`, or `until` itself if there is none."""
     numbers = reversed(range(bisect_right(line.changed_at, until)))
     return next((line.changed_at[number] for number in numbers if line.states[number] == "down"), until)
 
@@ -90,8 +90,8 @@ def _mark_breach(month: Month, spans: list[ReportedSpan], zone: str) -> Month:
 
 
 class MonitorWatch:
-    """Follows the votes on targets that are down, and finds the downtime that only external monitors report.
-    Call it only on the event loop. Its coroutines raise DBAPIError if the database fails."""
+    """Watches each location's latest results, and finds the downtime that only external monitors report. Call
+    it only on the event loop. Its coroutines raise DBAPIError if the database fails."""
 
     def __init__(
         self, engine: Engine, projection: PageProjection, results: LatestResults, clock: Clock
@@ -114,11 +114,11 @@ class MonitorWatch:
 
     @property
     def has_read_votes(self) -> bool:
-        """Whether the latest votes are known. Until then, an expired outage can look like a trusted one."""
+        """Whether the latest probe results were read. Until then, an expired outage can look reliable."""
         return self._results.is_read
 
     async def read_spans(self) -> list[ReportedSpan]:
-        """Evaluates the latest votes. Returns the downtime that only untrusted or expired reports show."""
+        """Recomputes the downtime whose only evidence is an untrusted monitor or an expired alert."""
         state, before, rows, expired = self._projection.state, self._seen_until, [], []
         self._seen_until, self._questions = {}, defaultdict(dict)
         for target, configured in state.configured.items():
@@ -146,7 +146,7 @@ class MonitorWatch:
         return find_reported_spans(self._projection.state, self._lone, now, self._expired)
 
     def spans_until_now(self) -> list[ReportedSpan]:
-        """Like `read_spans`, but uses the votes that were read last, and so needs no database."""
+        """Like `read_spans`, but reuses that method's last evaluation, and so needs no database."""
         # Add a minute, because an ongoing outage grows before the caller computes its figures.
         return self._find_spans(self._clock() + MINUTE)
 
@@ -178,16 +178,16 @@ class MonitorWatch:
         return (is_open or line.states[-1] == "down") and span.ends_at >= line.observed_until
 
     def has_expired(self, span: ReportedSpan) -> bool:
-        """Whether the span is part of an outage that a monitor stopped repeating."""
+        """Whether the span is part of an expired outage: a monitor stopped resending its alert about it."""
         line = self._projection.state.targets[span.target].timeline
         first, end = (bisect_right(line.changed_at, at) for at in (span.starts_at, span.ends_at - 1))
         changes = _last_outage(line, span.starts_at), *line.changed_at[first:end]
         return any((span.target, at, monitor) in self._expired for at in changes for monitor in span.monitors)
 
     async def find_conditions(self) -> list[Finding]:
-        """Returns the problems to report to staff: targets with unconfirmed outages that have ended, and
-        monitors whose open outages are in doubt. It also reports if billing does not ask about credits,
-        because billing holds back no credit until it has reached this service once."""
+        """Returns the problems to report to staff: unconfirmed outages that have ended, and monitors whose
+        open outages are in doubt. A third problem is that billing has not asked this service about credits
+        lately. Until billing has asked once, it does not hold back credits for unconfirmed outages."""
         is_unasked = self.has_monitors and self._clock() - self.asked_at > _ASKED_WITHIN_MS
         ended = Counter(one.target for one in await self.read_unconfirmed() if not self.is_lasting(one))
         return [
@@ -197,7 +197,7 @@ class MonitorWatch:
         ]
 
     def _ask(self, monitor: str, targets: dict[str, int]) -> ConditionCase:
-        """The alert about a monitor's open outages. It escalates daily and when their number doubles."""
+        """The alert that asks staff to check a monitor's outages. It escalates daily and when they double."""
         stage = len(targets).bit_length() + max(self._clock() - min(targets.values()), 0) // DAY
         listed = ", ".join(sorted(targets)[:10])
         return ConditionCase(subject=monitor, value=len(targets), stage=stage, detail=listed)

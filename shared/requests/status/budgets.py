@@ -1,4 +1,4 @@
-"""The queries of the lists of error budgets."""
+"""The query parameters for filtering and paging lists of error budgets."""
 
 from __future__ import annotations
 

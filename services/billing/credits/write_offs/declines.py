@@ -1,7 +1,7 @@
-"""Books how much of a credit is declined.
+"""Books declines: staff's decisions not to pay all or part of a credit.
 
-Each change is booked as a write-off with the reason as its note. It is also published, so that a restore can
-repeat it. A change without a reason takes the decline back. A change without an author is billing's own.
+Each change of the declined amount is a write-off with the reason as its note, and is published so that a
+restore can repeat it. An empty reason undoes the decline. An empty author means that billing adjusted it.
 """
 
 from __future__ import annotations
@@ -62,9 +62,9 @@ def book_decline(
 def find_replacements(
     connection: Connection, credits: Sequence[Credit], now: Instant, is_restore: bool = False
 ) -> set[str]:
-    """Returns the ids of the `credits` that cover some of the same time or the same late tickets as a
-    declined credit. A correction can grant a declined amount again under a new id, even before it withdraws
-    the declined credit.
+    """Returns the ids of the `credits` that may be a declined credit under a new id: they overlap it in time,
+    or share a late ticket with it. A correction can grant such a credit, even before the declined credit is
+    withdrawn.
 
     With `is_restore`, declines that were recovered from Kafka count too, although they are not booked yet.
     """
@@ -85,8 +85,8 @@ def find_replacements(
 
 
 def _list_recovered_declines(connection: Connection, credits: Sequence[Credit]) -> list[str]:
-    """Returns the ids of the credits whose decline a restore has yet to book. Nothing records when a held
-    credit was first booked, so each of these declines is assumed to have come before the new `credits`."""
+    """Returns the ids of credits whose decline was recovered from Kafka but is not booked yet. Each decline
+    is assumed to be older than `credits`, since nothing records when a held credit was first booked."""
     waiting = select(credit_events.c.event).join(unbooked_events)
     waiting = waiting.where(unbooked_events.c.subscription.in_({one.subscription for one in credits}))
     events = (decode_billing_event(text.encode()) for text in connection.scalars(waiting))
@@ -109,8 +109,8 @@ def _span(credit: Credit, zone: str) -> list[str]:
 
 
 def end_increase_hold(connection: Connection, credit: str) -> None:
-    """Ends the hold that was placed on a declined credit because its amount rose. The hold ends at the time
-    of the decision that was just booked. Any other reason for a review applies again."""
+    """A declined credit is held for review if its amount rises. This ends that hold, as of the decision that
+    the caller has just booked. The credit stays held if there is another reason to review it."""
     decided = (
         select(_entry.booked_at).where(_entry.credit == credit).order_by(_entry.sequence.desc()).limit(1)
     )
@@ -134,9 +134,9 @@ def lower_decline(connection: Connection, balance: CreditBalance, by: int, now: 
 
 
 def adjust_declines(connection: Connection, entries: Sequence[LedgerEntry], now: Instant) -> None:
-    """Adjusts the declines among `entries`, so that they cost the customer no more than was declined. If a
-    credit is lowered, its decline shrinks too. If a credit was still declined on its claim deadline, the
-    customer could not claim it, so it counts as claimed."""
+    """Keeps the declines in `entries` from taking more from the customer than staff intended. If a credit is
+    lowered, its declined amount shrinks too. If a credit was in the declined state on its claim deadline, a
+    claim is recorded for the customer, who had no chance to make one."""
     for balance in (one for one in compute_balances(entries) if one.declined_revision):
         unbooked = select(unbooked_events).filter_by(subscription=balance.subscription, credit=balance.credit)
         if balance.incomplete or connection.execute(unbooked).first():

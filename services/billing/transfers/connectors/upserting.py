@@ -1,8 +1,8 @@
-"""Supports billing systems that cannot be queried and that upsert lines. Each call overwrites the line with
-the same reference. Once the line is invoiced, the system freezes it, and reports its amount as settled.
+"""Supports external billing systems that we can write to but not query. A credit is sent as an invoice line
+with a reference, and sending that reference again overwrites the line (an upsert).
 
-That report may come long after the invoice. A credit therefore keeps its reference until it is settled, so
-that the system never has two lines for the same money.
+The system freezes an invoiced line, and may report it as settled only much later. A credit therefore keeps
+its reference until it is settled, so that the system never has two lines for the same money.
 """
 
 from __future__ import annotations
@@ -16,8 +16,8 @@ from services.billing.transfers.connectors.connector import Connector, CreditLin
 
 
 class Upserting:
-    """Wraps `connector` to send it each change of a line. Sent lines are remembered only in memory, so each
-    restart sends the open lines again, which repairs anything that a restore has lost."""
+    """Wraps `connector`, and resends a credit's invoice line whenever it changes. What was sent is remembered
+    only in memory, so a restart resends all open lines, which repairs anything that a restore has lost."""
 
     def __init__(self, connector: Connector) -> None:
         self.name: str | None = getattr(connector, "name", None)

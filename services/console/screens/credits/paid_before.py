@@ -22,7 +22,7 @@ def show(request: StaffRequest, day: str = "") -> Response:
 
 @SCREEN.post("/paid-before", Role.BILLING)
 def mark(request: StaffRequest) -> Response:
-    """Marks the ticked credits, unless they have changed since the list showed them."""
+    """Marks the ticked credits as paid before Garant, unless they have changed since the list showed them."""
     fields = request.form.values.items()
     ticked = {name.removeprefix("credit:"): seen for name, seen in fields if name.startswith("credit:")}
     body = {"settlement": f"console-{request.form.key}", "credits": ticked}

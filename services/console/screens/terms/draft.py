@@ -77,8 +77,8 @@ _NOT_TYPED = ("form", "sent", "key", "then", "shown", "page_plan")
 
 
 class Sum(Struct):
-    """The credits (in hundredths) and missed deadlines of a month or year, both as they were and as they
-    would have been with the draft terms."""
+    """Compares a month's or a year's real credits and missed deadlines with those under the draft terms (the
+    `_with_terms` fields). Credits are in hundredths of `currency`."""
 
     currency: str
     month: date | None = None
@@ -87,7 +87,7 @@ class Sum(Struct):
     missed: int = 0
     missed_with_terms: int = 0
     optional: list[tuple[str, int, int]] = []
-    """In a year's sum, the figures that only some terms have, each as (name, before, after)."""
+    """For a year: extra totals such as `late_credits`, each as (name, real total, total under the draft)."""
 
 
 @SCREEN.get("/new")

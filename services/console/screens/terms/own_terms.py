@@ -1,7 +1,7 @@
 """Gives one customer a plan of their own. Billing assigns only published plans, so this takes two steps.
 
-First, a version with the plan is published. Then billing moves the subscriptions in that version's
-`plan_changes` to the plan. In between, the Terms screen shows a notice and the customer's email waits.
+First, a version with the plan is published. Then billing moves the subscriptions in its `plan_changes` to the
+plan. Until then, the Terms screen shows a notice, and the email that announces the new terms is held back.
 """
 
 from __future__ import annotations
@@ -41,8 +41,8 @@ _PAUSES_S = (0.2, 0.5, 1, 3)
 
 
 def begin_own_terms(request: RequestContext, account: str) -> str:
-    """Fills the form with the customer's own plan: their existing one, or a new copy of their terms. Returns
-    "" on success, or else the translation key of the reason why it is impossible."""
+    """Fills the terms form for editing the customer's own plan. A customer without one starts from a copy of
+    their current terms. Returns "" on success, or else the translation key of an error message."""
     latest = request.status.call(LIST_TERMS)[0]  # starting from an earlier version would undo the latest
     if latest.effective_on is None:
         return "own_needs_terms"
@@ -95,7 +95,7 @@ def describe_moves(request: RequestContext, terms: TermsPublished) -> Iterator[s
 
 
 def list_unmoved(request: RequestContext, version: TermsResponse) -> Iterator[SubscriptionResponse]:
-    """The running subscriptions in the version's `plan_changes` that have never had their new plan."""
+    """The running subscriptions that `version` assigns a new plan, but that billing never moved to it."""
     for id, plan in version.plan_changes.items():
         with ignore_refusal(404):
             one = request.billing.call(GET_SUBSCRIPTION, id)

@@ -49,8 +49,8 @@ class Findings(Struct, frozen=True):
     _months: dict[Hashable, tuple[MonthFigures, Shortfall | None]] = {}
     """The cache of `of_month`. The key is the month and everything else that its result depends on."""
     outages: list[list[DownSpan]] = []
-    """The down spans of each outage, long or short, without the downtime that does not count because of the
-    terms' `min_outage_minutes` or `step_minutes`."""
+    """The down spans that count in each outage, whether or not the outage earns a credit of its own. The
+    terms' `min_outage_minutes` and `step_minutes` are already applied."""
     ends: dict[int, int] = {}
     """The real end (ms) of each outage that `min_outage_minutes` or `step_minutes` has shortened, by the
     outage's start."""

@@ -39,8 +39,8 @@ class ClosedMonth(Struct, omit_defaults=True, gc=False):
     revision: int
     figures: MonthFigures
     claim_from: date | None = None
-    """The date from which the time to claim the period's credit runs, under `claim: {from: outage}`. It is
-    stored so that it never moves back: the portal shows the deadline even while the credit is 0."""
+    """Under `claim: {from: outage}`, the start date of the claim period. It is stored so that the deadline
+    never moves to an earlier date. The portal shows that deadline even while the credit is 0."""
 
 
 class GrantedCredit(Struct, omit_defaults=True, gc=False):
@@ -114,7 +114,7 @@ class SubscriptionHistory(Struct, gc=False):
     quota_due: int | None = None
     """When the quota timer is next due (ms), because a quota year begins or a new price takes effect."""
     quota_years: dict[date, QuotaYear] = {}
-    """The quota years that have been opened, by the year's first day."""
+    """The support quota of each subscription year that has begun, by the year's first day."""
     worked_tickets: dict[date, dict[str, None]] = {}
     """The tickets with work done in a subscription year, by the year's first day."""
     plans: PlanHistory = None
@@ -160,7 +160,7 @@ def change_subscription(subscription: SubscriptionHistory, event: SubscriptionCh
 
 
 def charge_usage(subscription: SubscriptionHistory, event: UsageCharged) -> None:
-    """Stores the month's usage fee, unless an amount with a later `at` is known."""
+    """Stores the month's usage fee. An event that is older (by `at`) than the stored fee is ignored."""
     usage = subscription.usage or {}
     if event.first_day not in usage or usage[event.first_day].at <= event.at:
         subscription.usage = usage | {event.first_day: Usage(int(event.at), event.amount)}

@@ -47,11 +47,8 @@ class ResolutionClock:
 
     def close(self, at: int) -> list[EmittedEvent]:
         """Records that the ticket was closed at `at` (ms), and decides whether it met its resolution
-        deadline.
-
-        For a reopened ticket, `at` is NEVER: the earlier result is withdrawn, and the same deadline applies
-        again.
-        """
+        deadline. To reopen it, pass NEVER: the earlier result is withdrawn, and the same deadline applies
+        again."""
         state, was_missed = self._state, self._state.missed
         if self._ticket.withdrawn or at == state.resolved_at:
             return []

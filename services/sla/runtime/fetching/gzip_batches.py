@@ -23,8 +23,8 @@ _GZIP = 1
 _GROUP_BYTES = 96 * 1024
 """Batches are inflated in groups of about this many compressed bytes."""
 _MAX_INFLATED = 2 * 1024 * 1024
-"""A group of batches ends once it would inflate to this many bytes. A larger single batch is left to the
-Kafka client. Gzip data can grow a thousandfold."""
+"""Limits memory use, since gzip data can grow a thousandfold. Batches are inflated in groups, and a group is
+full once its output reaches this many bytes. A larger single batch is left to the Kafka client."""
 
 
 def inflate_ahead(batches: Iterable[BatchBytes]) -> Iterator[BatchBytes]:

@@ -34,7 +34,7 @@ def profile_routes(engine: Engine, clock: Clock = wall_clock) -> APIRouter:
 
     @routes.get("/severities")
     def show_severities() -> SeverityTexts:
-        """Each `name` and `definition` in the terms in force, by language and severity."""
+        """The name and definition of each ticket severity, by language, from the terms in force."""
         with read_transaction(engine) as connection:
             return read_severity_texts(connection, clock())
 

@@ -1,1 +1,1 @@
-"""A ticket's participants, who get its emails, and the erasure of a person from all tickets."""
+"""Manages who takes part in a ticket and so gets its emails. Also erases a person from all tickets."""

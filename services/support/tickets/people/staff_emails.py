@@ -1,4 +1,4 @@
-"""Track which tickets our emails to staff are about, in order to match replies to them and to erase them."""
+"""Track which tickets our emails to staff mention. Matching replies and erasing a person both need this."""
 
 from __future__ import annotations
 
@@ -37,9 +37,8 @@ def select_staff_emails(message_ids: Collection[str]) -> Select[Any]:
 
 
 def find_repeated_subject(connection: Connection, subject: str) -> str | None:
-    """The Message-ID of our email to staff about tickets whose subject is the end of `subject`, or None. This
-    recognises replies, forwards and absence notices that have no References header: they put their own words
-    before our subject."""
+    """Recognise a reply, forward or absence notice without a References header by its `subject`, such as "Re:
+    " plus our subject. Returns the Message-ID of our email to staff whose subject it ends with, or None."""
     words = subject.split()
     endings = [_digest(words[start:]) for start in range(len(words))]
     query = select(_sent.message_id).join(staff_email_tickets, _named.email == _sent.id)
@@ -53,8 +52,8 @@ def find_answered_staff_email(connection: Connection, parsed: ParsedEmail) -> st
 
 
 def list_staff_emails(connection: Connection, threads: Iterable[str]) -> list[Row[Any]]:
-    """The emails to staff that name one of the tickets, or a ticket that was moved or merged into one. Each
-    row has an email's `id`, `message_id` and `state`."""
+    """The emails to staff that mention a ticket in `threads`, or a ticket that was moved or merged into
+    those. Each row has an email's `id`, `message_id` and `state`."""
     found, latest = set[str](), set(threads)
     while latest:
         found |= latest
