@@ -1,5 +1,5 @@
-"""Validates the terms in a file for `garant publish`. The rules of `garant terms publish` apply, except those
-about names and dates, so that a history can be published again."""
+"""Validates the terms in a file of events for `garant publish`. Unlike `garant terms publish`, it does not
+check the names and dates of versions, so that past events can be published again."""
 
 from __future__ import annotations
 
@@ -46,11 +46,11 @@ def read_terms_line(line: bytes, number: int, earlier: Sequence[TermsPublished])
 
 
 def check_against_installation(drafts: Sequence[TermsPublished]) -> None:
-    """Raises OperatorError if a draft changes the time zone or drops a plan that is in use. Only the status
-    service can check this, because the journal must not look at subscriptions.
+    """Raises OperatorError if a draft changes the time zone or drops a plan that is in use. A draft without
+    plans drops them all. The status service does the check, as the journal must not look at subscriptions.
 
-    If that service cannot be asked, this only warns. It warns even of a draft without plans, because such a
-    draft drops all existing plans. From TermsPublishedV2 on, an HTTP 503 counts as a refusal, and raises.
+    If the status service cannot be asked, this only prints a warning. The exception is an HTTP 503 for a
+    draft of type TermsPublishedV2 or later, which raises OperatorError.
     """
     for index, draft in enumerate(drafts):
         try:

@@ -20,10 +20,10 @@ def align_database(
 ) -> str:
     """Resynchronises the database of a stopped service with Kafka. Returns a report of what was done.
 
-    Billing's next invoice gets the number after `last_invoice`, if that is higher than billing's last number.
-    Without `last_invoice`, invoicing waits until somebody resumes it.
+    Billing continues its invoice numbers after `last_invoice` or its own last number, whichever is higher.
+    Without `last_invoice`, invoicing is paused until staff resume it.
 
-    Raises NotAligned if the service still runs or if database and Kafka do not belong together, and
+    Raises NotAligned if the service still runs, or if the database and Kafka do not belong together. Raises
     InvalidRequest if `last_invoice` is not a valid invoice number. Also raises DatabaseUnusable,
     RecordsMissing and PermissionMissing.
     """

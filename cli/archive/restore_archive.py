@@ -150,8 +150,8 @@ def _wait_for_settings(settings: KafkaSettings, names: Sequence[str]) -> None:
 async def _write_records(
     settings: KafkaSettings, storage: Storage, manifest: Manifest, by_name: dict[str, Topic], report: Report
 ) -> dict[str, str]:
-    """Writes every record that Kafka had to its old offset. Returns the running digest of what was written to
-    each partition."""
+    """Writes the archived records to their original offsets, except those that Kafka had already deleted.
+    Returns, for each partition, the running digest of the written records."""
     producer = AIOKafkaProducer(
         bootstrap_servers=settings.bootstrap,
         **aiokafka_arguments(settings),

@@ -56,7 +56,7 @@ async def copy_snapshots(
 
 
 def read_open_outages(settings: KafkaSettings, report: Callable[[str], None]) -> Iterator[str]:
-    """Yields each monitor alert that is still down, as JSON. Calls `report` if access to them is denied."""
+    """Yields the ongoing outages from other monitors, as JSON. Calls `report` if Kafka denies access."""
     try:
         latest = {record.key: record.value for record in read_topic(settings, PROBE_LOCATIONS)}
     except PermissionMissing as error:  # an installation without the receiver needs no access to its topic

@@ -79,7 +79,7 @@ def show_location(location: str, as_json: bool) -> None:
 @_silent_after
 @_repeats_every
 def change_location(location: str, add_target: tuple[str], remove_target: tuple[str], **given: Any) -> None:
-    """Change a location's targets, or how its monitor counts."""
+    """Change a location's targets, or its monitor's settings."""
     given["names"] = {name: target or None for name, target in given.pop("name")}
     if add_target or remove_target:
         present = STATUS.call(api.GET_LOCATION, location).targets

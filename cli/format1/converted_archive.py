@@ -1,7 +1,7 @@
 """Writes a converted history as an archive, which can then be restored like any other archive.
 
-Format 1 kept probe results for 400 days. Today's topic deletes them sooner, so the archive preserves them. It
-also has a snapshot of the uptime projection, from which the SLA service continues without those results.
+Format 1 kept probe results for 400 days. Today's topic deletes them sooner, so the archive preserves them.
+The archive includes a snapshot of the uptime projection, so the SLA service can continue without them.
 """
 
 from __future__ import annotations
@@ -132,8 +132,8 @@ class _UptimeReplay:
 def _note_dead_letters(
     history: ConvertedHistory, number: int, skipped: Iterable[MissingEntry]
 ) -> Iterator[ArchivedRecord]:
-    """Yields a journal entry without effect for each unreadable input record (dead letter). Today's journal
-    has such entries and format 1's did not, so `garant verify` would report them as missing."""
+    """Yields a no-op journal entry for each unreadable input record (dead letter). Format 1 did not write
+    these entries, and without them `garant verify` would report the records as missing."""
     dead = [one for one in skipped if one.journal_partition == number and one.skipped and not one.type_name]
     if not dead:
         return

@@ -86,8 +86,8 @@ def _replay(old: OldTopics, partition: int) -> Iterator[tuple[Position, bytes]]:
 
 
 def _check_same_meaning(old: OldTopics, outputs: dict[Position, bytes]) -> None:
-    """Raises NotConverted if the recomputed `outputs` contradict the old SLA service's events. Several old
-    records may claim the same journal position. Only one must match: billing has quarantined the rest."""
+    """Raises NotConverted if the recomputed `outputs` contradict the old SLA service's events. If several old
+    events share a journal position, one match is enough, because billing has quarantined the others."""
     confirmed: set[Position] = set()
     differing: dict[Position, bytes] = {}
     for topic in _OUTPUTS:

@@ -29,8 +29,8 @@ class CreditDecision(Struct, frozen=True):
     """What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
 
     `kind` is `decline`, `goodwill`, `claim`, `settlement` or `batch`, and later releases may add kinds.
-    `amount` is the part of the credit that the decision covers from now on. It is 0 if the decision was taken
-    back. For `claim`, staff have yet to approve the claim, and `at` is the start of the day of the claim.
+    `amount` is the part of the credit that the decision covers from now on, or 0 if the decision was undone.
+    The kind `claim` is a customer's claim that awaits approval. Its `at` is the start of the claim's day.
     """
 
     kind: Id
@@ -41,13 +41,13 @@ class CreditDecision(Struct, frozen=True):
 
 
 class CreditApproved(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
-    """Invoices may now deduct this credit up to `total`: it waits for no claim and is not on hold.
+    """Invoices may now deduct this credit up to `total`. The credit is not on hold or waiting for a claim.
 
     `amount` is the difference from the total that was approved before, and can be negative. A revision that
     was on hold gets no event of its own, so the `revision` numbers can have gaps.
 
     `decision` is set if a person's decision caused the event. The same `revision` can then appear again, and
-    `amount` can be 0. A consumer that follows `total` may ignore the field.
+    `amount` can be 0. A consumer that only tracks `total` may ignore `decision`.
     """
 
     account: Id

@@ -39,7 +39,7 @@ def list_used_options(fields: Mapping[str, str]) -> set[str]:
 
 
 def read_switches(request: RequestContext) -> CustomerEmailsResponse | None:
-    """Returns which emails customers get, or None if billing is unreachable or too old to send them."""
+    """Returns which customer emails are switched on, or None if billing is unreachable or too old."""
     try:
         return request.billing.call(GET_CUSTOMER_EMAILS)
     except RequestRefused:
@@ -68,7 +68,7 @@ def _untyped(path: str) -> Endpoint[Any]:
 
 
 def read_budgets(status: ServiceClient, shape: type[Shape], path: str, **query: Any) -> list[Shape] | None:
-    """Like `fetch_budgets`, for the budgets or causes at `path`."""
+    """Fetches error budgets, or what used them up. None if the status service is too old or catching up."""
     rows = fetch_budgets(status, Endpoint("GET", path.replace("%", "%%"), list[Any]), **query)
     return None if rows is None else [shape.model_validate(row) for row in rows]
 
@@ -99,8 +99,8 @@ def read_health(service: ServiceClient) -> ServiceHealth:
 
 
 class Limit(Struct, frozen=True):
-    """A threshold of `most` seconds for a metric, as in the alerts. `text` describes the problem when it is
-    exceeded, and `runbook` says what to do."""
+    """An alert threshold: `metric` must not exceed the value `most` (seconds). If it does, `text` describes
+    the problem and `runbook` says what to do."""
 
     metric: str
     most: float

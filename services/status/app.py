@@ -273,7 +273,7 @@ async def _run(
     forms = build_forms(engine, lambda: writer.site, clock, support=support)
 
     async def with_database(name: str, part: Callable[[Callable[[], None]], Task]) -> None:
-        """Runs a part once the database answers, and restarts the part after each database error."""
+        """Runs the background task `part` once the database answers. Restarts it after a database error."""
         await database_ready.wait()
         beat, problem = partial(heartbeat.beat, name), ""
         while True:
@@ -329,7 +329,8 @@ async def _run(
 def _public_parts(
     settings: StatusSettings, url: str, folder: Path, feed: PageFeed, forms: ASGIApp
 ) -> dict[str, Task]:
-    """The tasks that run the origin server and, unless it runs separately, the public process."""
+    """Returns the tasks behind the public page. "pages" runs the visitors' web server, unless it is deployed
+    separately. "origin" is that server's backend, with the page feed and the subscription forms."""
     if settings.origin_port is not None:
         return {"origin": serve_origin(listen(settings.api_host, settings.origin_port), feed, forms)}
     visitors, origin = listen(settings.host, settings.port), listen("127.0.0.1", 0)

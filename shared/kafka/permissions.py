@@ -44,10 +44,10 @@ Operation = Literal["Read", "Write", "Create", "Describe", "DescribeConfigs"]
 
 
 class Access(Struct, frozen=True):
-    """The Kafka access that one service or person needs. `groups` are names for `KafkaSettings.group`.
+    """The Kafka access that one service or person needs. `groups` are consumer groups, without their prefix.
 
-    The service reads the topics in `watches` outside its consumer groups, and can start and work without
-    them. It can also start without the topics in `can_lack`, because only one of its features writes to them.
+    Two kinds of topics are optional, so the service starts without them. It reads those in `watches` outside
+    its consumer groups, and works without them. It writes to those in `can_lack` only for a single feature.
 
     Permission to read or write includes permission to describe. An idempotent producer needs only write
     permission (Kafka 3.0 and later).

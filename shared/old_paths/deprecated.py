@@ -1,4 +1,4 @@
-"""Released names of `shared` that Garant itself no longer uses."""
+"""Code from `shared` that Garant no longer uses, kept because a release has published it."""
 
 from __future__ import annotations
 

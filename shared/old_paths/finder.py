@@ -16,8 +16,8 @@ _IN_MOVED_PACKAGES = {
     for package, _, name in (old.rpartition(".") for old in (*MODULES, *NAMES))
     if package in MODULES and MODULES.get(f"{package}.{name}") != f"{MODULES[package]}.{name}"
 }
-"""Maps "new_package.old_module" to "old_package.old_module". This is needed because Python looks for the
-module in `from old_package import old_module` under the package's new name."""
+"""Makes `from old_package import old_module` work after the package was renamed. Python then looks for
+"new_package.old_module", which this table maps back to "old_package.old_module"."""
 
 
 def install() -> None:
@@ -39,7 +39,7 @@ class _Finder:
 
 
 class _Alias(SourceFileLoader):
-    """Loads a module under its old name. Both names give the same object, so patches reach it, too."""
+    """Loads a module under its old name. Both names give the same object, so monkeypatching either works."""
 
     def exec_module(self, _module: ModuleType) -> None:
         sys.modules[self.name] = import_module(MODULES.get(self.name) or _IN_MOVED_PACKAGES[self.name])

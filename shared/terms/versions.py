@@ -50,13 +50,13 @@ def no_terms(zone: str) -> TermsVersion:
 
 class TermsVersions(Struct):
     versions: list[TermsVersion] = []
-    """The versions in force on at least one day, by `effective_on`. Before them, built-in terms apply."""
+    """The versions that apply on at least one day, sorted by `effective_on`. Built-in terms precede them."""
     accepted: list[TermsVersion] = []
     """All accepted versions in order, even replaced ones, because a ticket keeps its version forever."""
     built_in_applied: bool | UnsetType = UNSET
-    """False if the vendor's first terms say that the built-in terms never applied. Otherwise UNSET rather
-    than True, so that saved states encode to the same bytes as before. Projections compute results under the
-    built-in terms either way. Code that shows or pays those results must use `is_promised` or
+    """False if the vendor's first terms say that the built-in terms never applied. UNSET means that they did
+    apply. True is never stored, so that saved states keep the same bytes. Projections compute results under
+    the built-in terms in both cases. So code that shows or pays those results must check `is_promised` or use
     `as_promised`."""
 
     def is_promised(self, version: str) -> bool:

@@ -19,9 +19,9 @@ from shared.database import read_transaction
 
 
 def compare_invoice_totals(billing: Engine, settings: BillingSettings) -> Iterator[Difference]:
-    """Yields a difference for each invoice that was recorded after a restore, is not void, and has a wrong
-    total. A total is right if it matches the stored lines. It is also right if it matches a new draft, made
-    from the invoice's charges, today's VAT and the credits that the ledger has under its number."""
+    """Finds wrong totals among the invoices that were recorded after a restore. Void invoices are skipped. A
+    total must match either the invoice's stored lines or a recalculation. The recalculation uses the
+    invoice's charges, today's VAT, and the credits that the ledger has under the invoice's number."""
     c = invoices.c
     net = select(func.sum(invoice_lines.c.amount)).where(invoice_lines.c.number == c.number).scalar_subquery()
     recorded = select(c.number).where(c.document.is_(None), c.number.not_in(select(voids.c.number)))

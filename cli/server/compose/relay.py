@@ -1,8 +1,8 @@
-"""Joins the loopback interfaces of the containers, so that every process finds the others as on one server.
+"""Forwards ports between containers, so that Garant's processes reach each other on 127.0.0.1.
 
-Garant's processes listen only on loopback. Docker cannot publish such a port, so each container relays it to
-an outer port. Before Docker 28, another machine on the local network can use the container's own address to
-reach even a port published on 127.0.0.1. The relay therefore checks where each connection comes from.
+The processes listen only on loopback. Docker cannot publish such a port, so each container relays it to an
+outer port, open on all interfaces. The relay checks where each connection comes from, because before Docker
+28, other machines on the LAN can reach a container directly, even if its port is published on 127.0.0.1.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ def list_own_networks(routes: str, kernel: str) -> list[IPv4Network]:
 
 
 async def start_relays(container: str) -> None:
-    """Makes every server reachable in `container`, both on loopback and at its outer port."""
+    """Forwards the loopback and outer ports in `container` to the servers listed in `OUTER_PORTS`."""
     routes = await asyncio.to_thread(Path("/proc/net/route").read_text)
     local, networks = LocalSettings(), list_own_networks(routes, platform.release())
     for name, (owner, outer) in OUTER_PORTS.items():

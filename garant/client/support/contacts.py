@@ -65,7 +65,7 @@ class CustomerDomain(Answer):
 
 
 class CustomerDomains(Answer):
-    """The email domains of a customer."""
+    """The email domains by which support recognises a customer's emails, and suggestions for more."""
 
     added: list[str] = Field(
         description="The domains from which an authenticated email opens a ticket for this customer"

@@ -211,19 +211,20 @@ def read_entries(connection: Connection, *subscriptions: str) -> list[LedgerEntr
 def read_unreleased_entries(
     connection: Connection, subscriptions: Sequence[str], credits: Sequence[str]
 ) -> list[LedgerEntry]:
-    """The ledger entries of up to MAX_IN_QUERY `credits` in order, as if staff had released none of them."""
+    """Returns the entries of `credits` (at most MAX_IN_QUERY) in booking order, as if no hold was lifted."""
     rows = connection.execute(_UNRELEASED_ENTRIES, {"ids": subscriptions, "credits": credits})
     return [LedgerEntry(*row) for row in rows]
 
 
 class ReceivedCredit(Struct, frozen=True):
-    """A credit revision to book. `record` is the raw Kafka record that it was decoded from, and `origin` is
-    the record's position in Kafka. `renewal` is the renewed claim deadline that the record's header offers.
-    Goodwill has a `decision` instead of a Kafka record. `was_held` means that a limit held the goodwill
-    before a restore.
+    """A credit revision to book. `record` is its raw Kafka record, and `origin` is that record's position.
+    `renewal` is a new claim deadline, which applies if the customer had no chance to claim the credit.
 
-    `is_backdated` means that a restore books the revision at its original time. Recovered events with a later
-    time then keep waiting, and the caller must book them.
+    Goodwill has a `decision` instead of a Kafka record. `was_held` means that a limit had put the goodwill on
+    hold before a restore.
+
+    `is_backdated` means that a restore books the revision at its original time. The credit's recovered events
+    with a later time are then left for the caller to book.
     """
 
     credit: Credit
@@ -240,7 +241,7 @@ class ReceivedCredit(Struct, frozen=True):
 
 
 _Checked = tuple[ReceivedCredit, LimitCheck, dict[str, Any], ReviewReason | None]
-"""A new revision with its limit check, its conditions and the reason for its review."""
+"""A revision to store, with its limit check, its claim and expiry conditions, and why it needs a review."""
 
 
 def book_credit(
@@ -336,7 +337,7 @@ def book_quarantined(engine: Engine, id: int, resolution: str, clock: Clock, rev
 
 
 def book_decided(connection: Connection, revisions: Sequence[ReceivedCredit], limits: CreditLimits) -> None:
-    """Books revisions of goodwill, and publishes each with its decision. Call `lock_bookings` first."""
+    """Books goodwill credits or changes to them, and publishes each decision. Call `lock_bookings` first."""
     for start in range(0, len(revisions), MAX_IN_QUERY):
         for decision, group in groupby(revisions[start : start + MAX_IN_QUERY], lambda one: one.decision):
             assert decision is not None  # noqa: S101 - all goodwill has one
@@ -366,8 +367,8 @@ def book_restored(
 
 
 def publish_restored(connection: Connection, subscription: str, credit: str, now: Instant) -> None:
-    """Publishes how much of a credit invoices may deduct. Does nothing while events that a restore has
-    recovered for the credit are still unbooked, because its balance is then out of date."""
+    """Like `publish_credit`, but does nothing while the credit has unbooked events that a restore has
+    recovered. Until those events are booked, the credit's balance is out of date."""
     if not connection.scalar(_RESTORED, {"credits": [credit]}):
         publish_credit(connection, subscription, credit, lambda: now)
 
@@ -422,17 +423,16 @@ def _book(
 def publish_credit(
     connection: Connection, subscription: str, credit: str, clock: Clock, author: str | None = None
 ) -> None:
-    """Reads a credit's balance and publishes how much of the credit invoices may deduct now (see
-    `publish_approved`)."""
+    """Publishes the amount of a credit that is now available for invoices (see `publish_approved`)."""
     entries = [one for one in read_entries(connection, subscription) if one.credit == credit]
     (balance,) = compute_balances(entries)
     publish_approved(connection, balance, clock, author=author)
 
 
 def reverse_write_offs(connection: Connection, subscription: str, now: Instant) -> None:
-    """Reverses the part of each write-off that is too high because its credit was lowered or deducted
-    afterwards. Call this in the transaction that lowers or deducts the credit, or the customer would appear
-    to owe the difference."""
+    """Reduces write-offs that have become too high, because the credit was later lowered or deducted. Call
+    this in the transaction that lowers or deducts the credit. Otherwise the customer would appear to owe the
+    difference."""
     adjust_declines(connection, read_entries(connection, subscription), now)
     balances = compute_balances(read_entries(connection, subscription))
     book_write_offs(connection, plan_reversals(balances), now)
@@ -466,8 +466,8 @@ def _read_by_key(connection: Connection, query: Select[Any], wanted: Sequence[_K
 
 
 def _read_records(connection: Connection, credits: Sequence[Credit]) -> dict[_Key, str]:
-    """Returns the booked Kafka records that have the same journal position, or the same id and revision, as
-    one of `credits`. The result is indexed by the keys from `_unique_keys`."""
+    """Returns the Kafka records of earlier bookings that `credits` may duplicate. A record is found by its
+    journal position, or by its credit id and revision. The result's keys are those of `_unique_keys`."""
     at, revisions = zip(*map(_unique_keys, credits), strict=True)
     by_position = _read_by_key(connection, _RECORDS_BY_POSITION, at)
     return by_position | _read_by_key(connection, _RECORDS_BY_REVISION, revisions)
@@ -476,7 +476,6 @@ def _read_records(connection: Connection, credits: Sequence[Credit]) -> dict[_Ke
 def _read_entries_by_credit(
     connection: Connection, credits: Sequence[Credit]
 ) -> defaultdict[tuple[str, str], list[LedgerEntry]]:
-    """The ledger entries of the credits, by subscription and credit."""
     wanted = {"ids": [one.subscription for one in credits], "credits": [one.credit for one in credits]}
     entries = defaultdict[tuple[str, str], list[LedgerEntry]](list)
     for row in connection.execute(_ENTRIES_OF_CREDITS, wanted).all():

@@ -298,7 +298,7 @@ def _warn(plan: RowPlan, column: str, kind: str, message: str, /, **values: obje
 
 
 def _warn_of(plan: RowPlan, column: str, code: str) -> None:
-    """Adds a warning with a `count` of 1, which importing clients add up over the whole file."""
+    """Adds the warning `code` with a `count` of 1. Clients sum the counts to get a total for the file."""
     _warn(plan, column, code, MESSAGES[code], count=1)
 
 
@@ -417,8 +417,8 @@ def _name_kept_values(plans: list[RowPlan], stored: dict[str, str], given: dict[
 
 
 def _plan_language(plans: list[RowPlan], details: dict[str, str]) -> list[RowPlan]:
-    """Sets the language in the billing `details` if the rows agree on it, and returns the rows whose language
-    changes. A subscription's own language is fixed, but the billing details override it."""
+    """Sets the customer's language in `details` if the rows agree, and returns the rows that change it. The
+    language stored with a subscription cannot be edited, but the customer's language takes precedence."""
     wanted = {plan.row.language for plan in plans if plan.row.language}
     of_account, changed = details.get("language"), []
     for plan in plans:

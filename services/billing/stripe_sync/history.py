@@ -183,8 +183,8 @@ def _phase_at(history: History, at: int) -> Phase:
 
 
 def _list_discounts(history: History, at: int, invoiced_at: int) -> list[Discount]:
-    """Returns the discounts that apply at `at`: those on the billing period's invoice if we have seen it, and
-    otherwise those that were valid at `invoiced_at`."""
+    """Returns the discounts that apply at `at`. They are taken from the billing period's invoice. If we have
+    not seen that invoice, they are the discounts that were valid at `invoiced_at`."""
     seen = history.invoiced.get(max((one for one in history.invoiced if one <= at), default=0))
     if seen and at < seen.end and seen.months == history.version_at(at).items[0].months:
         return [one for id, one in history.discounts.items() if id in seen.discounts]

@@ -126,7 +126,7 @@ def read_period(subscription: Json) -> tuple[int, int]:
 
 
 def read_invoiced(subscription: Json, months: int, known: Mapping[int, Invoiced]) -> dict[int, Invoiced]:
-    """Returns the `known` billing periods, plus the current one if the latest invoice opened it."""
+    """Returns the `known` invoiced periods, plus the current period if the latest invoice was its first."""
     invoice, (began, ends) = subscription.get("latest_invoice") or {}, read_period(subscription)
     ids = frozenset(one["discount"]["id"] for one in invoice.get("total_discount_amounts") or ())
     seen, reason = Invoiced(ends, months, ids), invoice.get("billing_reason")

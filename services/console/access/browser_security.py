@@ -39,8 +39,8 @@ LIVE_HEADER = "garant-live"
 
 class BrowserSecurity:
     """Middleware that reads the session into `request.state.session` and renews its cookie. It refuses forms
-    from other sites. If sign-in needs no password, it also refuses unknown host names, and other machines get
-    only what a shared credit link needs."""
+    from other sites. A console without passwords also refuses unknown host names, and lets other machines
+    open only shared links to credits (`_FOR_CUSTOMERS`)."""
 
     def __init__(self, app: ASGIApp, sessions: Sessions, settings: ConsoleSettings) -> None:
         self._app, self._sessions, self._settings = app, sessions, settings

@@ -22,8 +22,8 @@ def roles_of(claims: dict[str, Any], settings: ConsoleSettings) -> tuple[Role, .
 
 
 def groups_in(claims: dict[str, Any], claim: str) -> set[str] | None:
-    """Returns the group names in `claim`, or None if it is missing. If no claim has exactly that name, dots
-    select a nested field, as in `realm_access.roles`. The exact name comes first because it may be a URL."""
+    """Returns the group names in the claim named `claim`, or None if there is none. A dotted name such as
+    `realm_access.roles` selects a nested field. The whole name is tried first, as some names are URLs."""
     value: Any = claims.get(claim)
     if value is None:
         value = claims

@@ -21,9 +21,9 @@ _EXPORTER_SERIES = re.compile(
 
 
 class CheckQuery(NamedTuple):
-    """How a check is read from the Prometheus `source`. `query` may return the series of many checks. Only
-    those count whose label is one of `instances`, the spellings of the check's address (the usual one first).
-    If `instances` is empty, the check or its target has its own query, and all of the series count."""
+    """How to read a check from the Prometheus `source`. `query` may return the series of many checks. A
+    series belongs to this check if its label is in `instances`, the spellings of the check's address (usual
+    one first). If the check or its target has its own query, `instances` is empty and all series count."""
 
     source: PrometheusLocation
     query: str
@@ -39,8 +39,8 @@ class CheckQuery(NamedTuple):
 
     @property
     def lookback_ms(self) -> int | None:
-        """How old a sample may be for Prometheus to use it. This keeps stale samples out of an expression,
-        whose result does not show their age. None for a plain selector, whose result does."""
+        """The maximum age of the samples that Prometheus may use. An expression needs this limit, because its
+        result hides the samples' age. None for a plain selector, which returns each sample's time."""
         return None if self.is_selector else self.source.max_age_ms
 
 

@@ -1,9 +1,9 @@
 """Keeps a single scrape from confirming a change of state.
 
-If scrapes are rarer than slots, several slots read the same sample, and the SLA service would count each as a
-failure. So a sample that contradicts the state is reported only once. Slots that read it again report the
-previous state, until `confirm_down` or `confirm_up` scrapes agree. If each slot has a new sample, nothing is
-changed.
+The agent reads Prometheus once in each probe interval (slot). If Prometheus scrapes less often, one failed
+sample is read several times, and the SLA service would count several failures. So a sample that contradicts
+the current state is reported only once. Repeat reads report the previous state, until `confirm_down` or
+`confirm_up` scrapes agree. If every slot has a new sample, the results pass through unchanged.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _AS_BEFORE = {
 
 
 class ScrapeVotes:
-    """Turns the readings of one check, in the order of their slots, into its results."""
+    """Counts one check's scrapes, so that a sample that is read repeatedly cannot confirm a state change."""
 
     def __init__(self) -> None:
         self._state: Outcome = "unknown"
@@ -29,7 +29,7 @@ class ScrapeVotes:
         """How many scrapes in a row have had the same outcome as the latest one."""
 
     def vote(self, check: CheckQuery, reading: Reading) -> CheckResult:
-        """Returns the result to report for the next slot, given that slot's `reading`."""
+        """Returns the result to report for `reading`. Call this once for each probe interval, in order."""
         outcome, counted = reading.result.outcome, self._counted
         if outcome == "unknown":
             self._state = outcome

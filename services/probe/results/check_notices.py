@@ -32,7 +32,7 @@ class CheckNotices:
     def __init__(self, metrics: Metrics) -> None:
         self._metrics = metrics
         self._unknown: dict[_Key, tuple[str, int]] = {}
-        """For each unknown check, its latest reason's label and the slot (ms) since which it is unknown."""
+        """The checks whose result is "unknown", each as (label of the latest reason, unknown since in ms)."""
         self._warnings: dict[_Key, str] = {}
         self._labels: set[str] = set()
 

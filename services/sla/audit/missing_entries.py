@@ -36,8 +36,8 @@ class MissingEntry(Struct, frozen=True):
 
 
 class UnexpectedEntry(Struct, frozen=True):
-    """A journal entry whose record is not on the input topic, or is there with another event (`is_changed`).
-    A record of an aborted transaction is not on its topic."""
+    """A journal entry that matches no input record. If `is_changed`, the record exists but holds a different
+    event. Otherwise the record is absent from its topic, or belongs to an aborted transaction."""
 
     journal_partition: int
     journal_offset: int
@@ -74,8 +74,8 @@ def compare_inputs(
 ) -> InputComparison:
     """Finds the input records that the journal lacks, and the journal entries that match no input record.
 
-    Records from `settled_ms` on may still be in flight, and count as missing only if they were skipped. Keeps
-    a digest of each input record in memory. Raises JournalCorrupted, and the errors of `read`.
+    Records from the time `settled_ms` on may be in flight, so they are missing only if the SLA service
+    skipped them. Keeps a digest of each input in memory. Raises JournalCorrupted, and the errors of `read`.
     """
     inputs = _read_inputs(read, partitions)
     numbers = list(partitions(JOURNAL))
@@ -162,8 +162,8 @@ def _find_missing(
     """Returns the records that the journal lacks.
 
     Records with the same origin header and the same event are duplicates, and the journal needs only one. The
-    SLA service also drops a different event whose origin is not higher than an earlier record's. Such an
-    event counts as missing.
+    SLA service assumes that origins increase, and drops any other record as a duplicate. If a dropped record
+    holds a different event, it counts as missing.
     """
     topics = {topic.name: topic for topic in INPUT_TOPICS}
     recorded_in: dict[tuple[str, Origin, bytes], int] = {}

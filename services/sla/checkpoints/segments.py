@@ -1,8 +1,8 @@
-"""Stores named, append-only lists in segments. The lists hold the state's deltas and the journal's events.
+"""Stores a checkpoint's named, append-only lists: changes to the SLA state, and events from the journal.
 
-Each write adds a segment. Earlier segments are merged into it, newest first, until one is much larger. So an
-item is stored once and seldom written again, and there are only a few segments. A segment is divided into
-shards by name, and a reader fetches only the shards of the names that it needs.
+Each write adds a batch of items, called a segment. As in an LSM tree, the newest segments are merged unless
+they differ greatly in size. So an item is seldom written again, and there are only a few segments. A segment
+is divided into shards by list name, and a reader fetches only the shards that it needs.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _shard = msgspec.msgpack.Decoder(Lists)
 
 
 class SegmentReader:
-    """Reads the lists in `segments`. Its methods raise CheckpointUnusable."""
+    """Reads a checkpoint's named lists, joined across `segments`. Its methods raise CheckpointUnusable."""
 
     def __init__(self, reader: CheckpointReader, partition: int, segments: Sequence[Segment]) -> None:
         self._reader = reader

@@ -1,7 +1,7 @@
 """Records a tracing span for each record that the SLA service publishes, once the broker acknowledges it.
 
-A span lasts from when its cause was appended until the acknowledgement. Its id is in the record's
-`traceparent` header, so that the spans of the record's consumers become its children.
+The span starts when Kafka stored the input that caused the record, and ends at the acknowledgement. The
+record's `traceparent` header has the span's id, so that the consumers' spans become its children.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from shared.tracing.context import Cause, Trace, add_trace_header
 
 class PublishedSpan(Struct, frozen=True):
     """A span to record once the broker acknowledges a record on `topic`. `trace` identifies the span.
-    `parent` is the span of the record's cause, which was appended at `since` (ms)."""
+    `parent` is the span of the input that caused the record, which Kafka stored at `since` (ms)."""
 
     type_name: str
     topic: Topic
@@ -42,8 +42,8 @@ def outgoing_event(
     since: int,
     published: list[PublishedSpan],
 ) -> OutgoingRecord:
-    """Builds the Kafka record for an event whose cause was appended at `since` (ms). If tracing is enabled,
-    adds the record's span to `published`."""
+    """Builds the Kafka record for an event. If tracing is enabled, adds the record's span to `published`.
+    `since` (ms) is when Kafka stored the input that caused the event."""
     name = type(event).__name__
     headers = event_headers(data, type_name=name, source=source, time_ms=since, origin=origin)
     trace = add_trace_header(headers, cause.trace)
@@ -66,10 +66,10 @@ def record_published(published: list[PublishedSpan]) -> None:
 
 
 def record_probe_results(record: KafkaRecord, event: ProbeEvent, cause: Cause) -> Cause:
-    """Records a tracing span for probe results, from their slot until Kafka appended them. Returns `cause`,
-    marked as having a span.
+    """Records a tracing span for probe results, from their probe time until Kafka stored them. Returns
+    `cause`, marked as having a span.
 
-    Only results that change something deserve a span. Agents cannot know which do, so it is recorded here.
+    Only results that change something get a span. Agents cannot know that, so the SLA service records it.
     """
     if not spans.tracing_enabled() or cause.has_span or isinstance(event, TargetDeclared):
         return cause

@@ -20,21 +20,21 @@ from services.status.site.model import Component, Incident, Site
 from shared.locales.locale import Language
 
 OLD_AFTER_MS = 20_000
-"""A page whose "as of" is older than this is written again. Unless many components change, the writer
-comes back before any page is older than a minute."""
+"""A page is rewritten once its "as of" time is this old. Unless many components change at once, no page gets
+older than a minute."""
 FILES_AT_LEAST, _LATER_AT_LEAST = 25, 8
-"""Newer data can cut a write short. So that no file starves, the write first finishes 25 waiting component
-pages and 25 other files. If more component pages are waiting, it finishes only 8 other files."""
+"""The fewest files that `write` finishes before it yields to newer data, so that no file starves: 25 changed
+component pages, then 25 other files. While component pages are still waiting, 8 other files are enough."""
 _FORGOTTEN_PER_S, _BUSY_OVER, _RECENT_MOST = 3, 20, 50
-"""The status page is busy while more than 20 recent changes of components are counted. The count never
-exceeds 50. Once all component pages are written, it falls by three per second. So the page stops being busy
+"""These decide when `PageFolder.is_busy`: while more than 20 recent changes of components are counted. The
+count is capped at 50. It falls by 3 a second once all component pages are written, so a busy spell then ends
 within ten seconds."""
 _TURN_S = 1.4
 """While the status page is busy, a write continues for this many seconds even if newer data has arrived. The
 next write then starts again with the front page."""
 _OVERVIEW_WAITS_MS, _OTHER_WAITS_MS = 15_000, 60_000
-"""While the page is busy, a feed or the page of a group or day is written at most every 15 s. Any other page
-that is not urgent and has no new condition to show is written once a minute."""
+"""While `PageFolder.is_busy`, less urgent files may wait this long between writes: 15 s for a changed feed,
+group page or day page, and a minute for the rest. A page whose component changed state does not wait."""
 
 _REMOVABLE = (
     *("??/components/*/index.html", "??/groups/*/index.html", "??/incidents/*/index.html"),
@@ -62,13 +62,13 @@ class PageFolder:
         self._written: dict[str, _Written] = {}
         self._components: dict[str, Component] = {}
         self._waiting: dict[str, int] = {}
-        """The paths of component pages that do not show a new condition yet, and since when (ms)."""
+        """For each page that still shows a component's old state, when it began to wait (ms), by path."""
         self._is_cleaned = False
         self._recent_changes, self._counted_at = 0.0, 0
 
     @property
     def is_busy(self) -> bool:
-        """Whether so many components have changed lately that their own pages are no longer urgent."""
+        """Whether so many components changed lately that their pages must queue behind the front page."""
         return self._recent_changes > _BUSY_OVER
 
     def write(
@@ -79,9 +79,9 @@ class PageFolder:
     ) -> list[str]:
         """Updates the folder to match `site`, and returns the paths that were written or removed.
 
-        Urgent files that have changed come first, then the pages of components with a new condition, then all
-        other changed or old pages, the longest waiting first. Once `is_outdated` returns True, the rest may
-        be left to the next call. `progress` gets the paths written so far after each file. Raises OSError.
+        Changed files marked `urgent` are written first, then the pages of components whose state changed,
+        then the rest, oldest first. Once `is_outdated` returns True, non-urgent files may be left to the next
+        call. After each file, `progress` gets the paths written so far. Raises OSError.
         """
         turn_ends = time.monotonic() + _TURN_S
         changed = {one.id for one in site.components.values() if self._has_new_condition(one)}
@@ -119,8 +119,8 @@ class PageFolder:
         return paths + self._remove_others({file.path for file in files})
 
     def withdraw_sla(self, plans: Collection[str] | None) -> None:
-        """Removes all existing SLA pages if `plans` is None or lacks the id of a plan that they show. All of
-        them must go, because each page names every public plan. Raises OSError."""
+        """Removes the SLA pages if they show a plan that is not among the public `plans`, or if `plans` is
+        None. All SLA pages are removed, because each page names every public plan. Raises OSError."""
         if plans is None or any(path.name not in plans for path in self._folder.glob("??/sla/plans/*")):
             # The plan's folders are removed last, so that the next call resumes an interrupted removal.
             for page in list(self._folder.glob("??/sla/**/index.html")):

@@ -53,9 +53,9 @@ _CHECK_EVERY_S = 1.0
 
 
 class Dispatcher:
-    """Queues notifications for the news on the status page. The database has the keys of all announcements.
-    The latest page's keys are also in memory, so that a page without news needs no query. `private` returns
-    the private incidents, which are on no page. Without `find_parts`, customers are not notified."""
+    """Queues notifications for the news on the status page. The database records what has been announced, and
+    a cache saves the query if a page has no news. `private` returns the private incidents, which are on no
+    page. `find_parts` looks up what an announcement affects. Without it, customers are not notified."""
 
     def __init__(
         self,
@@ -71,9 +71,9 @@ class Dispatcher:
     def dispatch(self, site: Site) -> int:
         """Announces the news on `site`, and returns the number of new announcements.
 
-        On the very first page, events from before anybody subscribed are recorded without notifying anybody.
-        So is the past of a component that is new on the page. Raises DBAPIError if the database is
-        unreachable, in which case nothing has changed.
+        Two kinds of old news are recorded without notifying anybody: the history of a newly added component
+        and, on the first dispatch ever, events from before the first subscriber. Raises DBAPIError if the
+        database is unreachable, in which case nothing has changed.
         """
         now = self._clock()
         found = list(find_announcements(site, now - STALE_MS))
@@ -118,8 +118,8 @@ class Dispatcher:
         return len(fresh)
 
     async def run(self, site: Callable[[], Site | None], gather_s: float, beat: Callable[[], None]) -> None:
-        """Dispatches until the task is cancelled or the database fails. `site` returns the latest page that
-        has all events. It is renewed every minute, which also releases delayed messages. Changes within
+        """Announces news until cancelled or the database fails. `site` returns the latest complete status
+        page. That page is rebuilt every minute, so delayed messages go out even without news. Changes within
         `gather_s` are announced together, but incidents, maintenance and the first page do not wait."""
         last: Site | None = None
         due_at, last_posts = None, None
@@ -137,7 +137,7 @@ class Dispatcher:
 def _note(
     connection: Connection, site: Site, found: list[Announcement], keys: set[str], past: UpsAndDowns, now: int
 ) -> list[Announcement]:
-    """Records `keys` as announced, and returns the announcements in `found` that subscribers should get."""
+    """Stores the announcement `keys` so that nothing is sent twice. Returns the news in `found` to send."""
     rows = [{"key": key, "at": now} for key in sorted({_FIRST_START, *keys})]
     new = set(insert_missing(connection, announced, rows))
     added = set() if _FIRST_START in new else new
@@ -189,8 +189,8 @@ def _queue(
 
 
 def _withdraw(connection: Connection, ids: list[str]) -> list[str]:
-    """Deletes the outdated notifications `ids`, and returns the ids of the emails that support must drop.
-    These are `ids`, plus any earlier emails that the deleted notifications were meant to replace."""
+    """Deletes the outdated notifications `ids` from the queue. Returns the ids of the emails that support
+    must cancel: `ids`, plus the ids that the deleted notifications list under "replaces"."""
     deleted = delete(notifications).where(notifications.c.id.in_(ids)).returning(notifications.c.body)
     return ids and ids + [id for body in connection.scalars(deleted) for id in body["replaces"]]
 

@@ -1,9 +1,9 @@
 """Rate-limits messages about components that go down and up, with the same rules as alerts to staff.
 
-A message that has to wait is not queued. It is found again later, by comparing the page with two checkpoints
-of each component. The checkpoint "component" records what was announced: `until` is the time of the latest
-change, and `down_at` is set while recipients believe that the component is down. The checkpoint "message" has
-the number of the last message about the component. Times are in ms.
+Delayed messages are not queued. Instead, each dispatch compares the page with what was already announced.
+Each component has two checkpoints for this (times in ms):
+- "component": `until` is the last announced change's time. `down_at` is set while it is announced as down.
+- "message": the number of the last message about the component.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ PREFIX = "condition/"
 
 
 class PacedMessage(Struct, frozen=True):
-    """One message about components that all went down, or all came up. `number` is the time of the message,
-    made unique. `changes` are by component. `previous_numbers` has, for every component of the page, the
-    number of the previous message about it, or 0. `checkpoints` must be stored with the message."""
+    """One message about components that all went down, or all came up. `number` identifies it: its time, made
+    unique. `changes` is keyed by component id. `previous_numbers` maps every component of the page to the
+    last earlier message about that component, or to 0. `checkpoints` must be stored with the message."""
 
     number: int
     changes: Mapping[str, Announcement]
@@ -43,9 +43,9 @@ class PacedMessage(Struct, frozen=True):
     checkpoints: Checkpoints
 
     def select(self, chosen: Sequence[str] | None, since: int) -> tuple[tuple[Announcement, ...], set[int]]:
-        """Returns the changes that a subscriber gets, and the numbers of the earlier messages that are now
-        outdated. For example, "A and B are down" is outdated only once there is news of both A and B. The
-        subscriber has followed the `chosen` components (None: all) since `since`."""
+        """Filters this message for a subscriber who has followed the `chosen` components (None: all) since
+        `since`. Returns the changes to send, and the numbers of the earlier messages that these changes
+        supersede. For example, "A and B are down" is superseded only once there is news of both A and B."""
         ids = set(self.previous_numbers if chosen is None else chosen)
         wanted = {id: one for id, one in self.changes.items() if id in ids and one.concerns(None, since)}
         still_needed = {self.previous_numbers.get(id, 0) for id in ids - wanted.keys()}
@@ -89,9 +89,9 @@ def find_messages(
 
 
 def _change_to_tell(changes: Sequence[ConditionChange], told_until: int, now: int) -> ConditionChange | None:
-    """Returns the change to announce, normally the latest. While the component keeps going down and up
-    ("flaps"), it is the outage at which the flapping was detected. Flapping ends after `SETTLED_MS` in one
-    state, or once the component was announced as up."""
+    """Returns the change to announce, normally the latest. If the component keeps going down and up (flaps),
+    returns the outage that revealed the flapping instead. Flapping ends after `SETTLED_MS` in one state, or
+    once the component was announced as up."""
     outage_starts: list[int] = []
     flapping = None
     for following, change in enumerate(changes, 1):

@@ -1,6 +1,6 @@
-"""Emails to subscribers of the status page, which asks for them by `POST /notifications`.
+"""Emails to the subscribers of the status page. The status service requests them with `POST /notifications`.
 
-The status page retries until it gets an answer. An email with a given id is sent only once.
+The status service retries until it gets an answer. An email with a given id is sent only once.
 """
 
 from __future__ import annotations
@@ -104,14 +104,14 @@ def _find_obstacle(connection: Connection, notification: StatusNotification, now
 
 
 def contact_email_id(post: str, contact: str) -> str:
-    """The id of a contact's only email about a post."""
+    """The id of a contact's email about a post. It is fixed, so the contact gets the post only once."""
     return f"{post}/contact/{contact}"
 
 
 def _choose_id(connection: Connection, post: str, notification: StatusNotification) -> str:
-    """The id of a subscriber's email about a post. A subscriber may also be a customer's contact. Then both
-    emails get the same id, so only the first is sent. If that person has subscribed twice, the second
-    subscription gets an email of its own."""
+    """The id of a subscriber's email about a post. A subscriber who is also a customer's contact gets the id
+    from `contact_email_id`, so that they are not emailed twice. If that person has subscribed twice, the
+    second subscription still gets an email of its own."""
     if contact := find_by_address(connection, notification.to):
         id, c = contact_email_id(post, contact.contact), outgoing_emails.c
         holder = connection.scalar(select(c.contact).where(c.id == id))

@@ -191,10 +191,10 @@ def _leave_people_behind(
 def _read_severities(connection: Connection, ticket: Row[Any]) -> list[tuple[int, events.Severity]]:
     """The severities to replay on a moved ticket: the initial one and each raise, with start times (ms).
 
-    A severity that was lowered again is left out: with its outdated deadline, the new ticket could be overdue
-    as soon as it is opened. An answered ticket gets only the severity that it had at the response. Its first
-    deadline may have passed by now, and a replayed raise would not move a passed deadline. A late response
-    would then count as in time.
+    A severity that was later lowered is left out, because its deadline could make the new ticket overdue at
+    once. An answered ticket gets only the severity that it had at the response. Replaying its raises would
+    not work: a raise cannot move a deadline that has passed by now, so a late response could be judged
+    against the initial, longer deadline.
     """
     c = ticket_events.c
     its_events = select(c.event).where(c.ticket == ticket.ticket).order_by(c.sequence)
@@ -215,8 +215,8 @@ def _read_severities(connection: Connection, ticket: Row[Any]) -> list[tuple[int
 
 
 def keep_raises(history: list[tuple[int, events.Severity]]) -> list[tuple[int, events.Severity]]:
-    """Reduce a history of (start time in ms, severity) to its raises. For example, "down" at 9:00 that was
-    lowered to "serious" at 10:00 becomes "serious" at 9:00."""
+    """Rewrite a history of (start in ms, severity) so that the severity only rises. A lowering is backdated:
+    "down" from 9:00 and "serious" from 10:00 becomes "serious" from 9:00."""
     kept: list[tuple[int, events.Severity]] = []
     for since, severity in history:
         while kept and SEVERITIES.index(kept[-1][1]) <= SEVERITIES.index(severity):
@@ -226,8 +226,8 @@ def keep_raises(history: list[tuple[int, events.Severity]]) -> list[tuple[int, e
 
 
 def _find_common_kind(connection: Connection, stays: Row[Any], goes: Row[Any]) -> events.TicketKind:
-    """The kind for the merged ticket, chosen so that all classified work counts as before. Raises
-    InvalidRequest if both tickets have work and are classified differently."""
+    """The kind for the merged ticket. A ticket with logged work decides, because the kind determines whether
+    work uses the quota. Raises InvalidRequest if both tickets have work and are classified differently."""
     classified = [row for row in (stays, goes) if row.kind != "unclassified"]
     worked = [
         row for row in classified if any(one.minutes for one in list_work(connection, row.ticket).values())

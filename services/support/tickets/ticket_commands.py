@@ -49,9 +49,9 @@ def assign_ticket(connection: Connection, ticket: str, assignee: str | None, clo
 
 
 def awaits_assignee(connection: Connection, ticket: Row[Any], author: str | None, sender: str = "") -> bool:
-    """Whether a ticket that was handed over still waits for its assignee after a reply. It does if only a
-    colleague has replied, such as with "Max will look into it". `author` is the staff id of who replied, or
-    `sender` their address if they replied by email. `ticket` is the row from before the reply."""
+    """Whether a ticket that was handed over still needs a reply from its assignee. A colleague's reply, such
+    as "Max will look into it", does not count. The reply just sent is from the staff id `author`, or from the
+    address `sender` if it came by email. `ticket` is the row from before that reply."""
     if ticket.waiting_for_customer or ticket.assignee in (None, ticket.assigned_by):
         return False
     is_other_sender = sender and find_person(connection, ticket.assignee)[1] not in (None, sender)
@@ -125,7 +125,7 @@ def describe_work(connection: Connection, ticket: str, entry: str, description: 
 
 
 def next_entry(entries: Iterable[str]) -> str:
-    """The number after the highest one in `entries`."""
+    """The id for a ticket's next work entry: the highest numeric id in `entries`, plus one."""
     return str(max((int(one) for one in entries if one.isdecimal() and one.isascii()), default=0) + 1)
 
 

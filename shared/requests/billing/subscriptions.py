@@ -95,7 +95,7 @@ class SetInvoiceFrom(RequestBody):
 
 
 class SetProduct(RequestBody):
-    """The name that the customer sees, such as "API". An empty name removes it."""
+    """Sets the product name that the customer sees for a subscription, such as "API". "" removes the name."""
 
     product: ProductName
 
@@ -119,7 +119,7 @@ class UsageQuery(PageById):
 
 
 class SubscriptionQuery(PageById):
-    """The subscriptions to list."""
+    """Filters the list of subscriptions by account or plan."""
 
     account: AnyId | None = None
     plan: PlanName | None = Field(default=None, description="Only those on this plan today; empty: on none")

@@ -159,9 +159,9 @@ TRAPS = {
 """The English warnings about terms, by code. The code `tiers_with_same_threshold` is in CONTRADICTIONS, but
 for some terms it is only a warning."""
 CLAIM_IN_HOURS = "claim_in_hours"
-"""The warning that a claim period was written in hours. It concerns only files, so it has no `Finding`."""
+"""The name of the warning that a terms file gives a claim period in hours. It is not a `Finding` code."""
 WARNING_NAMES = frozenset((*TRAPS, "tiers_with_same_threshold", CLAIM_IN_HOURS))
-"""Pipelines pass these names to `garant terms check --accept`, so never rename or remove one."""
+"""All warning names. Never rename or remove one: CI jobs pass them to `garant terms check --accept`."""
 
 
 class Finding(Struct, frozen=True):
@@ -196,7 +196,7 @@ MONEY = ("price", "before", "after")
 
 
 def find_model_check(reason: str, at: KeyPath) -> Finding | None:
-    """Converts the error `reason` that the terms model raised at the path `at`. None if it is not known."""
+    """Returns a `Finding` for the terms model's error `reason` at path `at`. None if not in MODEL_CHECKS."""
     for code, (beginning, key) in MODEL_CHECKS.items():
         if found := re.match(beginning, reason):
             plan = found.groupdict().get("plan")

@@ -107,7 +107,7 @@ def _as_typed(node: yaml.Node) -> Any:
 
 
 def _is_verbatim(key: yaml.Node, value: yaml.Node) -> bool:
-    """Whether to keep a value as text even if it looks like a number: a quoted version or a vendor's text."""
+    """Whether a value must stay text: a version in quotes, such as "1.10", or the vendor's own wording."""
     if not isinstance(value, yaml.ScalarNode) or value.tag == f"{TAG}null":
         return False
     return key.value in Texts.__struct_fields__ or (key.value == "version" and bool(value.style))
@@ -125,8 +125,8 @@ class _Reader:
         self._document, self._lines = document, lines
         self._read: dict[KeyPath, Any] = {}
         self.conflicts: list[tuple[KeyPath, str]] = []
-        """Errors about valid fields that do not fit together. They are shown only if no contradiction is
-        found, because a contradiction's message explains the mistake better."""
+        """The terms model's raw errors about fields that do not fit together. They are only a fallback, shown
+        if the checks in `contradictions.py`, which have better messages, find nothing."""
 
     def as_far_as_read(self, written: Any, at: KeyPath) -> Any:
         """Returns `written` as parsed so far, in JSON form. Each value that could not be read is UNSET."""

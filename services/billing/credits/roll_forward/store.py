@@ -1,4 +1,4 @@
-"""Computes the roll-forward of a range of days from the ledger. The result is not stored."""
+"""Computes the roll-forward report (credit owed at the start, changes, owed at the end) on demand."""
 
 from __future__ import annotations
 
@@ -49,15 +49,15 @@ _DATED = (
     .subquery()
     .c
 )
-"""The ledger entries of credits, with the time `at` when each counts. That is the booking time, or the time
-of a preceding entry of the credit if that is later. Entries that a restore has rebuilt are exempt."""
+"""The ledger entries of credits, each with its effective time `at`: the latest booking time among the entry
+and the credit's earlier entries. An entry that a restore rebuilt keeps its own time, and moves no other."""
 
 
 def compute_roll_forward(
     connection: Connection, first: date, last: date, zone: str, now: Instant
 ) -> dict[str, dict[str, int]]:
-    """Returns the figures (hundredths) from `first` through `last`, by currency and then by their name. A
-    currency is left out if it has no rows. The figure "expected" is 0, because billing does not know it."""
+    """Returns the roll-forward from `first` through `last`, in hundredths, like {"CHF": {"opening": 1200}}.
+    Currencies without rows are left out. The figure "expected" is 0, because billing does not know it."""
     return sum_rows(read_rows(connection, first, last, zone, now))
 
 
@@ -133,8 +133,8 @@ def _read_open_batches(connection: Connection, first: date, last: date) -> Itera
 
 
 def count_undated(connection: Connection, first: date, last: date, zone: str) -> int:
-    """Counts the deductions on another system's documents that have no document date and may belong to the
-    range. These are the deductions that were booked in the range, or up to 31 days after it."""
+    """Counts the deductions whose document, in another billing system, has no known date. Only deductions
+    booked from `first` until 31 days after `last` count, because their documents may belong to the range."""
     start, end = day_start(first, zone), day_start(last + _DAY + SETTLED_WITHIN, zone)
     undated = (
         select(_entry.credit)
@@ -149,9 +149,9 @@ def count_undated(connection: Connection, first: date, last: date, zone: str) ->
 def _read_booked_later(
     connection: Connection, first: date, last: date, zone: str, today: date
 ) -> Iterator[RollForwardRow]:
-    """Yields the revisions that were booked after `last` for credits that were earned in the range. As in
-    reports, an uptime credit is earned on its period's last day, or on the subscription's last day if
-    earlier."""
+    """Yields the revisions booked after `last` whose credit was earned from `first` through `last`. As in
+    reports, an uptime credit is earned on the last day of its period or of the subscription, whichever comes
+    first."""
     later = select(*_DATED).where(_DATED.at >= day_start(last + _DAY, zone))
     touches = cache(lambda period: touches_range(period, first, last, zone))
     found = connection.execute(later.where(_DATED.kind == "credit", _DATED.cause != GOODWILL)).all()

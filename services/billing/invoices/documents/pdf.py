@@ -288,8 +288,8 @@ def address_lines(address: Address, *, as_first_issued: bool = False) -> list[st
     """Returns the lines of an address, in letters that the font has. An address outside Switzerland and
     Liechtenstein includes its country.
 
-    `as_first_issued` selects the Swiss layout for any country, unless the address has a state (see
-    `format_address`). A QR-bill prescribes that layout, and older documents were issued with it.
+    Set `as_first_issued` for a QR-bill, or to print an older document as it was issued. Both need the Swiss
+    layout, which is then used for every address that has no state (see `format_address`).
     """
     lines, country = _domestic_lines(address, as_first_issued), address.country
     if country in SWISS or not (address.postal_code or address.town):

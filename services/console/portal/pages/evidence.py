@@ -1,4 +1,4 @@
-"""The replay file of a customer's own history. It is made in the background, and kept for a while."""
+"""The page where customers download their evidence file, which is built in the background and cached."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A customer's monthly statements."""
+"""Lets staff open a customer's monthly statement as a PDF."""
 
 from __future__ import annotations
 

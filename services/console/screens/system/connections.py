@@ -46,14 +46,14 @@ _COMPOSE = _VARIABLES | dict.fromkeys(("sign_in", "portal"), "GARANT_DOMAIN=exam
 
 
 def write_lines(groups: Sequence[str], way: str) -> str:
-    """The lines to paste for these groups of settings, with example values."""
+    """Returns example settings for `groups`, to paste into the configuration. `way` is a key of `_WAYS`."""
     texts = {"chart": _CHART_VALUES, "compose": _COMPOSE}.get(way, _VARIABLES)
     return "\n".join(dict.fromkeys(line for name in groups for line in texts[name].splitlines()))
 
 
 def find_missing(setup: SetupResponse, console: ConsoleSettings | None) -> dict[str, list[str]]:
-    """Returns the missing groups of settings for each part, such as "sends" or "portal". If the vendor has
-    set no address or provider, the mail servers are taken for the demonstration's and count as missing."""
+    """Returns the missing groups of settings for each feature, like {"sends": ["smtp"]}. Until the vendor
+    sets an address or provider, any mail servers are assumed to belong to the demo, and count as missing."""
     is_own, own = bool(setup.address or setup.provider), {"address": setup.address}
     parts: dict[str, Mapping[str, object]] = {
         "sends": own | {"smtp": is_own and setup.sends},
@@ -65,7 +65,7 @@ def find_missing(setup: SetupResponse, console: ConsoleSettings | None) -> dict[
 
 
 def show_mailbox(request: StaffRequest) -> Response:
-    """Shows the page "Mail and access": what is set up, the missing lines, and the skipped emails."""
+    """Shows the page "Mail and access": what is set up, the settings still to add, and the skipped emails."""
     return _render(request, request.support.call(GET_SETUP))
 
 

@@ -25,7 +25,7 @@ from shared.user_input.urls import read_url
 SCHEMES = list_kinds("page")
 _FIELDS = {kind: f"check_{kind}" for kind in KINDS} | {"icmp": "ping", "tcp": "ports"}
 PORT_FIELDS = {kind: _FIELDS[kind] for kind in list_kinds("port")}
-"""The field that lists the ports, for each kind of check that has one."""
+"""The name of the form field that lists the ports, for each kind of check that is defined by a port."""
 CHECKBOXES = {kind: _FIELDS[kind] for kind in list_kinds("host")}
 _FIRST_PAGE = "web-"
 
@@ -183,8 +183,8 @@ def _read_page(form: Form, fields: str) -> ParsedCheck | None:
 
 
 def _read_ports(form: Form, kind: str, saved: dict[str, CheckResponse]) -> dict[str, str]:
-    """Reads the field with the ports of `kind`, and returns the checks' names by field prefix. If as many
-    ports were added as removed, they count as replacements: each new port keeps an old port's options."""
+    """Reads the ports to check, and maps field prefixes to check names, like {"tcp-22-": "tcp:22"}. If as
+    many ports were added as removed, each new port inherits the options of a removed port."""
     typed = {f"{kind}-{port}-": port for port in _typed_ports(form.values.get(PORT_FIELDS[kind], ""))}
     added = [one for one in typed if one not in saved]
     removed = [one for one in saved if one.startswith(f"{kind}-") and one not in typed]
@@ -208,7 +208,7 @@ def _is_port(text: str) -> bool:
 
 
 def _hand_on_options(form: Form, prefix: str, source: str, start: dict[str, str]) -> None:
-    """Copies the option fields with the prefix `source` to a new port's `prefix`. Missing fields come from
-    `start`. The source is the replaced port's section, or else the section shown before any port is typed."""
+    """Fills in a new port's options (the fields that begin with `prefix`) from the form's section `source`.
+    That is the replaced port's section, or the section without a port. `start` supplies missing fields."""
     fields = {one: form.values.get(source + one, start.get(one)) for one in ("required", *COMMON_OPTIONS)}
     form.values = {**{prefix + one: text for one, text in fields.items() if text is not None}, **form.values}

@@ -13,7 +13,8 @@ from services.console.staff.task import Task
 
 
 class Unmeasured(Dependents):
-    """The subscriptions of a target that nobody measures. `reason`: missing, unknown, removed or silent."""
+    """Subscriptions that are not measured. `reason` says why: they have no target ("missing"), or their
+    target does not exist ("unknown"), was removed ("removed") or gets no reports ("silent")."""
 
     reason: str
 
@@ -31,8 +32,8 @@ def find_unmeasured(dependents: Sequence[Dependents], measuring: Mapping[str, st
 
 @takes_json
 def unmeasured_tasks(request: RequestContext, unmeasured: Sequence[Unmeasured]) -> Iterator[Task]:
-    """Yields a task for each unmeasured target. The task links to the target if no reports arrive for it.
-    Otherwise the target does not exist, and the task links to the first affected customer."""
+    """Yields a task for each unmeasured target. The task links to the target's page if the target exists, and
+    otherwise to the first affected customer."""
     locale = request.locale
     silent = [one.target for one in unmeasured if one.target and one.reason == "silent"]
     names = request.pickers["targets"].read_names(silent)  # the other targets do not exist, and have no name

@@ -94,7 +94,7 @@ class DirectLookup:
         return DNS_UNAVAILABLE
 
     def _kinds(self, server: Server) -> set[str | None]:
-        """Returns the kinds of `server`'s A and AAAA answers for `_own_name`, with None for no answer."""
+        """Returns how `server` answered the A and AAAA queries for `_own_name` (`Answer.kind`, or None)."""
         answers = (self._answers.get((self._own_name, one, server)) for one in _RECORD_TYPES)
         return {answer and answer.kind for answer in answers}
 

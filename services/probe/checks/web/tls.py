@@ -82,12 +82,12 @@ def _build_context(options: TlsOptions, checks_name: bool, _written_at_ns: int) 
 
 
 def certificate_reason(error: ssl.SSLCertVerificationError) -> str:
-    """The stable reason why a certificate was refused."""
+    """Why a certificate was refused, as a fixed text such as "tls: certificate expired"."""
     return _CERTIFICATE_REASONS.get(error.verify_code, "tls: certificate not trusted")
 
 
 def certificate_chain(session: ssl.SSLObject | None, verified: bool) -> list[bytes]:
-    """Returns the chain (DER) that the server sent, or the `verified` chain. The server's own comes first."""
+    """Returns the chain (DER) as the server sent it, or as `verified`. The server's certificate is first."""
     inner: Any = getattr(session, "_sslobj")  # noqa: B009 - the methods are public from Python 3.13 on
     chain = inner.get_verified_chain() if verified else inner.get_unverified_chain()
     return [ssl.PEM_cert_to_DER_cert(certificate.public_bytes()) for certificate in chain or ()]

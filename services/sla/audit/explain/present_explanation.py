@@ -1,5 +1,5 @@
-"""Explains a credit with its present figures. A correction that leaves the amount alone causes no revision,
-so the replay that proves a credit can end before that correction."""
+"""Explains a credit with up-to-date figures. A correction can change the figures but not the amount. It then
+causes no new revision, so a replay up to the credit's last revision would show outdated figures."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ from shared.settings import KafkaSettings
 def explain_present(
     settings: KafkaSettings, revisions: Sequence[CreditRevision], replay: ReplayedCredit
 ) -> Explanation:
-    """Explains a credit with its present figures. The proof and late facts stay those of the last revision.
-    Changes `replay`. Raises like `explain_credit` and `read_topic`, and CheckpointUnusable."""
+    """Explains a credit with up-to-date figures. The proof and `late_facts` still describe the last revision.
+    Modifies `replay`. Raises CheckpointUnusable, and the errors of `explain_credit` and `read_topic`."""
     proved, last = explain_credit(revisions, replay), revisions[-1].credit
     if proved.replay_agrees is False:
         return proved

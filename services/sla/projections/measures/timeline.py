@@ -29,14 +29,13 @@ class TimelineState(IntEnum):
 
     UP = 0
     UNMEASURED = 1
-    """The target was reported as unmeasured."""
     NO_DATA = 2
     """The instant lies before the target's first report or after its last report."""
     NO_DATA_SINCE_DOWN = 3
-    """The instant lies after the last report, in which the target was down. The outage has not ended."""
+    """The instant lies after the last report, and that report said "down". The outage has not ended."""
     DOWN = 4
     FAILING = 5
-    """Downtime that represents the failed requests of a counted interval."""
+    """Downtime derived from request counts: if 1% of an interval's requests failed, 1% of it is FAILING."""
     EXCUSED_DOWN = 6
     EXCUSED_FAILING = 7
     """Downtime under an exclusion. `spans_between` returns what was measured, never an EXCUSED state."""
@@ -108,8 +107,8 @@ class Count(Struct, frozen=True, array_like=True, gc=False):
     total: int
     failed: int
     whole_ms: int = 0
-    """The length (ms) of the interval before any split. A credit's explanation uses it to prorate the
-    parts."""
+    """The length (ms) of the interval for which `total` and `failed` were reported. If this count is only a
+    part of that interval, a credit's explanation prorates the two numbers."""
 
 
 class Timeline(Struct, array_like=True, gc=False):
@@ -172,10 +171,8 @@ def record_state(timeline: Timeline, at: int, state: State) -> int:
 
 
 def extend_observation(timeline: Timeline, through: int) -> int:
-    """Records that the target was observed up to `through`.
-
-    Returns the first instant at which the timeline may change, or NEVER.
-    """
+    """Records that the target was observed up to `through`. Returns the first instant (ms) at which the
+    timeline may have changed as a result, or NEVER if nothing changed."""
     before = timeline.observed_until
     timeline.through = max(timeline.through, int(through))
     extended = timeline.changed_at and timeline.observed_until > before
@@ -192,7 +189,7 @@ def observation_reaches_back_to(timeline: Timeline) -> int:
 
 
 def steady_until(timeline: Timeline, now: int) -> int:
-    """Returns until when (ms) `extend_observation` would do nothing but extend the target's current state.
+    """Returns the time (ms) until which further observations of the target only prolong its current state.
 
     This assumes that no other event about the target arrives. Returns `now` if the target has not been
     observed since its last state change, correction or maintenance.

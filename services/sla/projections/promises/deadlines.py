@@ -140,17 +140,16 @@ class TicketHistory(Struct, array_like=True, gc=False):
     """When the response deadline will next become at risk or missed (ms); None if no timer is running."""
     plan: str | None = None
     zone: str = BUILT_IN.zone
-    """The terms' time zone when the ticket was recorded. The first published terms can change the zone."""
+    """The terms' time zone when the ticket was recorded, kept in case the first terms then change it."""
     around_the_clock: bool = False
     """Whether the response deadline counts all hours, not just business hours."""
     ending: TicketEnding | None = None
-    """When the ticket was answered, withdrawn or closed; None unless its terms have a late credit or
-    resolution times."""
+    """The times of the ticket's answer, withdrawal and closing. They are tracked only if the ticket's terms
+    promise resolution times or a credit for late responses. Otherwise this is None."""
     resolution: Resolution | None = None
 
     @property
     def has_deadline(self) -> bool:
-        """Whether the ticket has a deadline for its first response."""
         return self.revision > 0 and self.due_at < NEVER
 
     @property
@@ -253,7 +252,7 @@ def withdraw(ticket: TicketHistory) -> None:
 
 
 def on_due(name: str, ticket: TicketHistory, terms: ResponseTerms) -> ResponseAtRisk | ResponseMissed:
-    """Handles the ticket's timer, and returns the event that its deadline is now at risk, or missed."""
+    """Handles the ticket's timer when it fires. Returns `ResponseAtRisk` first, then `ResponseMissed`."""
     event = ResponseMissed if pass_timer(ticket) else ResponseAtRisk
     _set_timer(ticket, terms)
     return event(ticket.account, ticket.subscription, name, Instant(ticket.due_at), POSITION_PENDING)

@@ -43,9 +43,9 @@ def google_group_results(headers: Headers) -> str | None:
     """Google's authentication results for an email that came through a Google group. Returns "" if there are
     none, and None if the email did not come from outside Google.
 
-    They are read from the ARC-Authentication-Results between the group's X-BeenThere and the hop at which the
-    email entered Google. X-Original-Authentication-Results says the same, but is among the headers that the
-    author can forge.
+    The source is the ARC-Authentication-Results header that lies below the group's X-BeenThere header and
+    above the hop at which the email entered Google. X-Original-Authentication-Results is not used, because
+    the email's author can forge it.
     """
     results = ""
     for name, value in dropwhile(lambda field: field[0] != "x-beenthere", _texts(headers)):
@@ -58,7 +58,7 @@ def google_group_results(headers: Headers) -> str | None:
 
 def microsoft_results(headers: Headers) -> str | None:
     """Microsoft's Authentication-Results, or None. The header must be directly above the hop at which the
-    email entered Microsoft. The result always begins with the server's name, which Microsoft often omits."""
+    email entered Microsoft. Microsoft often omits the server's name, which is then prepended."""
     fields = _texts(headers)
     for at, (name, value) in enumerate(fields):
         if name == "received-spf" or (name == "received" and not _is_inside_microsoft(value)):

@@ -75,16 +75,16 @@ def link_message(connection: Connection, message_id: str, ticket: str) -> None:
 
 
 def link_automated_thread(connection: Connection, parsed: ParsedEmail, ticket: str) -> None:
-    """Link an automated email's thread to a ticket, replacing any earlier link. If the thread's ticket has
-    been closed for too long to reopen, the next email opens a new ticket. Later emails must join that one."""
+    """Link an automated email's thread to `ticket`. An earlier link is replaced, because a thread moves to a
+    new ticket when its old ticket has been closed for too long to reopen."""
     if digest := automated_thread_digest(parsed):
         upsert(connection, ticket_message_ids, {"digest": digest, "ticket": ticket})
 
 
 def automated_thread_digest(parsed: ParsedEmail) -> str | None:
-    """Return a digest that identifies an automated email's thread; None if a person wrote the email or it has
-    no sender or references. References alone do not connect such emails: Jira's emails about one issue never
-    refer to each other. They all refer to one Message-ID that no email has."""
+    """Return a digest that identifies an automated email's thread, or None if a person wrote the email or it
+    lacks a sender or references. Such emails need their own thread key because they may not refer to each
+    other. For example, Jira's emails about one issue all refer to the same made-up Message-ID."""
     if parsed.automatic is None or not parsed.sender or not parsed.references:
         return None
     parts = (parsed.sender.lower(), strip_subject(parsed.subject), parsed.references[0])

@@ -18,8 +18,8 @@ PLAIN_REFUNDS = "garant_plain_refunds"
 
 
 def add_plain_refunds(client: stripe.StripeClient, invoice: Json) -> None:
-    """Stores the sum of the invoice's plain refunds under its key PLAIN_REFUNDS, unless the key exists.
-    Raises Stripe's errors."""
+    """Sets `invoice[PLAIN_REFUNDS]` to the sum of the refunds that have no credit note. Does nothing if the
+    key is already set. Raises Stripe's errors."""
     if PLAIN_REFUNDS in invoice:
         return
     try:
