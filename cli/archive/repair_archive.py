@@ -28,10 +28,10 @@ from shared.topics import PROBE_RESULTS
 
 
 class FileRepair:
-    """Repairs an archive's files, partition by partition. `beyond_repair` lists the files that stay damaged.
+    """Repairs an archive's files from Kafka. `beyond_repair` lists the files that stay damaged.
 
-    With `accept_loss`, such a file is rewritten with the records that Kafka still has, unless Kafka has
-    deleted records of a topic that is kept for ever. `quick` reads only the last file of each partition.
+    With `accept_loss`, an unrepairable file is cut down to what Kafka still has. A topic that is kept for
+    ever is exempt if Kafka has deleted the file's start. `quick` reads only each partition's last file.
     """
 
     def __init__(
@@ -131,8 +131,8 @@ def read_unchecked(storage: Storage, file: ArchivedFile, start: int = 0) -> Iter
 def adopt_files(
     storage: Storage, kafka: KafkaPartition, files: Iterable[ArchivedFile], report: Callable[[str], None]
 ) -> ArchivedPartition | None:
-    """Rebuilds a partition's manifest entry after the manifest was lost. Only those `files` are kept that
-    hold records which Kafka has deleted. Returns None if no such file can be read."""
+    """Rebuilds a partition's manifest entry after the manifest was lost. The entry lists only the `files`
+    that start before Kafka's oldest record. Returns None if no such file can be read."""
     adopted, digest, last = list[ArchivedFile](), EMPTY_DIGEST, None
     for file in files:
         if file.first >= kafka.first:

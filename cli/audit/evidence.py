@@ -23,8 +23,8 @@ from shared.runtime import logs
 
 
 class _AccountOrCommand(click.Group):
-    """A command group that takes an account or a subcommand. An argument counts as an account if --output is
-    given, so an account may be named like a subcommand."""
+    """A command group whose first argument is an account or a subcommand. If an account has the same name as
+    a subcommand, --output decides: with that option, the argument is the account."""
 
     allow_extra_args, allow_interspersed_args = False, True
 
@@ -87,7 +87,8 @@ def evidence(account: str, output: str, archive: str | None, as_json: bool) -> N
 
 
 def _fetch_signed(account: str, archive: str | None) -> Evidence | None:
-    """Fetches the status service's signed evidence. With `archive` or on failure, warns and returns None."""
+    """Fetches signed evidence. Warns and returns None on failure. Evidence from an `archive` is never signed,
+    so that case warns and returns None too."""
     why = "Leave out --archive to ask it."
     if archive is None:
         try:

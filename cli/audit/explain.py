@@ -25,7 +25,7 @@ from services.sla.audit.explain.probe_evidence import ConfirmedChange, ReadArchi
 from shared.terms.credit_periods import split_credit_id
 
 _WIDTH = 100
-"""The width of the text, also when it is written to a file."""
+"""The maximum line width of the printed explanation. A narrower terminal lowers it."""
 _BILLING_TIMEOUT_S = 5
 
 

@@ -79,8 +79,8 @@ def upgrade(
 ) -> None:
     """Convert an installation of format 1.
 
-    Stop it, and run this with the settings that its services had. Topics, databases and agents' folders are
-    copied to a new installation; the old data stays as it is. If this is interrupted, run it again.
+    Stop the old services, and run this command with their settings. Topics, databases and agents' folders are
+    copied to a new installation; the old data stays as it is. If the command is interrupted, run it again.
     """
     if agent_folder is not None:
         count = convert_agent_folder(*agent_folder)

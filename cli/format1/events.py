@@ -72,7 +72,7 @@ def _fit_texts(fields: dict[str, Raw], longest: dict[str, int]) -> dict[str, obj
 
 
 def _with_plain_numbers(value: object, name: str = "") -> object:
-    """Rewrites numbers in the terms that are rejected today, such as "1E+3" or more than nine decimals."""
+    """Rewrites the terms' numbers to fit today's format: no exponent ("1E+3"), and at most nine decimals."""
     if isinstance(value, dict):
         return {key: _with_plain_numbers(one, key) for key, one in value.items()}
     if isinstance(value, list):

@@ -24,7 +24,7 @@ _SILENT = ("unreachable", "no response in time")
 async def diagnose_prometheus(
     source: PrometheusLocation, probes: Sequence[Probe], *, is_agent: bool
 ) -> list[Diagnosis]:
-    """Runs the first ten queries of `probes` on a Prometheus, or its `selector` if there are no queries.
+    """Tests a Prometheus with the first ten queries of `probes`, or with `source.selector` if there are none.
     Missing credentials are an error on the agent's own machine (`is_agent`), and a warning elsewhere."""
     where = f"Prometheus of {source.location}"
     try:

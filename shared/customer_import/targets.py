@@ -17,12 +17,12 @@ from shared.user_input.errors import UnreadableValue
 
 _AND = re.compile(r"([+&/]|(?<!\S)(?:and|und|et|e)\s)", re.IGNORECASE)
 _MOST_PIECES = 9
-"""A cell is split at joiners such as "&" and "and". One target name can span five parts and four joiners."""
+"""The most pieces in a target name, once a cell is split at joiners like "&": five parts, four joiners."""
 
 
 class FoundTargets(NamedTuple):
-    """The targets in a cell. `ids` includes the `unknown` ones, which may be monitored later. Any `problems`
-    refuse the row."""
+    """The targets in a cell. `ids` includes the `unknown` targets, which may be monitored later. If there are
+    `problems`, the row is not imported."""
 
     ids: list[str]
     unknown: list[Finding]
@@ -63,7 +63,8 @@ def find_targets(text: str, known: TargetNames) -> FoundTargets:
 
 
 def has_targets(status: ServiceClient, cells: list[str]) -> bool:
-    """Whether any of the cells lists only targets that are known. True if that cannot be checked."""
+    """Guesses whether a column holds targets: True if a cell names only known targets, or if the status
+    service cannot be asked."""
     with suppress(RequestRefused, TokenMissing):
         known = TargetNames({one.target: one.name for one in status.read_all(LIST_TARGETS)})
         return any(not (one.unknown or one.problems) for one in (find_targets(cell, known) for cell in cells))

@@ -112,7 +112,7 @@ def advance_counter(connection: Connection, counters: Table, name: str, used: It
 
 
 def describe_restored(outbox: EventOutbox, what: str, again: int) -> str:
-    """A line for the restore report: `what` was restored, and how many events are published `again`."""
+    """A line for the restore report. `what` says what was restored; `again` counts events to resend."""
     return f"{outbox.topic.name}: {what}, {again} events to be published again"
 
 

@@ -49,8 +49,8 @@ class WriteWatch:
         """Waits until a `write_transaction` has committed since the last call, or for `longest_s`. Writes in
         quick succession cause only one wake-up.
 
-        On SQLite no other instance writes, so only retries can become due without a write. The timeout then
-        grows to a quarter of the time since the last write, up to 30 s.
+        On SQLite there is no other instance to poll for, so the timeout only serves the caller's retries.
+        There it grows while the database is idle: to a quarter of the time since the last write, up to 30 s.
         """
         if self._is_only_writer:
             longest_s = max(longest_s, min((self._loop.time() - self._written_at) / 4, _LONGEST_REST_S))

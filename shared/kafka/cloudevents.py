@@ -16,7 +16,7 @@ from shared.topics import TERMS_EVENTS, UPTIME_CHANGES
 AUTHOR = "author"
 """The header with the staff id of whoever caused the event. Only staff see it."""
 CLAIM_UNTIL = "claim_until"
-"""The header with a new claim deadline, on a credit that was granted because of a staff decision."""
+"""The header that renews a credit's claim deadline. It is set if a staff decision gave rise to the credit."""
 PUBLISH_SOURCE = "/garant/publish"
 """The `ce_source` of the events that commands publish."""
 DEAD_LETTER_REASON = "reason"
@@ -42,10 +42,10 @@ def source_of(headers: Iterable[tuple[str, bytes]]) -> Origin:
 
 
 def origin_scope(topic: str, partition: int, origin: Origin, journal_partition: int = 0) -> str:
-    """Returns the name under which a record's origin is checked for duplicates. Pass it to `remember_origin`
-    as the `topic`. Kafka orders records only within a partition, so each partition gets its own name, such as
-    "ticket.events@3". The partition that our own producers would choose keeps the plain topic name, because
-    snapshots know it by that name."""
+    """Returns the key under which a record is checked for duplicates. Pass it to `remember_origin` as the
+    `topic`. Kafka orders records only within a partition, so each partition gets its own key, such as
+    "ticket.events@3". For a record in the partition where Garant itself would put it, the key is the plain
+    topic name, because existing snapshots use that key."""
     usual = {UPTIME_CHANGES.name: origin.partition, TERMS_EVENTS.name: 0}.get(topic, journal_partition)
     return topic if partition == usual else f"{topic}@{partition}"
 

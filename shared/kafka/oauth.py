@@ -115,8 +115,8 @@ class BlockingTokens:
             raise KafkaConnectionError(str(error)) from None
 
     def token(self) -> str:
-        """The current token, or the previous one if that fails. It must not raise: the library would swallow
-        the error and wait for an answer to a request that it never sent."""
+        """Returns the current token, or the previous token if none can be fetched. It must not raise: the
+        library would swallow the error and wait for an answer to a request that it never sent."""
         with suppress(NoToken):
             self._last = self._tokens.get().value
         return self._last

@@ -25,8 +25,8 @@ log = structlog.get_logger()
 
 
 _FETCH_WAIT_MS, _IDLE_FETCH_WAIT_MS = 100, 500
-"""How long the broker waits for a record before it returns an empty fetch: the first value at startup or in a
-backlog, the second when idle. The consumer's other requests, such as those at startup, wait just as long."""
+"""How long the broker holds a fetch open for new records. The consumer's other requests queue behind the
+fetch, so the wait is short at startup and in a backlog, and long only when the consumer is idle."""
 _FETCHER_TIMEOUT_MS = LONG_WAIT_MS
 """How often the client's fetching task wakes when nothing happens. An answer, a seek or a rebalance wakes it
 at once. aiokafka's default is so short that it would cause most of an idle service's wake-ups."""
@@ -51,9 +51,9 @@ def subscribe_batches(
     would drop the exception. A batch may be empty (see `next_offsets_of`). A partition is not read until the
     caller seeks in it.
 
-    `on_refusal` gets the error if reading is forbidden, or records are missing or unreadable. No batch
-    follows. `reader_type` builds the batches. An idle consumer's other requests may have to wait for
-    `idle_wait_ms`.
+    If reading is forbidden, or records are missing or unreadable, `on_refusal` gets the error and reading
+    stops. `reader_type` builds the batches. `idle_wait_ms` is how long the broker holds an idle consumer's
+    fetch, which can delay the consumer's other requests.
     """
     from faststream import AckPolicy
     from faststream.kafka.message import KafkaAckableMessage
@@ -98,8 +98,8 @@ def subscribe_batches(
     is_idle = False
 
     async def fetch_or_report(consumer: AIOKafkaConsumer) -> list[Batch]:
-        """Returns the next batch in a list, from which the handler removes it. FastStream may fail silently
-        before it calls the handler. The batch is then still in the list, and is returned again."""
+        """Returns a list with the next batch, if any. The handler empties the list. So if FastStream fails
+        silently before calling the handler, the batch is not lost: the next call returns it again."""
         nonlocal reader, is_idle
         if reader is None or reader.consumer is not consumer:
             lengthen_idle_fetches(consumer)

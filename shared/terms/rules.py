@@ -20,7 +20,7 @@ from shared.terms.versions import TermsVersion
 TermsOn = Callable[[date], TermsVersion]
 """A function that returns the terms in force on a date, for the plan that a subscription has on that date."""
 LONGER_PERIODS: tuple[PeriodLength, ...] = ("year", "quarter")
-"""The periods that have several months, in the order in which they take precedence."""
+"""The longer periods over which uptime can be judged. If both apply to a month, the year wins."""
 
 
 class PeriodTime(Protocol):
@@ -53,8 +53,8 @@ def judged_period(
 def terms_of_month(
     terms_on: TermsOn, month: date, starts_on: date = date.min, has_quarters: bool = True
 ) -> TermsVersion:
-    """Returns the terms that judge `month`: those in force when its judged period begins, or on `starts_on`
-    if that is later. If all terms are known to judge by month, `has_quarters=False` saves lookups."""
+    """Returns the terms for `month`'s uptime: those in force on the first day of `judged_period`, or on
+    `starts_on` if later. If all terms are known to judge by month, `has_quarters=False` saves lookups."""
     first = judged_period(terms_on, month, starts_on).first if has_quarters else month
     return terms_on(max(first, starts_on))
 
@@ -65,14 +65,14 @@ def excludes_maintenance(rule: Maintenance, notice_ms: int) -> bool:
 
 
 def excluded_is_up(uptime: UptimeTerms | None) -> bool:
-    """Whether excluded time counts as measured and up. False if there is no uptime promise, or if the terms
-    leave maintenance out of the period. True under terms that exclude no maintenance, where excluded time
-    comes only from explicit exclusions."""
+    """Whether excluded time counts as uptime, instead of being cut from the measured period. True if the
+    terms count maintenance as up. Also True if the terms do not exclude maintenance at all, so that only
+    explicit exclusions remain. False if there is no uptime promise."""
     return uptime is not None and (uptime.maintenance.counts_as_up or not uptime.maintenance.excluded)
 
 
 def left_out_ms(excluded_ms: int, uptime: UptimeTerms | None) -> int:
-    """Returns the excluded time (ms) to subtract from the measured time, which is 0 if it counts as up."""
+    """The time to subtract from the measured time: `excluded_ms`, or 0 if excluded time counts as up."""
     return 0 if excluded_is_up(uptime) else excluded_ms
 
 
@@ -116,9 +116,9 @@ def exceeds_allowance(measured_ms: int, down_ms: int, percent: Decimal, by_ms: i
 
 
 def time_in_blocks(rule: Blocks, allowed_ms: int, down_ms: int, counted_ms: int) -> int:
-    """Returns the downtime (ms) to divide into blocks that each earn a credit. `counted_ms` is `down_ms`
-    without the long outages, which earn their own credits. If the rule pays only for downtime beyond
-    `allowed_ms`, the long outages use up that allowance first, which favours the customer."""
+    """Returns the downtime (ms) that earns a credit per block, such as per 30 minutes. `down_ms` is all
+    downtime, and `counted_ms` omits the long outages, which earn their own credits. If the rule pays only
+    beyond `allowed_ms`, the long outages use up that allowance first, which favours the customer."""
     return min(counted_ms, down_ms - allowed_ms) if rule.beyond_allowance else counted_ms
 
 

@@ -45,7 +45,7 @@ class Document(Struct):
     """Maps each line in `warnings` to the name with which a user can accept that warning."""
 
     def warn(self, at: Sequence[str | int], reason: str, name: str = "") -> None:
-        """Records a warning about the value at the path `at`. Its `name` ends the line, in brackets."""
+        """Records a warning about the value at the path `at`. A user can accept the warning by its `name`."""
         line, path = find_line(self.root, at)
         warning = f"warning: {self.name}:{line}: {format_path(path)}: {reason}{name and f' [{name}]'}"
         self.warnings.append(warning)

@@ -49,7 +49,6 @@ class Customer(Struct, frozen=True, forbid_unknown_fields=True):
     people: dict[str, str]
 
     def email(self, person: str) -> str:
-        """Returns the email address of the customer's contact with the id `person`."""
         return f"{person}@{self.account}.example"
 
 
@@ -84,9 +83,9 @@ def issue_invoices(
     outages: Mapping[str, Outage],
     now_ms: int,
 ) -> None:
-    """Issues the last few months' invoices, each on the first of its month. A customer with an outage is
-    invoiced only from the next month on. An earlier invoice would deduct the credit, which is already
-    booked."""
+    """Issues the last few months' invoices, each on the first of its month. For a customer with an outage,
+    invoicing starts in the month after the outage. The outage's credit is already booked, so an earlier
+    invoice would deduct it too soon."""
     this_month = month_of(local_date(now_ms, BUILT_IN.zone))
     months = [add_months(this_month, -ago) for ago in reversed(range(_INVOICED_MONTHS))]
     for customer in customers:

@@ -39,7 +39,7 @@ def find_restated(connection: Connection, credits: Sequence[Credit]) -> dict[str
 
 
 def is_restated(connection: Connection, credit: str) -> bool:
-    """Whether a restatement of the credit with this id is or was in quarantine."""
+    """Whether the credit was ever quarantined because of a recalculation under changed rules."""
     restatements = select(quarantine.c.id).filter_by(credit=credit)
     return connection.scalar(restatements.where(quarantine.c.reason.startswith(RESTATED))) is not None
 
@@ -47,9 +47,9 @@ def is_restated(connection: Connection, credit: str) -> bool:
 def hold_restated(
     connection: Connection, credit: Credit, record: str, origin: str, now: Instant
 ) -> Literal["repeat", "quarantined"] | None:
-    """Quarantines a restatement, or a later revision of a restated credit, and puts the booked part of the
-    credit on hold. Returns "repeat" if the record was handled before, and None if the credit was never
-    restated."""
+    """Quarantines a restatement (a credit recalculated after the rules changed) or any later revision of that
+    credit, and puts the booked part on hold. Returns "repeat" if the record was handled before, and None if
+    the credit was never restated."""
     if not is_restatement(credit):
         if (through := find_restated(connection, [credit]).get(credit.credit)) is None:
             return None

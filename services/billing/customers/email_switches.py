@@ -1,4 +1,4 @@
-"""The on/off switches for two kinds of email to all customers: statements, and changes of credits."""
+"""The switches that turn statement emails and credit-change emails on or off for all customers."""
 
 from __future__ import annotations
 
@@ -50,8 +50,8 @@ def set_switch(connection: Connection, kind: EmailKind, is_on: bool, now: int) -
 
 
 def skip_after_restore(connection: Connection, now: int) -> None:
-    """Skips the statement emails of all ended months. They may have been sent since the backup was made, and
-    support may have lost its record of them too. A restore must call this before storing the lost events."""
+    """Skips the statement emails of all ended months, to avoid duplicates: the emails may have gone out since
+    the backup, and support may have lost its record. A restore must call this before storing lost events."""
     lock_switches(connection)
     if connection.execute(select(subscriptions).limit(1)).first() is None:
         # The database only looks new, and nobody knows whether the emails were on in the lost one.

@@ -95,7 +95,7 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
 
     @routes.delete("/contact-handovers/{handover}", status_code=204)
     def finish(handover: AnyId) -> Response:
-        """Confirms that the support service has an import's contacts, so that billing need not send them."""
+        """Confirms that support has received an import's contacts. Otherwise billing sends them itself."""
         finish_handover(engine, handover)
         return Response(status_code=204)
 

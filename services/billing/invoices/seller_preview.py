@@ -89,7 +89,7 @@ def preview_seller(
 
 
 def _count_at_old_rate(connection: Connection, rules: InvoicingRules, seller: Seller) -> int:
-    """Counts the valid invoices whose VAT rate would be outdated for some day once `seller` is saved."""
+    """Counts the non-void invoices that would have the wrong VAT rate for any billed day under `seller`."""
     try:
         old, new = rates_for(current_seller(connection, rules) or seller, None), rates_for(seller, None)
     except InvoiceBlocked:  # there is no seller yet

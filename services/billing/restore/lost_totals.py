@@ -27,7 +27,7 @@ from services.billing.subscriptions.state import Subscription, Term
 
 
 def sum_charges(lines: Iterable[InvoiceLine]) -> dict[str | None, int]:
-    """Sums the fee under the key None, and each price settlement under its period, across all VAT rates."""
+    """Sums charges across VAT rates. The key is None for the fee, and the period for a price change."""
     sums = Counter[str | None]()
     for line in lines:
         if line.kind in ("fee", "price-settlement"):

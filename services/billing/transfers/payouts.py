@@ -24,12 +24,11 @@ from services.billing.transfers.connectors.connector import (
 from shared.database import read_transaction
 
 _CLOCK_SKEW_MS = MINUTE
-"""How far another system's clock may be off when a document's time is compared with a payout's. A payout of a
-part can lead to a credit note for the rest within seconds."""
+"""The margin for another system's clock when deciding whether a payout came after a document. The two can be
+seconds apart: when staff pay out part of a credit, a credit note for the rest may follow at once."""
 
 
 def sum_paid_by_hand(subscription: object, credit: object) -> Select[Any]:
-    """Builds the query for the total amount of a credit that staff have paid out by hand."""
     c, undo = ledger_entries.c, ledger_entries.alias().c
     undos = select(undo.sequence).filter_by(subscription=c.subscription).correlate(ledger_entries)
     is_undone = undos.where(undo.settlement_key == UNDONE + c.settlement_key).exists()
@@ -40,8 +39,8 @@ def sum_paid_by_hand(subscription: object, credit: object) -> Select[Any]:
 
 
 def amount_to_book(engine: Engine, line: CreditLine, placed: PlacedCredit) -> Amount:
-    """Returns the amount to book as settled by the issued document in `placed`, allowing for manual payouts.
-    Raises CreditWaits if the document deducts more than the credit was ever worth."""
+    """Returns how much of the credit the other system's document has settled. A manual payout of that same
+    money is not counted again. Raises CreditWaits if the document deducts more than the credit ever was."""
     c, paid = ledger_entries.c, sum_paid_by_hand(line.subscription, line.credit)
     if placed.issued_at is not None:
         paid = paid.where(c.booked_at > placed.issued_at + _CLOCK_SKEW_MS)

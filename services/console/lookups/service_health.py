@@ -18,8 +18,6 @@ _TIMEOUT_S = 3.0
 
 
 class Metric(Struct, frozen=True):
-    """One Prometheus sample of a service, with its labels."""
-
     name: str
     labels: Mapping[str, str]
     value: float
@@ -59,7 +57,8 @@ def read_counters() -> dict[str, object]:
 
 
 def _read_tight_budgets() -> object:
-    """Summarises the nearly used-up error budgets, to detect changes. Whole minutes limit page reloads."""
+    """Summarises the nearly used-up error budgets, to detect changes. The time left is rounded down to
+    minutes, so that pages do not reload every second."""
     try:
         causes = STATUS._replace(timeout_s=_TIMEOUT_S).call(LIST_BUDGET_CAUSES, **TIGHT, limit=30)
     except OperatorError:

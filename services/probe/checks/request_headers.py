@@ -28,7 +28,7 @@ _FORM = "{name: Accept-Language, value: de} or {name: X-Api-Key, file: PATH}"
 
 
 class SecretUnavailable(Exception):
-    """A header's secret cannot be sent, so the check is `unknown`. The message is the stable reason."""
+    """A header's secret is missing or invalid. The check is `unknown`, with the message as its error."""
 
     def __init__(self, reason: str, header: str = "") -> None:
         super().__init__(reason)
@@ -85,8 +85,8 @@ class HeaderConfig(StrictModel):
         return RequestHeader(self.name, prefix + separator + secret)
 
     def _read_secret(self) -> str:
-        """Returns the secret, or "" if it is unreadable. It is read for each request, which costs less than
-        the connect and picks up a rotated secret at once."""
+        """Returns the secret, or "" if it is unreadable. There is no cache, so a rotated secret is used at
+        once. Reading the secret for each request costs less than opening the connection."""
         try:
             if not self.file:
                 return os.environ.get(self.env or "", "")

@@ -60,7 +60,7 @@ class PrometheusReader:
     async def vote(
         self, key: tuple[str, str], check: CheckQuery, slot_ms: int, within_s: float
     ) -> CheckResult:
-        """Reads the check `key` for a slot, and keeps one scrape from confirming a change of state."""
+        """Like `read`, but a sample that several slots see counts only once towards a change of state."""
         reading = await self.read(check, slot_ms, within_s)
         return self._votes.setdefault(key, ScrapeVotes()).vote(check, reading)
 

@@ -1,1 +1,1 @@
-"""How an agent over HTTPS gets its targets from the receiver, and sends its results there."""
+"""An agent's HTTPS mode: the agent fetches its targets from the receiver, and sends its results there."""

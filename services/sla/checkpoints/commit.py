@@ -1,9 +1,9 @@
-"""Replaces the catalog of checkpoints unless another writer was first, and deletes unused pieces.
+"""Commits a checkpoint writer's work: replaces the catalog of checkpoints, and deletes unused pieces.
 
-Checkpoints are stored in pieces (Kafka records), which the catalog lists. A writer may list only its own
-pieces and those of the catalog that it started from. Its catalog is valid only if no other was written since.
-So an earlier piece that a valid catalog does not list is never needed again. Even if that piece's writer is
-still running, it has lost the race and will start over.
+Checkpoints are stored in pieces (Kafka records), which the catalog lists. If writers race, the first to write
+a catalog wins, and the others start over. A new catalog may list only its writer's own pieces and the pieces
+of the previous catalog. So an earlier piece that the winning catalog does not list is safe to delete, even if
+the writer of that piece is still running.
 """
 
 from __future__ import annotations
@@ -41,10 +41,10 @@ def replace_catalog(
 def commit_round(
     reader: CheckpointReader, store: CheckpointStore, partition: int, old: Catalog | None, new: Catalog
 ) -> bool:
-    """Calls `replace_catalog` and, if it returns True, deletes the pieces that `new` does not list.
+    """Replaces the catalog and deletes the pieces that `new` does not list. False if another writer won.
 
-    The search for those pieces begins at `new.swept`. Until they are deleted, the stored catalog has
-    `swept=0`, so that the next writer searches the whole partition if this writer is killed.
+    `new.swept` is the offset up to which unused pieces are already gone. During the cleanup, the stored
+    catalog has `swept=0`. If this writer is killed, the next writer therefore cleans the whole partition.
     """
     end, unswept = reader.present_end(SLA_STATE, partition), replace(new, swept=0)
     if not replace_catalog(reader, store, partition, old, unswept):

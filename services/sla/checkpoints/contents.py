@@ -33,28 +33,28 @@ Shards: TypeAlias = list[bytes]
 """A map of names to encoded values, split into compressed shards."""
 
 TargetEvents: TypeAlias = dict[str, list[tuple[int, str | None, bytes]]]
-"""The journal entries that `target_event` selects, by target, each as (offset, origin, bytes)."""
+"""An index of the journal entries that explain each target's state, as (offset, origin, bytes) by target."""
 
 CreditOffsets: TypeAlias = dict[str, list[int]]
 """The offsets of each credit's records in a partition of sla.credits, by credit id."""
 
 
 class CreditState(Struct, frozen=True):
-    """The encoded part of a history that credits depend on. The same journal always gives the same bytes."""
+    """The encoded state from which credits are computed. The same journal always gives the same bytes."""
 
     common: bytes
     """The history without subscriptions, targets and tickets: position, digest, sources and terms."""
     subscriptions: dict[str, bytes]
     timelines: dict[str, bytes]
     tickets: dict[str, bytes] = {}
-    """By subscription, the tickets that have a late credit or can still earn one."""
+    """By subscription, the tickets that have earned a credit for a late response, or still can."""
     observed: dict[str, int] = {}
     """Until when each target was observed (ms), for targets observed within the last day. These times are
     stored apart from `timelines`, so that a stored timeline does not change every hour."""
 
 
 class SavedInterval(Struct, frozen=True, array_like=True):
-    """The data that each checkpoint stores in full. The rest of its state is rebuilt from deltas."""
+    """What a checkpoint stores in full, not as deltas: its targets' observation times and the next events."""
 
     observed: Shards
     events: bytes
@@ -118,7 +118,7 @@ def decode_subscription(data: bytes, now: int) -> SubscriptionHistory:
 
 
 def decode_timeline(data: bytes, target: str, interval: SavedInterval) -> Timeline:
-    """Returns the timeline of a target in the state at the beginning of `interval`."""
+    """Decodes a target's timeline from a checkpoint. `interval` supplies the time of a recent observation."""
     timeline = _timeline.decode(data)
     for through in look_up(interval.observed, (target,)).values():
         timeline.through = msgspec.msgpack.decode(through, type=int)
@@ -133,12 +133,12 @@ def name_values(state: CreditState) -> dict[str, bytes]:
 
 
 def pack_interval(state: CreditState, events: list[tuple[int, bytes]]) -> SavedInterval:
-    """Packs the interval that begins with `state`. `events` are its (entry offset, event bytes) pairs."""
+    """Packs a checkpoint's observation times, and the `events` that follow it, as (entry offset, bytes)."""
     return SavedInterval(pack_index(state.observed), zlib.compress(msgspec.msgpack.encode(events)))
 
 
 def unpack_observed(interval: SavedInterval) -> dict[str, int]:
-    """Returns until when each recently observed target was observed (ms), as in `CreditState.observed`."""
+    """Decodes `CreditState.observed`: the time (ms) of each recently observed target's last observation."""
     packed = unpack_shards(interval.observed)
     return {name: msgspec.msgpack.decode(data, type=int) for name, data in packed.items()}
 
@@ -167,7 +167,7 @@ def index_credit(index: CreditOffsets, record: Record) -> None:
 
 
 def pack_index(index: Mapping[str, Any]) -> Shards:
-    """Packs `TargetEvents`, `CreditOffsets` or other values by name."""
+    """Packs a mapping such as `TargetEvents` or `CreditOffsets` into shards, for lookup by key."""
     return pack_shards({name: msgspec.msgpack.encode(value) for name, value in index.items()})
 
 

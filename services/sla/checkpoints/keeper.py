@@ -42,7 +42,7 @@ _NICE = 10
 _LEAST_BYTES = 128 * 2**20
 """The minimum of spare memory that is needed to start the checkpoint writer."""
 _INTERVALS_BEHIND = 10
-"""How many checkpoint intervals the writer may lag behind the journal while there is no new credit."""
+"""The writer runs once it is this many checkpoint intervals behind the journal, even without a new credit."""
 _RECORDS_BEHIND = 8
 """Once more records than this follow the catalog, it is written again so that readers find it quickly."""
 
@@ -68,8 +68,8 @@ async def keep_checkpoints(ownership: PartitionOwnership[Any], settings: KafkaSe
 
 
 def find_due(settings: KafkaSettings, partitions: Iterable[int]) -> list[int]:
-    """Returns the `partitions` for which the checkpoint writer has work. In an up-to-date partition, the
-    catalog is written again if many records have piled up after it."""
+    """Returns the `partitions` for which the checkpoint writer has work. As a side effect, an up-to-date
+    catalog with many records after it is copied to the end of the topic, where readers find it quickly."""
     with open_range_reader(settings) as connection:
         reader = CheckpointReader(connection)
         return [partition for partition in partitions if not _keep_current(reader, partition)]
@@ -98,8 +98,8 @@ async def _write_behind_snapshots(
     ownership: PartitionOwnership[Any], settings: KafkaSettings, partitions: list[int]
 ) -> None:
     """Runs the checkpoint writer, and makes the service save snapshots during and after the run, even if the
-    journal is idle. A restarting service of any release reads the topic backwards until it finds a snapshot.
-    Without a new snapshot, it would have to read everything that the writer added."""
+    journal is idle. This keeps restarts fast. Checkpoints and snapshots share a topic, and every release
+    reads that topic backwards at startup until it finds a snapshot."""
     writing = asyncio.create_task(_run_writer(settings, partitions))
     try:
         while not writing.done():

@@ -29,11 +29,11 @@ from shared import calendar
 
 _SLICE_S = 0.01
 _WHILE_UNMEASURED_MS = 10 * MINUTE
-"""How often a budget is recomputed while a target is unmeasured. Unmeasured time lowers the allowed downtime
-only by the share that the terms allow, so the budget shrinks by mere seconds in this interval."""
+"""How often a budget is recomputed while a target is unmeasured. The budget changes slowly then. With a
+promise of 99.9 %, ten unmeasured minutes lower the allowed downtime by only 0.6 s."""
 _WHILE_GROWING_MS = 5 * MINUTE
-"""How often a budget is recomputed in two cases: the growing credit of an overdue ticket is using up a cap,
-or the interval of a request count ends in the future."""
+"""How often a budget is recomputed while it can drift without events. That happens while an overdue ticket's
+credit grows towards a cap on credits, or while a request count covers time that is still to come."""
 _ABOUT_A_TARGET = (
     events.TargetStateChanged,
     events.DowntimeCorrected,
@@ -61,7 +61,7 @@ class _Cohort:
         """The `members` sorted by subscription id. The list is emptied whenever they change."""
         self.group: BudgetGroup | None = None
         self.until = 0
-        """Until when `group` stays valid if no event concerns it (ms)."""
+        """When `group` must be recomputed even if no event arrives (ms)."""
         self.watched: tuple[str, ...] = ()
         """The targets whose overdue probe reports can change `group`."""
         self.overdue_at = NEVER
@@ -81,7 +81,7 @@ class SortedGroups(list[BudgetGroup]):
 
     @cached_property
     def causes(self) -> list[list[BudgetGroup]]:
-        """The groups, bundled by the target that uses their budget, the most urgent first."""
+        """The groups, bundled by cause (the target that is using up their budget), the most urgent first."""
         return group_by_cause(self)
 
     @cached_property
@@ -95,7 +95,7 @@ class SortedGroups(list[BudgetGroup]):
 
     def list_tight(self, used_percent: int, *, or_down: bool) -> list[BudgetGroup]:
         """Returns the groups that have used at least `used_percent` of their budget. With `or_down`, the
-        remaining groups with a target that is down are appended. Groups that are left out cost no time."""
+        remaining groups with a target that is down are appended. It avoids a scan of all groups."""
         end = bisect_right(self, -used_percent, key=lambda group: -group.time_budget.used_percent)
         return self[:end] + [
             one for one in self._down if or_down and one.time_budget.used_percent < used_percent

@@ -15,8 +15,8 @@ def promised_due_at(ticket: TicketHistory, terms: TermsVersions) -> int | None:
 
 
 def response_outcome(ticket: TicketHistory, terms: TermsVersions | None = None) -> ResponseOutcome:
-    """Returns the outcome of the ticket's first response, as the projection last judged it. With `terms`, a
-    deadline that the vendor never promised gives "no-deadline"."""
+    """Returns the outcome of the ticket's first response, as the projection last judged it. With `terms`, the
+    outcome is "no-deadline" if the deadline came from built-in terms that the vendor has disowned."""
     if not ticket.has_deadline or (terms is not None and promised_due_at(ticket, terms) is None):
         return "no-deadline"
     return _outcome(ticket.due_at, ticket.response_at, ticket.missed, ticket.withdrawn)

@@ -2,7 +2,7 @@
 and terms.
 
 Events are acknowledged before a snapshot is saved, and the snapshot is saved before offsets are committed.
-Once an instance has caught up with a journal partition, it also writes it.
+Once an instance has caught up with a journal partition, it also appends the new entries to that partition.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ log = structlog.get_logger()
 
 SOURCE = "/garant/sla/projection"
 _PUBLISH_EVERY_S = 0.25
-"""How long entries are applied before their events are published. One entry can close many months."""
+"""While applying entries, the worker pauses this often to publish events. One entry can close many months."""
 _STOP_WITHIN_S = 5.0
 _MAX_BATCH_MS = 24 * 60 * 60 * 1_000
 """The consumer's `max_poll_interval_ms`. It is very long, because a consumer leaves its group if a batch
@@ -82,7 +82,7 @@ class SlaPartition:
 
 
 class AppliedEntries(Struct):
-    """A series of applied journal records, with the events and spans that are to be published for them."""
+    """A series of applied journal records, with the events and tracing spans to publish for them."""
 
     oldest: int
     """When the first record that caused an event was appended (ms)."""
@@ -123,7 +123,7 @@ class SlaWorker:
 
     @property
     def ready(self) -> bool:
-        """Whether every partition is restored, has caught up with its journal, and is being written."""
+        """Whether every assigned partition is restored, has caught up, and has its journal writer running."""
         return self.ownership.assigned and all(partition.written for partition in self.partitions.values())
 
     async def close(self) -> None:
@@ -199,7 +199,7 @@ class SlaWorker:
 
     def _restate(self, applied: AppliedEntries, partition: SlaPartition, entry: Any) -> None:
         """Queues corrected months and credits if an earlier release may have read `entry` differently. They
-        are published first, so that billing puts a changed credit on hold before its new revisions arrive."""
+        precede the entry's own events, so that billing holds a changed credit before new revisions arrive."""
         if acceptance_may_differ(entry.value or b"") and is_of_earlier_rules(to_record(entry).headers):
             journal, credits = KafkaJournal(self._settings), read_topic(self._settings, CREDITS)
             for event in (found := find_restatements(journal, entry.partition, credits)):

@@ -47,7 +47,8 @@ class UptimePublisher:
         await self.publish_from(first, trace, record.timestamp, events)
 
     async def publish_from(self, first: Origin, trace: Cause, at: int, events: Sequence[Event]) -> None:
-        """Starts publishing `events`, caused at `at` (ms). Their origins are numbered from `first` on."""
+        """Starts publishing `events`, caused at `at` (ms). The first event gets the origin header `first`,
+        and each further event gets the next `step` of that origin."""
         self.raise_failure()
         # probe.results and uptime.changes are partitioned alike, so each target's events stay in order.
         waiting = self._waiting.setdefault(first.partition, [])

@@ -1,4 +1,4 @@
-"""Stores which conditions staff were told of, and queues the alerts about them."""
+"""Queues staff alerts about operational problems ("conditions"), and stores which were already reported."""
 
 from __future__ import annotations
 

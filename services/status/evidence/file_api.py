@@ -25,7 +25,7 @@ def evidence_routes(builder: EvidenceBuilder, signer: Signer, page_url: str, eng
 
     @routes.get("/accounts/{account}/evidence")
     def show_evidence(account: AnyId, waited_s: Waited = 0) -> StaffEvidence | None:
-        """A customer's signed history. While it is being built, the answer is null: ask again."""
+        """A customer's signed evidence file. While the file is being built, the answer is null: ask again."""
         if (made := builder.get(account, waited_s)) is None:
             return None
         credits = [encode(one).decode() for one in made.credits]
@@ -61,7 +61,7 @@ def portal_evidence_routes(builder: EvidenceBuilder, signer: Signer, page_url: s
 
     @routes.get("/accounts/{account}/evidence")
     def show_own_evidence(account: AnyId, waited_s: Waited = 0) -> SignedEvidence | None:
-        """A customer's signed history. While it is being built, the answer is null: ask again."""
+        """A customer's signed evidence file. While the file is being built, the answer is null: ask again."""
         try:
             made = builder.get(account, waited_s)
         except (Conflict, Unavailable) as error:

@@ -20,7 +20,7 @@ from shared.database import lock_name
 from shared.topics import Topic
 
 _WAIT_S = 20
-"""How long to wait for the lock. It is longer than a request holds the lock while Kafka does not answer."""
+"""How long to wait for the lock. This outlasts a lock holder that is waiting for an unresponsive Kafka."""
 _BUSY = "Another request is still being published. Nothing was changed; send it again in a few seconds."
 
 
@@ -34,7 +34,7 @@ class PublishingTurns:
 
     @asynccontextmanager
     async def take(self, topic: Topic) -> AsyncIterator[None]:
-        """Holds the lock for publishing on `topic`, after applying all of its records. Raises Unavailable."""
+        """Takes the lock for publishing on `topic`, then reads the topic to its end. Raises Unavailable."""
         self._consumer.check_caught_up(topic)
         async with self._locks[topic.name]:
             is_shared = self._engine.dialect.name == "postgresql" and not self._database_away()

@@ -174,8 +174,8 @@ def own_incident_routes(
         customer: _Customer = of_account,
     ) -> OwnIncidents:
         """The customer's running and upcoming maintenance, and the customer's incidents between `since` and
-        `until`. An incident counts if it was open in that time, or if staff added an outage of that time to
-        it."""
+        `until`. An incident is listed if it was open in that range, or if an outage that staff linked to the
+        incident overlaps the range."""
         incidents = []
         for incident in all_incidents():
             times = [(incident.opened_at, incident.resolved_at or NEVER)]

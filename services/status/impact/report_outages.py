@@ -34,8 +34,8 @@ _OUTAGES_PER_SECOND, _LONGEST_PAUSE_S = 250, 10
 second longer for every 250 outages that have not ended."""
 _RETRY_S = 5.0
 _TRUSTED_MS = 5 * MINUTE
-"""A report says that an ongoing outage lasts this much longer, and is repeated every minute. If this service
-stops during an outage, support therefore does not consider the target down for ever."""
+"""A report gives an ongoing outage a provisional end this far in the future, and is repeated every minute. If
+this service stops during an outage, support therefore does not consider the target down for ever."""
 _MAX_OUTAGES = 20
 """The maximum number of outages that are reported for one target."""
 
@@ -114,9 +114,9 @@ def find_downtime(line: Timeline, interval_ms: int, now: int) -> list[Downtime]:
 
 
 def _without_maintenance(line: Timeline, start: int, end: int, down_at: int) -> list[tuple[int, int]]:
-    """The parts of the time from `start` to `end` that lie outside announced maintenance. `start` can be a
-    little before `down_at`, when the target went down. If that was during maintenance, the time before the
-    maintenance is left out too."""
+    """The parts of an outage, from `start` to `end`, that lie outside announced maintenance. `start` can be a
+    little before `down_at`, when the target went down. If the target went down during maintenance, this
+    lead-in is dropped too."""
     spans = []
     for window in sorted(line.maintenance.values(), key=lambda window: window.starts_at):
         until = min(window.ends_at, window.cancelled_at or NEVER)

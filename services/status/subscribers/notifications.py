@@ -37,9 +37,9 @@ def change_body(site: Site, group: tuple[Announcement, ...], language: Language)
 
 
 def reworded(body: dict[str, Any], title: Texts, text: Texts) -> dict[str, Any]:
-    """Returns a post's notification with the given title and text. An empty `title` changes nothing. For a
-    post-mortem, the text goes into the field `post_mortem`. The field `paragraphs` then stays as it is,
-    because an earlier release of support prints only that field."""
+    """Returns a post's notification with a new title and text, or unchanged if `title` is empty. A
+    post-mortem's text goes into `post_mortem`, not `paragraphs`. An earlier release of support prints only
+    `paragraphs`, so that field must stay as it is."""
     title_now, text_now = (in_every_language(one)[body["language"]] for one in (title, text))
     wording = {"title": _clip(title_now), "paragraphs": _paragraphs(text_now)} if title else {}
     if title and body["about"].get("is_post_mortem"):
@@ -66,7 +66,7 @@ def addressed(
 
 
 def contact_id(recipient: str) -> str:
-    """The id that the support service knows a subscription request or a subscriber by."""
+    """The support service's contact id for a subscriber, or for somebody who has asked to subscribe."""
     return f"status-{recipient}"
 
 
@@ -108,9 +108,9 @@ def _about(site: Site, group: tuple[Announcement, ...], language: Language) -> m
 
 
 def _length_to_tell(site: Site, change: ConditionChange) -> int | None:
-    """Returns the length (ms) of the outage that `change` ends, if any. Returns None if an earlier outage
-    ended within an hour before this one began. Rate limiting may have kept the earlier outage from being
-    announced, and the last length alone would then understate the downtime."""
+    """Returns the outage length (ms) to state in a recovery email, or None if `change` ends no outage. It is
+    also None if an earlier outage ended within an hour before this one began. Rate limiting may have hidden
+    the earlier outage from subscribers, so this outage's length would understate the downtime."""
     if (length := outage_ms(site, change)) is None:
         return None
     began, outages = change.at - length, site.components[change.component].outages
@@ -152,7 +152,7 @@ def _incident_update(site: Site, posted: PostedUpdate, language: Language) -> me
 
 
 def mark_recovered(incident: Incident, component: str, name: Texts) -> Texts:
-    """The component's name for an email: "Shop (recovered)" if the incident goes on without it."""
+    """The component's name for an email: "Shop (recovered)" if it has recovered but the incident is open."""
     if component not in incident.recovered_components:
         return name
     names = in_every_language(name)

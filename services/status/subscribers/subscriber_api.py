@@ -86,7 +86,7 @@ def subscriber_routes(
 
     @routes.post("/subscriber-erasures")
     def erase(body: EraseAddresses) -> ErasedAddresses:
-        """Erases the subscriptions and requests of these addresses, and keeps imports from adding them."""
+        """Erases these addresses from the subscribers and sign-up requests. Later imports skip them."""
         with write_transaction(engine) as connection:
             columns = subscribers.c.address, subscription_requests.c.address
             addresses = add_tagged_addresses(connection, columns, body.addresses, body.spared_addresses)

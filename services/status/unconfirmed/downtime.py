@@ -22,13 +22,13 @@ LoneVotes = Mapping[tuple[str, int], tuple[int, Collection[str]]]
 """The outages that agents saw at first, but that later only monitors reported. Maps (target, start of the
 outage) to (when an agent last saw the outage, the monitors that still reported it)."""
 Expired = Collection[tuple[str, int, str]]
-"""The outages whose report expired because a monitor stopped repeating it: (target, start, monitor)."""
+"""Outages that a monitor stopped reporting without saying that they were over: (target, start, monitor)."""
 
 
 class ReportedSpan(NamedTuple):
-    """Downtime that only the locations in `monitors` reported. It ends no later than the target's last
-    observation, which is how credits count downtime too. The span of an expired outage includes the
-    unmeasured time after it, in which the outage may have continued."""
+    """Downtime that only the locations in `monitors` reported. Like the downtime behind credits, it ends no
+    later than the target's last observation. If a monitor's report expired, the unmeasured time that follows
+    is included, because the outage may have continued."""
 
     target: str
     starts_at: int
@@ -39,9 +39,9 @@ class ReportedSpan(NamedTuple):
 def find_reported_spans(
     state: ProjectionState, lone: LoneVotes, now: int = 0, expired: Expired = ()
 ) -> list[ReportedSpan]:
-    """Returns each target's downtime, in order, that rests only on untrusted monitors or an expired report.
-    Corrected time is included. If `now` is given, an ongoing outage lasts until then, as in the figures of an
-    open period."""
+    """Returns the downtime whose only evidence is an untrusted monitor or an expired report, in time order
+    for each target. Corrected time is included. If `now` is given, an ongoing outage lasts until then, as in
+    the figures of an open period."""
     concerned = {target for target, _ in lone}
     spans: list[ReportedSpan] = []
     for target, history in state.targets.items():

@@ -2,10 +2,10 @@
 Changes that come close together are written together. The pages of an earlier run are kept until the new
 pages would be at least as current.
 
-An instance that cannot read events writes a placeholder page, which says that nothing is known. That is
-better than no page, but worse than another instance's real page. `has_page` tells the two apart, even after a
-restart. A placeholder replaces a real page only if that page shows a text that staff have since edited or
-withdrawn. The placeholder then counts as a real page.
+An instance that has no page and cannot read events writes a placeholder, which says that nothing is known.
+Another instance may have a real page, so `has_page` is False for a placeholder, even after a restart. There
+is one exception. If a real page shows a text that staff have since edited or withdrawn, a placeholder
+replaces that page to remove the text, and `has_page` stays True.
 """
 
 from __future__ import annotations
@@ -38,9 +38,9 @@ BUSY_EVERY_S, _BUSY_SHARE = 1.5, 4
 """While many components change, the writer rests three times as long as it wrote, to leave time for the other
 services. But the next write begins at most 1.5 s after the last one began."""
 WRITE_EVERY_S = 30.0
-"""How often unchanged pages are refreshed. It is half of the promised minute, to leave time for writing."""
+"""How often unchanged pages are rewritten. They must never be over a minute old, and writing takes time."""
 _QUICK_S, _RESTING = 1.0, 1.8
-"""If a refresh without changes takes less than 1 s, the next one waits 1.8 times `WRITE_EVERY_S`."""
+"""A refresh without changes that takes under 1 s leaves time to spare, so the next pause grows by 80 %."""
 RETRY_S = 5.0
 _PAUSE_S = 0.5
 PATIENCE_S = 10.0
@@ -164,7 +164,7 @@ class PageWriter:
         return self._known_sources() >= self._sources or not (self._folder / "index.html").exists()
 
     def _known_sources(self) -> frozenset[str]:
-        """Returns the sources available for new pages. While Kafka is down, a snapshot counts as "events"."""
+        """Which inputs are loaded: "events" or "texts". If Kafka is down, a snapshot supplies the events."""
         state = self._projection.state
         has_snapshot = bool(state.positions) and not state.partial and bool(self._consumer.problems())
         has_events = self._consumer.caught_up or has_snapshot

@@ -81,7 +81,7 @@ def store_outages(connection: Connection, report: RecentOutages) -> None:
 
 
 def may_down_be_slower(terms: SupportTerms | None, usual: Severity) -> bool:
-    """Whether the severity `down` could give a ticket a later deadline than the `usual` severity, or none. A
+    """Whether raising a ticket from the `usual` severity to `down` could delay or remove its deadline. A
     vendor is free to publish such terms. If the answer depends on the time of day, it is True."""
     if terms is None:
         return False

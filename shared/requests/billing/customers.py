@@ -35,7 +35,7 @@ class CustomerSearch(RequestBody):
 
 
 class PutCustomer(Customer):
-    """Billing details to store. The country must exist, although older details may have any two letters."""
+    """Billing details to store. The country code must be real, though older records may have any code."""
 
     @field_validator("country")
     @classmethod

@@ -16,8 +16,8 @@ IBAN_LOCK = "seller/ibans"
 def record_ibans(
     connection: Connection, seller: Seller, now: int, *, in_file: bool, author: str | None = None
 ) -> None:
-    """Records each IBAN that differs from the last known one, and marks an alert as due. The first IBANs from
-    a settings file cause no alert, because after an upgrade they are not really new."""
+    """Records each IBAN that differs from the last known one, and marks an alert as due. If none is recorded
+    yet, IBANs from a settings file cause no alert: they may have been in use since before an upgrade."""
     lock_name(connection, IBAN_LOCK)
     history = connection.execute(select(iban_changes).order_by(iban_changes.c.sequence))
     before = {row.currency: row.new for row in history}

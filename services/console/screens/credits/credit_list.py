@@ -75,7 +75,7 @@ def _read_statuses(request: RequestContext) -> tuple[str, ...]:
 
 @SCREEN.post("/claim", Role.BILLING)
 def claim_ahead(request: StaffRequest) -> Response:
-    """Records a claim for a month, quarter or year whose credit may not be granted yet."""
+    """Records a claim for a month, quarter or year, even if the period has no credit yet."""
     form = request.form
     subscription = request.pickers["subscriptions"].read_one("subscription")
     period = form.line("period").upper()
@@ -91,8 +91,8 @@ def claim_ahead(request: StaffRequest) -> Response:
 
 @SCREEN.post("/release", Role.BILLING)
 def release_all(request: StaffRequest) -> Response:
-    """Releases every held credit that the list showed, unless it has changed since. After an outage of all
-    customers there may be hundreds."""
+    """Releases the held credits that the list showed, skipping any credit that has changed since. An outage
+    that hits all customers can leave hundreds of credits on hold."""
     form = request.form
     reason = read_reason(form, "release_reason")
     shown = {name.removeprefix(_SHOWN): open for name, open in form.values.items() if name.startswith(_SHOWN)}

@@ -1,4 +1,4 @@
-"""The Credits screen, to which this package's modules add their pages, and their shared helpers."""
+"""The Credits screen and its shared helpers. The other modules of this package add the pages."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ SCREEN = Screen("credits", position=5, shortcut="r")
 
 
 def address_of(credit: str) -> str:
-    """The address of a credit's page. The parts of its id stay readable."""
+    """The URL path of a credit's page. Slashes and colons in the id are left unescaped, for readability."""
     return f"/credits/{quote(credit, safe='/:')}"
 
 

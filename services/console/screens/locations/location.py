@@ -58,8 +58,8 @@ def change(request: StaffRequest, location: str) -> Response:
 
 @SCREEN.post("/{location}/names", Role.ADMIN)
 def assign_name(request: StaffRequest, location: str) -> Response:
-    """Assigns a name that a monitor reports to a target, or removes the assignment. If the person asks for a
-    new target, it is created without checks."""
+    """Maps a name used in a monitor's reports to one of Garant's targets, or removes that mapping. If the
+    person asks for a new target, the target is created without checks."""
     form, known = request.form, TargetNames(TargetPicker(request, sources=("console",)).probed)
     name, then, target = form.values.get("name", ""), form.values.get("then"), None
     if then == "add":
@@ -74,8 +74,8 @@ def assign_name(request: StaffRequest, location: str) -> Response:
 
 @SCREEN.post("/{location}/settle", Role.OPERATIONS, Role.ADMIN)
 def settle(request: StaffRequest, location: str) -> Response:
-    """Ends outages that a monitor never reported as over: the one named in `clear`, or all expired ones. The
-    field `dismiss` names suggested corrections or untested targets to dismiss."""
+    """Ends outages that a monitor never reported as over: the one named in `clear`, or all that the monitor
+    has stopped repeating. `dismiss` lists suggested corrections, or warnings of untested targets, to hide."""
     body = {"dismiss": request.form.values.get("dismiss", "").split()}
     if name := request.form.values.get("clear"):
         body["clear"] = [name]

@@ -1,4 +1,4 @@
-"""The Status page screen, to which this package's modules add their pages, and their shared form helpers."""
+"""The Status page screen and its shared form helpers. The other modules of this package add the pages."""
 
 from __future__ import annotations
 
@@ -66,8 +66,8 @@ def pick(request: RequestContext, texts: dict[Language, str]) -> str:
 
 @takes_json
 def form_values(request: RequestContext, page: PageResponse, written: Sequence[str] = ()) -> dict[str, Any]:
-    """Returns the template values for a post's form. It offers the vendor's languages, and those that are
-    already `written`. The tab of the person's own language opens first, unless only others have a text."""
+    """Returns the template values for a post's form. It has a tab for each of the vendor's languages and each
+    language already `written`. The person's language opens first, unless an existing post lacks it."""
     typed = request.form.values
     shown = [one for one in LANGUAGES if one in (*request.languages, *written) or f"text-{one}" in typed]
     usual = (request.locale.language, request.profile.language)

@@ -25,7 +25,7 @@ Section = dict[str, Any]
 SECTIONS = tuple(CONTROLS)
 SEVERITIES = Allowances.__struct_fields__
 _WITHOUT_NUMBER = {NEXT_BUSINESS_DAY: NEXT_BUSINESS_DAY, "none": None}
-"""The options of a deadline's unit select that need no number, such as the next business day."""
+"""The choices in a deadline's unit dropdown that take no number, each with its value in the terms."""
 
 
 def write_section(name: str, section: Section) -> dict[str, str]:

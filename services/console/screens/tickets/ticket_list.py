@@ -1,4 +1,4 @@
-"""The list of tickets: a view such as "mine", narrowed by what is filtered and searched."""
+"""The list of tickets. It shows a view such as "mine", which filters and a search can narrow down."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ VIEWS: dict[str, dict[str, Any]] = {
     "closed": {"status": "closed"},
     "all": {"moved": False},
 }
-"""The query for support's ticket list that belongs to each view."""
+"""For each view, the query parameters that fetch its tickets from the support service."""
 
 
 @SCREEN.get()

@@ -85,7 +85,6 @@ class HeldCorrections(Struct, dict=True):
         return (RequestsCounted, target) in self._targets
 
     def is_complete(self) -> bool:
-        """Whether every batch has all its events."""
         return not self.count_missing()
 
     def count_missing(self) -> dict[ImportBatch, int]:
@@ -99,7 +98,7 @@ class HeldCorrections(Struct, dict=True):
         """Returns whether the wait for incomplete batches has timed out at `now` (ms), so that the held
         events must be applied.
 
-        The first time that `due` has passed, the wait is extended by `CATCH_UP_MS` instead.
+        The wait gets one extension: the first call at or after `due` moves `due` to `now + CATCH_UP_MS`.
         """
         if now >= self.due and not self.is_overdue:
             self.due, self.is_overdue = now + CATCH_UP_MS, True

@@ -81,7 +81,7 @@ def quorum_policy(
 
 
 def declared_policy(event: TargetDeclared) -> QuorumPolicy:
-    """Returns the policy that a declaration asks for. If it requires no check, every check is required."""
+    """Returns a declared target's policy. If no check is marked as required, all of its checks vote."""
     required = [check.check for check in event.checks if check.required]
     checks = required or [check.check for check in event.checks]
     return quorum_policy(

@@ -24,7 +24,7 @@ STATE_VERSION: Final = 2
 
 
 class Endings(Struct, array_like=True):
-    """A partition's progress in marking silent targets as unmeasured, which is called ending them."""
+    """A partition's progress in "ending" targets: marking them as unmeasured once their results stop."""
 
     since: int = 0
     """Targets that fell silent before this instant (ms) are not marked as unmeasured. They fell silent under
@@ -54,8 +54,8 @@ def encode_states(
 ) -> bytes:
     """Encodes each target's state, and `changed_at`: when the target's last published state began (ms).
 
-    As a side effect, equal states in `states` are merged into one object. Targets stop sharing a state when
-    they differ for a time, for example while one of them is down.
+    As a side effect, targets with equal states in `states` are made to share one object. This restores the
+    sharing that is lost whenever targets differ for a time, for example while one of them is down.
     """
     policies: dict[QuorumPolicy, int] = {}
 

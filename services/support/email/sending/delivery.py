@@ -35,7 +35,7 @@ _GRACE_S = 8.0
 _SHORTEST_PAUSE_S = 1.0
 _LONGEST_PAUSE_S = 60.0
 _SENDER = re.compile(r"\b5\.7\.\d|send ?as(\b|Denied)|sender", re.IGNORECASE)
-"""Matches a refusal that blames the sender. Microsoft 365 sends one only after it has the whole email."""
+"""Recognises a refused sender by the reply's text, as Microsoft 365 refuses only after the whole email."""
 
 SentEmail = tuple[DueEmail, SmtpResult]
 """An email as it was sent, and what the relay answered."""
@@ -54,9 +54,9 @@ async def deliver_emails(
     """Deliver the outbox's emails until cancelled. If instances share a PostgreSQL database, only one sends.
     `progress` is called in each round, for the liveness check. Database errors are raised.
 
-    A restored database may hold emails to people who have left since the backup. So nothing is sent until
-    `restores` has tried to compare the database with Kafka. While Kafka is unreachable, bulk emails from
-    before this call are held back. If a restore is already known, newer bulk emails are held back too.
+    A restored database may hold emails to people who have unsubscribed since the backup. So nothing is sent
+    until `restores` has tried to compare the database with Kafka. Until that comparison succeeds, bulk emails
+    queued before this call wait. If the database is known to be restored, all bulk emails wait.
     """
     started_at = clock()
     if restores is not None:

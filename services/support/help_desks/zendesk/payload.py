@@ -72,7 +72,7 @@ class Audit(Struct):
 
 
 class ConversationEvent(Struct):
-    """An entry of a ticket's conversation log. Audits contain chat messages only as a transcript."""
+    """An entry of a ticket's conversation log. Unlike audits, this log lists each chat message separately."""
 
     type: str
     created_at: ZendeskTime

@@ -1,6 +1,6 @@
-"""Follows `sla.rejected` and `dead.letters`, and stores each event that they report once.
+"""Stores the rejected events that `sla.rejected` and `dead.letters` report, without duplicates.
 
-Every instance reads both, without a consumer group: they are small, and storing twice changes nothing. A
+Every instance reads both topics, without a consumer group: they are small, and storing twice is harmless. A
 failure to read shows in a gauge but never stops the service, since tickets and emails are not affected.
 """
 

@@ -1,4 +1,4 @@
-"""The features that support's setup and data show to be in use."""
+"""Works out from the support service's settings and data which of Garant's features the vendor uses."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _HAS_DATA = select(_TICKET | _DESK, _WORK & _QUOTA, _KEEPS_BUILT_IN)
 
 
 def read_features(connection: Connection, settings: SupportSettings) -> list[str]:
-    """Returns the features that support knows to be in use. The trial mailbox does not count."""
+    """Returns the features in use, such as "tickets". A mailbox at the demo's domain does not count."""
     has_tickets, has_hours, keeps_built_in = connection.execute(_HAS_DATA).one()
     is_trial = domain_of(settings.address) == DEMO_MAIL_DOMAIN
     takes_tickets = (settings.receives_email() or settings.portal_tickets) and not is_trial

@@ -1,4 +1,4 @@
-"""The routes of the work list."""
+"""The routes of the work list: the tickets, emails and quotas that need the attention of support staff."""
 
 from __future__ import annotations
 
