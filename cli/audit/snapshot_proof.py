@@ -1,7 +1,7 @@
 """Restores a snapshot of the SLA projection and checks its digest, so that a replay can resume from it.
 
-A snapshot holds the digest of the whole history before it, and so does every published event. The snapshot's
-digest is recomputed from the last event before it and the journal entries in between. A match proves which
+Snapshots and published events each hold a digest of the history so far. The check starts from the digest of
+the last event before the snapshot, and adds the journal entries up to the snapshot. A match proves which
 history the snapshot belongs to, but not that its state is right.
 """
 
@@ -116,8 +116,8 @@ def find_starts(settings: KafkaSettings, since: int, reader: OffsetLookup) -> St
 
 
 def published_since(settings: KafkaSettings, positions: Mapping[int, int]) -> Starts:
-    """Returns where to start reading the SLA service's topics, to find every event that later journal entries
-    caused. "Later" means after `positions`, which has a journal offset for each partition."""
+    """Returns offsets in the SLA service's output topics. Reading from there finds every event that was
+    caused by a journal entry after `positions` (a journal offset for each partition)."""
     journal = KafkaJournal(settings)
     times = [
         next(journal.read_partition(partition, position)).timestamp_ms if position >= 0 else 0

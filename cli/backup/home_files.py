@@ -34,7 +34,7 @@ _LOCATES_DATA = re.compile(r"GARANT_KAFKA_\w+|\w+_DATABASE_URL")
 
 
 def collect_files(home: Path, plain: Path, secret: Path) -> Iterator[str]:
-    """Copies the files of `home` into `plain` or `secret`. Yields advice for a restore without secrets."""
+    """Backs up `home`: secrets to `secret`, the rest to `plain`. Yields what to redo if `secret` is lost."""
     named = {Path(value).resolve() for name, value in os.environ.items() if _NAMES_PLAIN_FILE.fullmatch(name)}
     probes, variables = (LocalSettings().probes or home / "probes.yaml").resolve(), set[str]()
     for path in _list_files(one for one in home.iterdir() if not _REBUILT.fullmatch(one.name)):
@@ -99,7 +99,7 @@ def restore_files(folder: Path, home: Path) -> Iterator[str]:
 
 
 def read_new_settings(folder: Path, old_home: str, home: Path) -> dict[str, str]:
-    """Returns the dump's settings that `home` lacks, except for those of the old Kafka and databases."""
+    """Returns the backed-up settings that `home` lacks. Kafka settings and database URLs are left out."""
     present = read_settings_file(home / SETTINGS_FILE)
     return {
         name: f"{home}{value.removeprefix(old_home)}" if value.startswith(f"{old_home}/") else value

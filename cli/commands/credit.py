@@ -297,7 +297,7 @@ def decline_credits(
 ) -> None:
     """Decline the undeducted part of credits, or undo that.
 
-    --reason is required, except for credits that are held as unpromised.
+    --reason is required, except for credits held as unpromised: they rest on terms that you never offered.
     """
     if is_all == bool(credits):
         raise click.UsageError("Name the credits, or give --all.")
@@ -356,9 +356,9 @@ def settle_credit(
 ) -> None:
     """Record that a credit was paid out, or deducted elsewhere.
 
-    A negative amount (write `--` before it) waives what the customer owes back. With --document, a negative
-    amount instead reopens the credit, because that document was voided. For a price rise, it records that the
-    document charged the rise.
+    A negative amount (write `--` before it) waives what the customer owes back. With --document, it instead
+    records that the document was voided, which reopens the credit. If CREDIT is a price rise, a negative
+    amount with --document records that the document charged the rise.
 
     A credit that was written off can still be paid out. The amount 0 corrects a document's date.
     """
@@ -374,7 +374,7 @@ def settle_credit(
 @click.option("--amount", multiple=True, metavar="CHF=120.00", help="The total in each currency.")
 @author_option
 def mark_paid_before(day: str, kept: tuple[str, ...], amount: tuple[str, ...], author: str) -> None:
-    """Mark the credits from before DAY as paid before Garant.
+    """Mark credits from before DAY as already paid outside Garant.
 
     Unless --amount is exactly their total, the credits are only listed.
     """
@@ -493,8 +493,8 @@ def list_unsettled_credits(as_json: bool) -> None:
 def list_quarantine(as_json: bool) -> None:
     """List credits that contradict the ledger.
 
-    They are not booked. `garant credit resolve` records your decision, and books nothing unless you add
-    --book, which works only for a credit that new rules have restated.
+    They are not booked. Record your decision with `garant credit resolve`. That books nothing, unless you add
+    --book. You can use --book only for a credit that an upgrade has recalculated under new rules.
     """
     print_table(
         BILLING.read_all(LIST_QUARANTINED),

@@ -60,7 +60,7 @@ def print_template(
     built-in   the default: a day's fee for each started day of downtime, and support hours
     simple     99.9 % a month, and 10 % or 25 % of the fee, credited without a claim
     tiers      the usual SaaS page: a percentage of the fee by uptime, a claim and a cap
-    plans      tiers and support, a plan without uptime, and one with support around the clock
+    plans      like tiers, with support and two plans: starter (no uptime promise), enterprise (24/7 support)
     quarterly  ten times the fee for a quarter's downtime, and a limit on maintenance
 
     Only the first terms that you publish may begin in the past. For such a date the template has `major:
@@ -132,7 +132,7 @@ def show_terms(version: str | None, effective_on: str | None, as_json: bool) -> 
 def print_holidays(region: str, years: str | None) -> None:
     """Print the public holidays of a REGION, to paste into terms.
 
-    REGION is like CH-ZH, Zürich, DE-BY or France. A half day has the hours from 08:00 until it begins.
+    REGION is like CH-ZH, Zürich, DE-BY or France. On a half day, support runs from 08:00 until the holiday.
     """
     from garant.terms import BUILT_IN
     from shared.user_input.holiday_lines import format_holiday
@@ -314,7 +314,7 @@ def publish_terms(
 
 
 def _report_unchanged(draft: TermsPublished, states_built_in: bool) -> bool:
-    """Prints the published version that `draft` repeats, and returns whether there is one."""
+    """Whether the same terms as in `draft` are already published. If so, prints the published version."""
     from cli.commands.terms_comparison import find_repeated
 
     repeated = find_repeated(draft, STATUS.call(LIST_TERMS, rejected=True), states_built_in)
@@ -325,7 +325,7 @@ def _report_unchanged(draft: TermsPublished, states_built_in: bool) -> bool:
 
 
 def _print_published(published: TermsResponse) -> None:
-    """Prints a version with its verdict. Raises OperatorError if the version was rejected."""
+    """Prints a version and whether the SLA service accepted it. Raises OperatorError if it was rejected."""
     print_fields(
         {
             "version": published.version,
@@ -344,7 +344,7 @@ def _print_published(published: TermsResponse) -> None:
 
 
 def _ask_about_built_in_terms() -> bool | None:
-    """Asks whether the built-in terms applied. Returns None if earlier terms have settled that."""
+    """Asks whether customers were promised the built-in terms. Returns None if own terms already exist."""
     if any(one.effective_on for one in STATUS.call(LIST_TERMS)):
         return None
     click.echo("Until your first terms begin, the built-in ones are in force: see `garant terms show`.")
@@ -352,8 +352,8 @@ def _ask_about_built_in_terms() -> bool | None:
 
 
 def _ask_about_targets(terms: Terms) -> None:
-    """If the terms add up the outages of several targets (the default), asks whether that is meant. A "no"
-    raises OperatorError, because the other rule must be in the file, where later versions inherit it."""
+    """If the terms add up the outages of several targets (the default), asks the user to confirm that. A "no"
+    raises OperatorError: the user must put `targets: worst` in the file, so later versions inherit it."""
     question = "If a subscription has several targets, do their outages add up in your contract?"
     if terms.uptime and terms.uptime.targets == "together" and not click.confirm(question, default=True):
         raise OperatorError("To judge each alone, write `targets: worst` under `uptime`, and `outage: null`.")
@@ -362,7 +362,7 @@ def _ask_about_targets(terms: Terms) -> None:
 @app.command("list")
 @json_option
 def list_terms(as_json: bool) -> None:
-    """List the versions of the terms, with the journal's verdict."""
+    """List the versions of the terms, and whether each was accepted."""
     print_table(
         STATUS.call(LIST_TERMS, rejected=True),
         as_json,
@@ -374,7 +374,7 @@ def list_terms(as_json: bool) -> None:
 
 
 def _read_verdict(terms: TermsResponse) -> str | None:
-    """Returns the journal's verdict, such as "rejected", or None if an older status service sends none."""
+    """The SLA service's decision on the terms, such as "rejected". None from an older status service."""
     return terms.verdict if "verdict" in terms.model_fields_set else None
 
 

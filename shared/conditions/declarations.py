@@ -18,7 +18,7 @@ Finding = tuple[str, ConditionCase]
 
 
 class MetricLimit(BaseModel, extra="forbid"):
-    """The thresholds on a metric that trigger a condition. Each threshold crossed raises the case's stage."""
+    """The thresholds on a metric that trigger a condition. Each further one crossed alerts staff again."""
 
     metric: str
     labels: dict[str, str] = {}
@@ -26,7 +26,7 @@ class MetricLimit(BaseModel, extra="forbid"):
     unless: dict[str, str] = {}
     """Series with one of these labels do not count."""
     each: str = ""
-    """The label that names what a case is about, such as a target. Every series also has `service`."""
+    """The label whose value says what is affected, such as a target. Every series has the label `service`."""
     measure: Literal["value", "seconds since", "seconds left", "seconds since growth"] = "value"
     above: list[float] = []
     below: list[float] = []

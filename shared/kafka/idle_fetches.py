@@ -1,8 +1,8 @@
 """Lets an idle consumer long-poll the broker for ten seconds, instead of asking every second.
 
-The broker answers as soon as a record arrives. Until then it handles nothing else on that connection, and the
-client sends it no other fetch. So a long fetch has its own connection, must cover all partitions of the
-consumer, and is cancelled by a seek.
+The broker answers as soon as a record arrives. A waiting fetch blocks its connection, so a long fetch gets
+its own. The client also sends that broker no other fetch meanwhile. So a long fetch must cover all partitions
+of the consumer, and a seek must cancel it.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ _OWN_CONNECTION = 2
 
 class _BusyBrokers(set[int]):
     """The brokers for which aiokafka's `fetcher` has a task running. Removing a broker wakes the fetcher.
-    This is needed because a broker leaves the set a moment after its task has ended. A fetcher that looks in
-    that moment takes the broker for busy, and would then sleep until its timeout of ten seconds."""
+    This fixes a race: a broker leaves the set a moment after its task has ended. In that moment the fetcher
+    could see the broker as busy, and then sleep until its timeout of ten seconds."""
 
     def __init__(self, fetcher: Any) -> None:
         super().__init__(fetcher._in_flight)
@@ -35,7 +35,7 @@ class _BusyBrokers(set[int]):
 
 
 def lengthen_idle_fetches(consumer: AIOKafkaConsumer) -> None:
-    """Patches a started `consumer` so that a fetch that repeats the previous one waits for `LONG_WAIT_MS`."""
+    """Patches a started `consumer` to long-poll for `LONG_WAIT_MS` while it receives no new records."""
     client, fetcher = consumer._client, cast("Any", consumer._fetcher)
     send, seek_to = client.send, fetcher.seek_to
     previous: set[object] = set()

@@ -20,9 +20,9 @@ def find_last_holiday(terms: Terms, plan: str | None) -> date | None:
 def need_more_holidays(
     last: date, plan: str | None, coming: Sequence[tuple[date, Terms]], today: date
 ) -> bool:
-    """Whether the list of holidays, whose last date is `last`, runs out within 90 days. A list covers the
-    whole year of `last`. False if a coming version takes over in time, with later holidays or without
-    support. `coming` has (first day, terms) for each version that is not in force yet."""
+    """Whether the list of holidays runs out within 90 days. The list covers the whole year of its `last`
+    date. `coming` has (first day, terms) for each future version of the terms. The result is False if such a
+    version begins by the time the list runs out, and either lists later holidays or promises no support."""
     soon = today + _NOTICE
     is_continued = any(
         (first_day - date(last.year, 12, 31)).days <= 1

@@ -162,7 +162,6 @@ def read_times(text: str) -> Decimal:
 
 
 def read_whole_percent(text: str) -> int:
-    """Reads a whole percentage: "75 %" gives 75."""
     percent = read_percent(text)
     if percent != int(percent):
         raise UnreadableValue("number", text, "is not a whole percentage; write it like 75")
@@ -177,7 +176,7 @@ def read_whole_percents(text: str) -> list[int]:
 
 
 def read_price(text: str) -> Decimal:
-    """Reads an amount, and ignores any currency in it. The amount counts in each subscription's currency."""
+    """Reads an amount, ignoring any currency. The number applies unconverted in every currency."""
     try:
         return read_decimal(text)
     except AmbiguousValue:

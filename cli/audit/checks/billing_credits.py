@@ -156,7 +156,8 @@ def _compare_goodwill(
 def _compare_declines(
     events: Mapping[int, CreditApproved], entries: list[LedgerEntry]
 ) -> Iterator[Difference]:
-    """Checks that each change of a decline has an event, in order, with its amount, reason and author."""
+    """Checks that each ledger entry that declines a credit, or undoes a decline, has a published event. The
+    order, amount, reason and author must match."""
     decisions = [(n, by) for n, one in events.items() if (by := one.decision) and by.kind == DECLINE]
     changes, declined = [one for one in entries if one.decline_reason is not None], 0
     for (number, by), entry in zip_longest(decisions, changes[: len(decisions)]):

@@ -28,7 +28,8 @@ class Findings(Struct):
     stated: list[str] = []
     """The changes of state that a person or a program entered instead of the probes, oldest first."""
     late: list[tuple[list[LateFact], str]] = []
-    """The late facts of each partition, with their time zone."""
+    """For each journal partition, its late facts and the time zone in which to print them. A late fact is
+    typically a backdated event that changed a result."""
     notes: list[str] = []
     """Lines about differences that have a known, harmless cause."""
 
@@ -42,7 +43,7 @@ class Findings(Struct):
 
 
 def differing_fields(expected: bytes, actual: bytes, witness: str = "the journal") -> str:
-    """Lists the fields whose values differ, like "amount is 987.00, by the journal 6.58"."""
+    """Describes the JSON fields that differ, each as "<field> is <actual>, by <witness> <expected>"."""
     by_witness, found = msgspec.json.decode(expected), msgspec.json.decode(actual)
     return "; ".join(
         f"{name} is {found.get(name)}, by {witness} {by_witness.get(name)}"

@@ -1,5 +1,5 @@
-"""Runs `garant backup --scheduled` every hour, like the timer of `garant server`. The backup itself skips
-some hours if it is slow, and reports its failures. The support service notices a missing backup."""
+"""Runs `garant backup --scheduled` every hour, like the timer of `garant server`. That command skips some
+runs if backups are slow, and reports its failures. The support service notices a missing backup."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _COMMAND = ("timeout", "20h", "nice", "garant", "backup", "--scheduled")
 
 
 def is_backup_due(tried_s: float, now_s: float) -> bool:
-    """Whether the clock has passed a quarter past the hour since the last attempt, even during a stop."""
+    """Whether a backup time (hh:15 of every hour) has passed since `tried_s`, even while Garant was off."""
     return (now_s - _DUE_AT_S) // _HOUR_S != (tried_s - _DUE_AT_S) // _HOUR_S
 
 

@@ -205,8 +205,8 @@ class QuotaWarningResponse(Answer):
 
 class QuotaMismatchResponse(Answer):
     """A warning that the support quota in the terms seems to be meant for another currency. The fields give
-    an example: the terms include one support hour for each `per_hour` of the price, so a subscription that
-    costs `annual_price` would get `hours` support hours."""
+    an example: `per_hour` is the amount of the annual price that earns one support hour, so a subscription
+    that costs `annual_price` would get `hours` support hours."""
 
     currency: str
     annual_price: str
@@ -237,8 +237,8 @@ class RegionResponse(Answer):
 
     @property
     def needs_upgrade_warning(self) -> bool:
-        """Whether to show `V2_TERMS_WARNING`, the warning that older services or programs cannot read the
-        event for quarterly or half-yearly billing."""
+        """Whether to warn that older releases reject quarterly and half-yearly subscriptions
+        (`V2_TERMS_WARNING`). True if the installation may have run release 0.2.0, or has no country set."""
         return self.is_old or not self.country
 
 

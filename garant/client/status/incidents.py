@@ -1,4 +1,4 @@
-"""Incidents on the status page, and their updates."""
+"""The status service's endpoints and response models for incidents, their updates and post-mortems."""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ class CreditLimits(Struct, frozen=True):
     zone: str
     per_account_in: dict[str, Amount | None] = {}
     all_accounts_in: dict[str, Amount | None] = {}
-    """The limit for all accounts in single currencies. `per_account_in` has the same for one account."""
+    """Overrides of the daily limit `all_accounts`, by currency. `per_account_in` overrides `per_account`."""
     review_claims: bool = False
 
     def for_currency(self, currency: str) -> CreditLimits:

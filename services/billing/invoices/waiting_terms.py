@@ -80,8 +80,8 @@ def sum_fees(
     parties: Parties | InvoiceBlocked | None,
     rules: InvoicingRules,
 ) -> Amount:
-    """Returns the sum of the invoices for the billing periods `terms`, with VAT, but without credits and
-    price settlements."""
+    """Returns the total that Garant would invoice for the billing periods `terms`, with VAT. Credits are left
+    out, and so are adjustments for price changes within a period."""
     rates = rates_for(parties.seller, parties.customer) if isinstance(parties, Parties) else ()
     # Years of monthly periods have few different totals, so draft one example for each group of equals.
     alike, examples = Counter[object](), dict[object, tuple[Term, Amount]]()

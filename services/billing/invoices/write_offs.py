@@ -75,8 +75,8 @@ def write_off_credits(
 
 
 def list_wrongly_lapsed(connection: Connection, rules: InvoicingRules, today: date) -> list[WriteOff]:
-    """Returns the credits that an earlier release wrote off although they are owed, each with the amount
-    that staff should pay out. `connection` must be a `read_transaction`."""
+    """Returns the credits that an earlier version of Garant wrote off although the vendor owes them. Each
+    comes with the amount that staff should pay out. `connection` must be a `read_transaction`."""
     return _wrongly_lapsed.setdefault(connection.engine, ChangeCache()).read_each(
         connection,
         lambda: (today, rules),
@@ -105,9 +105,9 @@ def _find_wrongly_lapsed(
 def _plan_keeping_old(
     balances: Sequence[CreditBalance], entries: Sequence[LedgerEntry], is_over: bool
 ) -> Iterator[WriteOff]:
-    """Like `plan_write_offs`, but keeps the write-offs that an earlier release made of credits that are owed.
-    Reversing one would send a credit note to a customer who left long ago. The vendor may also have paid that
-    customer in another way."""
+    """Like `plan_write_offs`, with one exception. Earlier versions of Garant wrote off some credits that are
+    still owed, and those write-offs are not reversed. A reversal would send a credit note to a customer who
+    left long ago, and whom the vendor may have paid in another way."""
     old, total = Counter[str](), Counter[str]()
     for entry in (one for one in entries if one.kind == "write-off" and one.decline_reason is None):
         total[entry.credit] -= entry.amount

@@ -47,8 +47,8 @@ COUNTED = (*_LOGGED, subscriptions, invoice_lines, limit_checks, credit_conditio
 """The append-only tables whose new rows invalidate the cache. Some have no trigger that writes to
 `change_log`. They need none, because they get rows only together with a table that has such a trigger."""
 MUTABLE = (import_holds, credit_reviews, customers, credit_transfers, usage_fees)
-"""The updatable tables whose changes invalidate the cache. For a transfer, only its amount and whether it is
-open count."""
+"""The updatable tables whose changes invalidate the cache. An update of `credit_transfers` invalidates it
+only if the transfer's amount changes, or if the transfer is closed or reopened."""
 
 _LOGGING = [
     *(f"{one.name}_log_insert" for one in (*_LOGGED, *MUTABLE)),
@@ -82,14 +82,14 @@ _STATE = (
     .order_by(_log.sequence.desc())
     .limit(1)
 )
-"""Selects the change log's last row and a checksum of the terms. It also selects the random `nonce` of the
-log's row number `seen`, which shows whether that row is still the one that was read earlier."""
+"""Selects what shows whether the cache is stale: the change log's last row, and a checksum of the terms.
+`:seen` is the number of the last row read earlier. Its random `nonce` shows if it was replaced."""
 _CHANGED = select(_log.subscription).where(_log.sequence > bindparam("seen")).distinct()
 _known, _sibling = subscriptions.c, subscriptions.alias().c
 _SIBLINGS = select(_sibling.subscription).where(
     _sibling.account.in_(select(_known.account).where(_known.subscription.in_(_CHANGED)))
 )
-"""The query for all subscriptions of the accounts that have a change after the change log's row `seen`."""
+"""Selects all subscriptions of each account that has changed since row number `:seen` of the change log."""
 
 
 class _Kept(NamedTuple):
@@ -103,9 +103,9 @@ class _Kept(NamedTuple):
 
 
 class ChangeCache(Generic[T]):
-    """A thread-safe cache for the result of one `reading` function, which database changes invalidate.
+    """A thread-safe cache for the result of one `reading` function. Database changes invalidate the cache.
 
-    The function may depend only on the tables in `COUNTED` and `MUTABLE`, on the terms, and on its key. It
+    The function may depend only on the tables in `COUNTED` and `MUTABLE`, the terms, and the cache `key`. It
     must use the given `connection`, which must be a `read_transaction`. Prefer a fresh transaction: one that
     has already read something may see older data than the cache, and must then recompute everything.
     """
@@ -135,12 +135,12 @@ class ChangeCache(Generic[T]):
         """Caches a value for each subscription, and returns `combine(values)`, with the values in id order.
 
         `reading` returns the values of the requested subscriptions, and may leave some out. A value must
-        depend only on its own subscription's rows. The exception is a cancelled subscription's forfeited
-        credit, which depends on its successor, so it is reread whenever a subscription of its account
-        changes. `key` is a function, so that it does not read the database before this thread holds the lock.
+        depend only on its own subscription's rows. Exception: a cancelled subscription's forfeited credit
+        depends on its successor, so that value is reread whenever a subscription of the account changes.
+        `key` is a function, so that it does not read the database before this thread holds the lock.
 
-        A superuser can bypass the triggers without a trace. So periodic work passes `now`, and then rereads
-        everything once an hour, while other threads keep using the cached result.
+        Periodic tasks should pass `now`. Everything is then reread once an hour, in case a superuser has
+        bypassed the triggers without a trace. Other threads keep using the cached result meanwhile.
         """
 
         def renew(kept: _Kept) -> _Kept:
@@ -203,8 +203,8 @@ def _update_values(
 
 
 def _find_predecessors(connection: Connection, seen: int) -> set[str]:
-    """Returns the cancelled subscriptions that have a forfeitable credit, and whose account has a change
-    after the change log's row `seen`. Such a change may have given the subscription a different successor."""
+    """Returns the cancelled subscriptions whose successor may have changed, which decides if credit is
+    forfeited. They have a forfeitable credit, and their account has changed since change log row `seen`."""
     entry, event = ledger_entries.c, subscription_events.c
     owners = select(entry.subscription).join(credit_conditions).where(credit_conditions.c.forfeits).distinct()
     if ids := set(connection.scalars(owners.where(entry.subscription.in_(_SIBLINGS)), {"seen": seen})):

@@ -78,7 +78,7 @@ def read_histories(connection: Connection, ids: Collection[str]) -> dict[str, Hi
 
 
 def store_histories(connection: Connection, histories: Sequence[History], zone: str, now: int) -> None:
-    """Stores the histories that have changed, and marks each as pending from the first date that differs."""
+    """Saves our changed copies of Stripe's subscriptions, to be synced from the first date that differs."""
     query = select(stripe_subscriptions).where(_c.subscription.in_([one.id for one in histories]))
     stored, rows = {row.subscription: row for row in connection.execute(query)}, []
     erased = ERASURES.find(connection, {one.customer.get("email", "") for one in histories})
@@ -110,7 +110,7 @@ def store_histories(connection: Connection, histories: Sequence[History], zone: 
 
 
 def review_all(connection: Connection, today: date) -> None:
-    """Marks all running subscriptions to be planned again from `today`. A subscription that is already
-    pending keeps its date, and its problem is cleared so that it is retried."""
+    """Makes the sync compare all running subscriptions with their Stripe copies again, from `today` on. A
+    subscription that already awaits syncing keeps its `pending_since`. Its problem is cleared for a retry."""
     open_ones = update(stripe_subscriptions).where(or_(~_c.has_ended, IS_PENDING))
     connection.execute(open_ones.values(pending_since=func.coalesce(_c.pending_since, today), problem=None))

@@ -41,10 +41,10 @@ _Published = tuple[Record, SubscriptionEvent | UsageCharged]
 def store_published(
     engine: Engine, records: Iterable[Record], clock: Clock, kafka: KafkaSettings | None = None
 ) -> None:
-    """Stores the event of each record once. An invalid event is only logged, as the SLA service reports it.
+    """Stores each record's event once. Invalid events are only logged, because the SLA service reports them.
 
-    If `records` are not all the unread records, pass `kafka`, so that a subscription's start event can be
-    looked up in the topic. Raises the errors of `read_topic`.
+    Pass `kafka` if `records` are only a part of the backlog. A subscription's start event can then be looked
+    up in the topic if it is not among them. Raises the errors of `read_topic`.
     """
     # Where two producers' clocks differ, a change may seem older than the start that it follows.
     early: dict[str, list[_Published]] = defaultdict(list)
@@ -65,8 +65,9 @@ def store_published(
 
 
 def store_published_usage(engine: Engine, records: Iterable[Record], clock: Clock) -> None:
-    """Stores only the usage fees from other producers, for an installation that manages all subscriptions in
-    Garant. Like the SLA service, it ignores a fee that was published before its subscription was entered."""
+    """Stores other producers' usage fees and no other events, for installations that manage all subscriptions
+    in Garant. Like the SLA service, it ignores a fee published before its subscription was added to
+    Garant."""
     foreign = (one for one in merge_by_time(records) if _origin(one).stream != EVENT_OUTBOX.stream)
     fees = [(one.timestamp_ms, event) for one in foreign if isinstance(event := _decode(one), UsageCharged)]
     if not fees:
@@ -125,9 +126,9 @@ def _store_each(
 
 
 def _read_from_start(kafka: KafkaSettings, early: Mapping[str, list[_Published]]) -> dict[str, list[Record]]:
-    """Handles the `early` events, whose subscription's start event is unknown. If the start is in another
-    partition, returns the subscription's records from the start through those events. The records in between
-    are included, because storing them later would undo the newer events."""
+    """Searches the topic for the missing start events of the subscriptions in `early`. If a start is in
+    another partition, returns that subscription's records from the start up to its last `early` event. The
+    records in between are included: if they were stored later, they would overwrite the newer events."""
     until = {id: max(record.timestamp_ms for record, _ in waiting) for id, waiting in early.items()}
     found, started_at = defaultdict[str, list[Record]](list), dict[str, int]()
     for record, event in read_earlier_events(kafka, until):

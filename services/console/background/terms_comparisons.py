@@ -29,7 +29,6 @@ class ComparisonTask(BackgroundTask):
         self.events = total
 
     def advance(self, events: int) -> None:
-        """Counts events that have been replayed."""
         self.replayed += events
 
     @property

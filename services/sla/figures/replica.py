@@ -29,8 +29,8 @@ from shared.kafka.blocking_reader import Record
 log = structlog.get_logger()
 
 Listener = Callable[[History, DecodedEntry | None, Sequence[EmittedEvent]], None]
-"""A callback that receives a partition's history after an entry, the entry (None if undecodable), and the
-events it caused. A correction that was held back for a batch is passed again when it takes effect."""
+"""A callback for each applied entry: (partition's history, entry or None if undecodable, resulting events). A
+correction that had to wait for the rest of its batch of events is passed again when it takes effect."""
 
 
 class AccountIds(Struct):
@@ -76,8 +76,8 @@ class JournalReplica:
                     self._add_ticket(ticket.account, number, name, ticket.received_at)
 
     def apply(self, partition: int, offset: int, data: bytes, record: Record | None = None) -> None:
-        """Applies a journal entry, unless it was applied before. Without `record` and its headers, a target's
-        state is assumed to come from the probes. Raises JournalCorrupted."""
+        """Applies a journal entry, unless it was applied before. Raises JournalCorrupted. The headers of
+        `record` tell who reported a target's state. Without `record`, the probes are assumed."""
         entry = decode_entry_with_event(data)
         with self._lock:
             if record is None:

@@ -1,4 +1,4 @@
-"""Finds the late facts of a journal partition, by the rule in `rule.py`."""
+"""Finds a journal partition's late facts: mostly backdated events that changed a result. See `rule.py`."""
 
 from __future__ import annotations
 
@@ -36,12 +36,12 @@ from services.sla.projections.measures.subscriptions import SubscriptionHistory,
 from shared import calendar
 
 _MOST_NAMED = 5
-"""The most targets, authors or reasons that one late fact lists. An import has a reason per outage."""
+"""Limits the targets, authors or reasons shown per late fact, since an import gives a reason per outage."""
 
 
 def find_late_facts(facts: Facts, history: History, account: str | None = None) -> list[LateFact]:
-    """The late facts as of `history`, oldest first: all, or those of one account.
-    `facts` may be ahead of `history`."""
+    """Returns the late facts (see `rule.py`) of `account` or of all accounts, oldest first. They are judged
+    against the results in `history`, even if `facts` already has newer events."""
     accounts = [account or ""]
     if account is None:  # sort accounts with the same targets together, so that they share cached work
         in_order = sorted(history.subscriptions.values(), key=lambda one: sorted(all_targets(one)))
@@ -50,7 +50,7 @@ def find_late_facts(facts: Facts, history: History, account: str | None = None) 
     latest: dict[object, int] = {}
 
     def place(one: LateFact) -> int:
-        """Returns a sort key that keeps a month's late facts in order, as each builds on the last."""
+        """Returns a sort key: the recording time, raised if needed to keep a month's facts in order."""
         key = one.subscription, one.month, one.ticket
         latest[key] = max(latest.get(key, 0), one.recorded_at)
         return latest[key]
@@ -86,7 +86,7 @@ def _of_account(shared: SharedFacts, account: str) -> Iterator[LateFact]:
 
 
 class _Finder:
-    """Finds the late facts of a subscription, whose events are `own`, and of its `tickets`."""
+    """Finds the late facts of one subscription and its `tickets`. `own` has the subscription's events."""
 
     def __init__(
         self,
@@ -119,8 +119,8 @@ class _Finder:
         )
 
     def _of_months(self) -> Iterator[LateFact]:
-        """Yields the late facts that changed a month or a quota year. A ticket's credit is compared as part
-        of its month, because caps and the rule for repeated misses tie it to other credits."""
+        """Yields the late facts that changed a month's results or a year's support quota. Ticket credits
+        count with their month, because caps and the rule for repeated misses tie them to other credits."""
         shared, true, own, times = self._shared, self._subscription, self._own, self._find_times()
         targets = frozenset(name for fact in own for name in getattr(fact.event, "targets", None) or ())
         cut = {name: [*cut_to_times(shared.candidates_of(name), times[name])] for name in sorted(times)}
@@ -182,8 +182,8 @@ class _Finder:
         candidates: Step,
         outcomes: Callable[[frozenset[int]], Mapping[date, Outcome]],
     ) -> Iterator[LateFact]:
-        """Computes the outcomes with all candidates withheld, then admits the candidates step by step. Yields
-        a late fact for each month whose outcome a step changes."""
+        """Yields a late fact for each month whose result the `candidates` changed. Results are first computed
+        as if no candidate were backdated. The real dates are then restored, one group of events at a time."""
         withheld = offsets_of(candidates)
         after = outcomes(withheld) if candidates else {}
         for step in group_steps(candidates):
@@ -196,10 +196,10 @@ class _Finder:
                     )
 
     def _part_about(self, step: Step, month: date) -> Step:
-        """Returns the part of a step that concerns `month`, because a step can span years.
+        """Returns the events of `step` to show for `month`. A step is a group of events, and can span years.
 
-        That part is the candidates dated in the month. If there are none, it is the corrections that reach
-        into the month, or else the last candidate before the month.
+        These are the events dated in the month. If there are none, they are the corrections that reach into
+        the month, or else the last event before the month.
         """
         start, end = (calendar.day_start(day, self._zone) for day in (month, calendar.next_month(month)))
         earlier = [one for one in step if one.stated_at < end] or step[:1]

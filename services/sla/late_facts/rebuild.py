@@ -36,13 +36,14 @@ from shared.terms.versions import TermsRejected, TermsVersions, publish_terms
 
 T = TypeVar("T")
 Withheld = Container[int]
-"""The journal offsets of the events to withhold. These count only from their recording, or not at all."""
+"""The journal offsets of events to treat as not backdated. They take effect once recorded, or not at all."""
 
 
 def rebuild_timeline(
     facts: Iterable[Fact], withheld: Withheld, through: int, probed_through: int
 ) -> Timeline:
-    """Rebuilds a target's timeline, observed until `through` (ms) and probed until `probed_through`."""
+    """Rebuilds a target's timeline up to `through` (ms), as if the `withheld` events had not been backdated.
+    If a `TargetsObserved` event is withheld, the timeline ends with the probes' data, at `probed_through`."""
     target = Timeline(through=through)
     for fact in facts:
         counts, recorded_at = fact.offset not in withheld, Instant(fact.recorded_at)
@@ -69,12 +70,12 @@ def rebuild_timeline(
 
 
 def rebuild_subscription(facts: Iterable[Fact], withheld: Withheld, zone: str) -> SubscriptionHistory:
-    """Rebuilds a subscription, without months and credits. `facts` must begin with the subscription's start.
+    """Rebuilds a subscription as if the `withheld` events had not been backdated, without months and credits.
+    `facts` must begin with the subscription's start.
 
-    A withheld event counts from the day after it was recorded. A withheld start counts from that day itself,
-    because it can take nothing away from the customer. If the lowering of a usage fee is withheld, the month
-    keeps at least the earlier amount. A rise is never withheld, so a small rise after the lowering would
-    otherwise overwrite the earlier amount and hide the lowering.
+    A withheld event takes effect the day after it was recorded. A withheld start takes effect on that day
+    itself, because it can take nothing away from the customer. If a cut in a usage fee is withheld, the month
+    keeps at least the old fee. Otherwise a small later rise, which is never withheld, would hide the cut.
     """
     first, *others = facts
     lowered_from: list[tuple[date, Amount]] = []

@@ -63,7 +63,7 @@ class UptimePartition(Struct):
 
     states: dict[str, TargetState] = {}
     changed_at: dict[str, int] = {}
-    """By target, when (ms) its last published state began."""
+    """When (ms) each target's last published state began."""
     position: int = -1
     """The last offset that is done with: an applied record, a transaction marker or an aborted record."""
     endings: Endings = field(default_factory=Endings)
@@ -230,7 +230,7 @@ class UptimeWorker:
 
 
 def _take_run(waiting: deque[Any]) -> RecordRun:
-    """Takes the next run from `waiting`, or only its first part if the run would block the event loop."""
+    """Pops the next consecutive records from `waiting`, but not so many that they block the event loop."""
     first = waiting.popleft()
     run = first if isinstance(first, RecordRun) else RecordRun.of(first)
     while run.size > 2 * MAX_BYTES and (half := len(run.values) // 2):

@@ -54,7 +54,7 @@ log = structlog.get_logger()
 _NAMES_WAIT_S = 2.0
 _CHECK_EVERY_S = 1.0
 _LOOK_EVERY = 10
-"""Without new events, every tenth check still searches for alerts, because time alone uses up budgets."""
+"""Every tenth poll looks for alerts even without new events, as a lasting outage uses up downtime budgets."""
 _PATIENCE_S = 1.0
 """How long the search for one kind of alert may delay the next kind. Alerts thus usually arrive in order."""
 
@@ -105,8 +105,8 @@ class AlertDispatcher:
             self._checkpoints = read_checkpoints(connection)
 
     async def dispatch(self, patience_s: float | None = None) -> None:
-        """Queues the alerts that are due. A kind that takes longer than `patience_s` goes on in the
-        background, and later calls skip it until it is done. Raises DBAPIError."""
+        """Queues the alerts that are due. If finding one kind of alert takes longer than `patience_s`, that
+        search continues in the background, and later calls skip the kind meanwhile. Raises DBAPIError."""
         state, now, targets = self._projection.state, self._clock(), list[TargetOutages]()
         try:
             async for target in with_pauses(find_recent_outages(state, self._checkpoints, now)):
@@ -133,7 +133,7 @@ class AlertDispatcher:
                 self._collect_search(kind)
 
     def _collect_search(self, kind: str) -> bool:
-        """Whether the search for `kind` has ended. An ended search is removed, and its DBAPIError raised."""
+        """Whether the task finding alerts of `kind` is done. If so, drops it and raises any DBAPIError."""
         if is_done := self._searches[kind].done():
             self._searches.pop(kind).result()
         return is_done

@@ -14,7 +14,7 @@ from services.status.history.target_history import TargetHistory, is_corrected
 from shared.locations.monitors import LATE_MS, MissedSpan, find_missed_spans
 
 _SAME_CHANGE_MS = 10 * MINUTE
-"""Other locations can have noticed a change this long before the monitor did."""
+"""How far back to check the history after a lost call. Other locations may see a change this much sooner."""
 
 
 def suggest_corrections(
@@ -55,9 +55,9 @@ def suggest_corrections(
 
 
 def _date_by_history(alert: MonitorReported, target: TargetConfigured, timeline: Timeline) -> MonitorReported:
-    """Returns the alert as if each outage had been received only when the timeline first shows it. Even a
-    punctual call can take effect late: it is ignored while the reported name matches no target, or while the
-    monitor counts as silent."""
+    """Returns the alert with `received_at` of each delayed outage moved to when the timeline first shows it.
+    Even a punctual webhook call from a monitor can take effect late: the call is ignored while the reported
+    name matches no target, or while the monitor counts as silent."""
     usual_ms, changes = LATE_MS + target.confirm_down * target.interval_s * SECOND, []
     since = min(timeline.through - 1, *(one.received_at for one in alert.changes))
     spans = spans_between(timeline, since, timeline.through, lambda _: 0)

@@ -10,8 +10,8 @@ from garant.client.status.page import ComponentResponse, PageResponse
 from services.status.site.config import PageConfig
 
 PublicIds = Callable[[Collection[str] | None], list[str]]
-"""A function that takes the component ids that a request names, and returns the ids of all components. It
-raises Unavailable if a named id is unknown while the service is still reading events."""
+"""A function that returns the ids of all public components, for validating the ids in a request. It is given
+the request's ids, and raises Unavailable if any is unknown while the service is still reading events."""
 
 
 def page_routes(page: Callable[[], PageConfig]) -> APIRouter:

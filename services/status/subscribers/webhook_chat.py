@@ -67,7 +67,7 @@ def announcement_chat_body(
     *others: Announcement,
     format: WebhookFormat = "slack",
 ) -> str:
-    """Returns a chat message worded like the feed entry. `others` add components that changed alike."""
+    """Returns a chat message worded like the feed entry. `others` are similar announcements to merge in."""
     locale, subject = LOCALES[language], announcement.subject
     if isinstance(subject, Correction):
         components, periods = merge_corrections(site, (announcement, *others))

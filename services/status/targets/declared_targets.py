@@ -1,6 +1,6 @@
-"""Stores in the database the agents' declarations of how they probe each target.
+"""Saves each target's `TargetDeclared` event, in which the agents say how they probe the target.
 
-Agents declare a target only when it changes, and a new instance reads only the last minutes of the topic.
+A new instance needs this copy: it reads only the topic's last minutes, and agents declare only changes.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ _SAVE_EVERY_S = 5.0
 
 
 async def keep_declared_targets(engine: Engine, projection: PageProjection, beat: Callable[[], None]) -> None:
-    """Loads the saved declarations into `projection`. Then saves every declaration that changes there, until
-    the task is cancelled or the database fails."""
+    """Keeps the agents' `TargetDeclared` events across restarts. Loads the saved events into `projection`,
+    then saves each change, until the task is cancelled or the database fails."""
     saved = await asyncio.to_thread(_read, engine)
     for event in saved.values():
         projection.note_declaration(event)

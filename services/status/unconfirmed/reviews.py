@@ -1,6 +1,6 @@
 """Marks a customer's outages, verdicts and rights to terminate as under review (ADR 0012).
 
-A result is under review if it would change had the doubtful time been up. Unconfirmed downtime is doubtful
+A result is under review if counting doubtful time as uptime would change it. Unconfirmed downtime is doubtful
 until staff release its credit. Unmeasured time is doubtful while billing holds the credit for its period.
 """
 
@@ -45,7 +45,7 @@ _Result = TypeVar("_Result", Outage, Uptime, TerminationRight)
 def without_doubts(
     history: History, name: str, spans: Sequence[ReportedSpan], reviews: CreditReviews
 ) -> SubscriptionView | None:
-    """Returns the subscription `name` as if its doubtful time had been up, or None if it has none."""
+    """The subscription `name` with its doubtful time counted as uptime, or None if nothing is in doubt."""
     view = SubscriptionView(history.subscriptions[name], history.targets, history.terms)
     # Only the corrections in `history` count, so a false alarm stays in doubt until the figures drop it.
     targets = {target: TargetHistory(view.timeline(target)) for target in all_targets(view.subscription)}
@@ -95,7 +95,7 @@ def _released_times(view: SubscriptionView, reviews: CreditReviews) -> Iterator[
 def review_month(
     history: History, shown: SubscriptionMonth, view: SubscriptionView | None, month: date, now: int
 ) -> SubscriptionMonth:
-    """Marks each result in `shown` as under review if it differs in `view`, where doubtful time is up."""
+    """Marks results in `shown` as under review if they differ in `view`, the result of `without_doubts`."""
     if view is None:
         return shown
     certain = subscription_month(replace(history, targets=view.targets), view.subscription, month, now)

@@ -1,9 +1,9 @@
 """Turns the time logged in a help desk into work entries.
 
-Each piece of work becomes the entry `DESK-ID`. A ticket's total may also include time whose reports were
-lost, and fractions that the desk cuts off. This remainder gets its own entries, which shrink if a missing
-report arrives. Time that staff removed in Garant stays removed. Time that they logged in Garant may be the
-lost time, so it counts towards the total.
+Each piece of work becomes an entry such as "zammad-42". The desk's total for a ticket can be higher, because
+of lost reports or fractions that the desk cuts off. This remainder gets its own entries, which shrink if a
+missing report arrives. Time that staff removed in Garant stays removed. Time that staff logged in Garant
+counts towards the desk's total, because it may be the same work as in a lost report.
 """
 
 from __future__ import annotations
@@ -74,15 +74,15 @@ def reconcile_work(
 
 
 def _find_difference(in_desk: int, here: int, by_staff: list[int]) -> int:
-    """The minutes to add to Garant's total (`here`) to match the help desk's. `by_staff` are staff's changes
-    in Garant, which they may or may not have repeated in the desk. Say staff lowered 60 minutes to 45: then
-    any desk total from 45 to 60 gives 0."""
+    """The minutes to add to Garant's total (`here`) to match the help desk's. `by_staff` has the minutes that
+    staff added or removed in Garant. The desk may or may not have those changes too. So if staff lowered 60
+    minutes to 45, any desk total from 45 to 60 gives 0."""
     least = here - sum(max(one, 0) for one in by_staff)
     return max(in_desk - _most(here, by_staff), 0) + min(in_desk - least, 0)
 
 
 def _most(here: int, by_staff: list[int]) -> int:
-    """Garant's minutes (`here`) plus the minutes that staff removed."""
+    """The highest desk total that fits Garant's (`here`): the desk may still have what staff removed."""
     return here - sum(min(one, 0) for one in by_staff)
 
 
@@ -97,7 +97,7 @@ def _take(minutes: dict[str, int], entries: list[str], amount: int) -> int:
 
 
 def _read_origins(connection: Connection, row: Row[Any]) -> dict[str, str]:
-    """The origin of the ticket, and of each that was moved to it."""
+    """Maps the ticket `row`, and every ticket that was moved into it, to its `origin` column."""
     c, found, origins = tickets.c, [row], dict[str, str]()
     while found:
         origins |= {one.ticket: one.origin for one in found}

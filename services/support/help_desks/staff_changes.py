@@ -15,8 +15,8 @@ from services.support.tickets.ticket_events import DESK_KEY
 
 
 def delivery_key(event: events.TicketEvent) -> str | None:
-    """Returns an idempotency key that marks a work correction as the help desk's, or None for other events. A
-    correction without such a key counts as made by staff."""
+    """Returns an idempotency key for a `WorkCorrected` event, or None for other events. The key's prefix
+    shows that the correction came from a help desk. A correction without it counts as made by staff."""
     return f"{DESK_KEY}{uuid4()}" if isinstance(event, events.WorkCorrected) else None
 
 
@@ -24,7 +24,7 @@ def read_staff_changes(
     connection: Connection, tickets: Iterable[str], prefix: str = "zammad-"
 ) -> Counter[str]:
     """Returns the minutes that staff added to each work entry whose name begins with `prefix`, negative if
-    they removed time. `tickets` are a ticket and the tickets that were moved to it."""
+    they removed time. In `tickets`, pass a ticket's id and the ids of all tickets that were moved into it."""
     c = ticket_events.c
     query = select(c.event, c.idempotency_key).where(c.ticket.in_(tickets)).order_by(c.sequence)
     changes = Counter[str]()

@@ -33,12 +33,13 @@ class SharedEmail(Struct, frozen=True):
 
     @property
     def id(self) -> str:
-        """The email's id in the portal. It is hashed, since keys reveal email volumes and recipients."""
+        """The email's id in the portal: a hash, because `key` would reveal email volumes and recipients."""
         return sha256(f"{self.source}/{self.key}".encode()).hexdigest()[:20]
 
 
 def read_own_subjects(connection: Connection, account: str, own: Sequence[Row[Any]]) -> dict[str, str]:
-    """The subjects of the account's tickets in `own`, by id, except subjects that another customer wrote."""
+    """The subjects of the account's ticket rows `own`, by ticket id. A ticket that was moved here from
+    another customer is left out, because that customer wrote its subject."""
     pasts = _find_foreign_pasts(connection, account, own)
     return {
         row.ticket: row.subject
@@ -52,8 +53,8 @@ def _find_foreign_pasts(
 ) -> dict[str, list[Row[Any]]]:
     """Map each of the account's tickets to the other customers' tickets that were moved into it, if any.
 
-    `moved_to` has no index, so the search relies on two facts: tickets are merged only within an account, and
-    a moved ticket has the same time of receipt as its successor.
+    `moved_to` has no index, so the search relies on two facts. A move to another account creates a new ticket
+    with the same `received_at`. A merge into an existing ticket never crosses accounts.
     """
     c = tickets.c
     moved: Select[Any] = select(c.ticket, c.account, c.moved_to, c.received_at)

@@ -1,7 +1,7 @@
 """Resynchronises support's database with Kafka after one of them was restored.
 
 Support applies the ticket events that only Kafka has, and continues its numbering after Kafka's highest
-numbers. Deadlines and quotas catch up when support consumes their topics from the offsets in the dump.
+numbers. Deadlines and quotas need no repair: support rereads their topics from the database's saved offsets.
 """
 
 from __future__ import annotations
@@ -76,8 +76,8 @@ def align_stopped(kafka: KafkaSettings, home: Path) -> list[str]:
 
 
 def pause_sign_in(home: Path, dumped_at: int, others: Sequence[str] = ()) -> None:
-    """Opens the review that follows a restore, and pauses sign-in links, for customers too. Support must be
-    stopped. `dumped_at` is the dump's time (ms), and `others` are the services restored with support."""
+    """Pauses sign-in links for staff and customers until staff have reviewed the restore. Support must be
+    stopped. `dumped_at` is the backup's time (ms), and `others` are the services restored with support."""
     database = open_stopped_database(SupportSettings().engine_url(home), SUPPORT_DATABASE)
     with database as engine, write_transaction(engine) as connection:
         start_review(connection, wall_clock())

@@ -43,6 +43,6 @@ class InvoiceEmail(BaseModel):
 
 
 class DeliveryQuery(PageById):
-    """The emails with invoices and credit notes to list."""
+    """Selects the emails of the invoice or credit note `number`, or else those that did not arrive."""
 
     number: str | None = Field(default=None, pattern=NUMBER, description="All emails with this document")

@@ -1,4 +1,4 @@
-"""The bodies about outages, and about the tickets that customers open during them."""
+"""Request bodies for support's endpoints about outages, and about the tickets opened during them."""
 
 from __future__ import annotations
 

@@ -10,9 +10,9 @@ from msgspec import Struct
 from shared.terms.wording.sections import Block, Paragraph, Section, SectionKey, Table
 
 _DETAILS = ("downtime", "maintenance", "credits", "commitments")
-"""Sections that only explain other promises, and disappear with them. Their removal is not listed as a
-change. Readers would wrongly think that credit is no longer owed, or that downtime in maintenance no longer
-counts."""
+"""Sections that only give details of other promises, and vanish when those promises are removed. Their
+removal is not listed as a change. If it were, readers would wrongly think that credit is no longer owed, or
+that downtime in maintenance no longer counts."""
 
 
 class SectionChange(Struct, frozen=True):
@@ -36,7 +36,7 @@ def compare_sections(before: Sequence[Section], after: Sequence[Section], colon:
 
 
 def _subject(section: Section) -> tuple[SectionKey, str]:
-    """Identifies a section across versions by its key, plus its title for clauses, which share one key."""
+    """Identifies a section across versions by its key. All clauses share one key, so their title is added."""
     return section.key, section.title if section.key == "clause" else ""
 
 

@@ -14,7 +14,7 @@ from shared.user_input.sheets.tables import Grid, Table, sample_columns, select_
 from shared.user_input.words import fold_text
 
 _CHOSEN = -1
-"""The rank of a column that the user has mapped. It takes precedence over every recognised header."""
+"""The `Column.rank` of a header that the user has mapped. The lowest rank wins, so it beats all guesses."""
 
 
 class ColumnsUndecided(TableUnreadable):
@@ -41,15 +41,14 @@ def decide_columns(
     combined: Collection[str] = (),
     fits: Mapping[str, Callable[[str], bool]] | None = None,
 ) -> Table:
-    """Reads `grid` as a table with the expected `columns`. `chosen` holds the user's answers: it maps a
-    header to a column, or to "" to ignore the header. The file needs one column of each group in `required`.
+    """Reads `grid` as a table by matching the file's headers to the expected `columns`. The file needs one
+    column of each group in `required`. `chosen` has the user's answers: a column by header, or "" to ignore
+    the header. If several headers match a column, the likeliest is read, or all for a column in `combined`.
 
-    If several headers match a column, the likeliest is read. For a column in `unique`, the user must choose
-    instead. For a column in `combined`, the caller reads them all.
-
-    The user is also asked if `may_matter` returns True for the header and distinct values of an ignored
-    column, or if no cell under an ambiguous header passes its test in `fits` ("Stato" is a state or a
-    country). Raises ColumnsUndecided to ask the user, and TableUnreadable if no answer would help.
+    Raises TableUnreadable if no answer would help, and ColumnsUndecided to ask the user when:
+    - several headers match a column equally well, or match a column in `unique`;
+    - a required column is missing, or `may_matter(header, distinct values)` is true for an ignored header;
+    - no cell under an ambiguous header passes its test in `fits` ("Stato" is a state or a country).
     """
     values = sample_columns(grid, most=sys.maxsize)
     chosen = {_find_header(typed, values): name for typed, name in chosen.items()}

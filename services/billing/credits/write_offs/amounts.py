@@ -32,13 +32,13 @@ def add_owed(
     invoices: Iterable[InvoiceRoom],
     transferred: Iterable[tuple[str, int]] = (),
 ) -> list[CreditBalance]:
-    """Returns one subscription's balances with `owed` filled in. A credit that reached the customer late must
-    not be forfeited, whatever caused the delay. So `owed` is the unpaid amount that the `invoices` would have
-    deducted if the credit had been usable from `due_at` (ms) on.
+    """Returns one subscription's balances with `owed` filled in: the part of a credit that must not be
+    forfeited because the credit reached the customer late, for whatever reason. It is the unpaid amount that
+    the `invoices` would have deducted if the credit had been usable from `due_at` (ms) on.
 
-    An invoice has room for only so much credit. Credits that are never forfeited take none of that room,
-    because an invoice deducts them last. `transferred` has the amounts handed to another billing system. They
-    get room first, because that system may have paid them without having reported it yet.
+    An invoice can deduct only up to its charges, so credits compete. The amounts `transferred` to another
+    billing system come first, because that system may have paid them without having reported it yet. Credits
+    that are never forfeited do not compete, because an invoice deducts them last.
     """
     rooms = sorted(invoices)
 
@@ -72,10 +72,10 @@ def add_owed(
 
 def plan_write_offs(balances: Iterable[CreditBalance], *, is_over: bool) -> list[WriteOff]:
     """Returns how the write-offs of one subscription's credits must change. `is_over` is true once the
-    subscription gets no further invoice. The part of a credit that is `owed` is not written off.
+    subscription gets no further invoice. What the vendor still owes (a credit's `owed`) is not written off.
 
-    If a credit was lowered after an invoice had deducted it, the customer owes the difference. Forfeited
-    credits first cover that debt, and only their remainder is written off. Otherwise the customer would owe
+    The customer can also be in debt, if a credit was lowered after an invoice had deducted it. Forfeited
+    credits first pay off that debt, and only their remainder is written off. Otherwise the customer would owe
     money while unused credit is thrown away.
     """
     balances = list(balances)

@@ -58,15 +58,13 @@ class DocumentLine(Struct, frozen=True):
 @decoded_in_threads
 class InvoiceDocument(Struct, frozen=True):
     """An invoice or credit note. Amounts are in hundredths. On a credit note, a positive amount is money that
-    the customer gets.
+    the customer gets. `of_invoice` is the voided invoice that a credit note cancels.
 
-    `first_day` and `last_day` are the period of supply. That is the billing period, or the days that the
-    lines refer to if there is no billing period, as on a final invoice (`is_final`). `payment_account` is the
-    seller's IBAN, if the seller has one. `of_invoice` is the voided invoice that a credit note cancels.
+    `first_day` and `last_day` are the period of supply: normally the billing period. A document without one,
+    such as a final invoice (`is_final`), uses the days that its lines refer to. `payment_account` is the
+    seller's IBAN, if the seller has one.
 
-    An issued document must never change, so `version` records the layout with which it was issued. Older
-    versions are printed with these differences:
-
+    An issued document must never change, so it is always printed in the layout `version` of its issue:
     - In version 1, an English document has "VAT" after a Swiss VAT number, and the QR-bill has no maximum
       amount.
     - Before version 3, the XML has VAT numbers exactly as they were entered.
@@ -114,7 +112,6 @@ class InvoiceDocument(Struct, frozen=True):
 
     @property
     def vat(self) -> tuple[VatAmount, ...]:
-        """The tax for each rate."""
         return sum_vat(self.lines)
 
     @property

@@ -83,9 +83,9 @@ def _take_next(engine: Engine, now: int) -> Sequence[Row[Any]]:
 
 
 def _put_off_for_usage(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int) -> list[Row[Any]]:
-    """Postpones the credits that await a usage fee, and returns the other rows. A credit waits until at most
-    ten days after its grant. It does not wait if its period ends later, as the fee cannot be known in time.
-    Only news of an approved amount waits: requests to claim, receipts of claims and declines do not."""
+    """Postpones the emails about credits that a usage fee may still raise, and returns the other rows. An
+    email waits at most ten days from the credit's grant. It does not wait at all if the credit's period
+    outlasts those days, as the fee would come too late. Unclaimed, held and declined credits never wait."""
     credits, retries = {one.credit for one in rows}, dict[str, int]()
     ids = {credit_subscription(one) for one in credits}
     with read_transaction(engine) as connection:
@@ -108,7 +108,8 @@ def _put_off_for_usage(engine: Engine, rows: Sequence[Row[Any]], zone: str, now:
 
 
 def _put_off_while_quiet(engine: Engine, rows: Sequence[Row[Any]], minutes: int, now: Instant) -> bool:
-    """If any of the credits is in a quiet period, postpones them all until it ends, and returns True."""
+    """Postpones the account's email and returns True if one of its subscriptions is in a quiet period. That
+    is the wait after a change, during which credits may still be wrong."""
     with read_transaction(engine) as connection:
         quiet = find_quiet_periods(
             connection, {credit_subscription(one.credit) for one in rows}, minutes, now
@@ -177,8 +178,8 @@ def _is_on_statement(connection: Connection, balance: CreditBalance, zone: str) 
 
 def _without_history(connection: Connection, subscriptions: Sequence[str], zone: str) -> list[CreditBalance]:
     """Returns the credits that are recent enough to email. A credit is too old if it is for a time before the
-    subscription was entered, or for a month that ended before credit emails were switched on. A renewed claim
-    deadline overrides this, because the credit expires unless the customer hears of it."""
+    subscription was added to Garant, or for a month that ended before credit emails were switched on. An old
+    credit with a renewed claim deadline is still returned: it expires unless the customer hears of it."""
     switch = find_switched_on(connection, "credits")
     if switch is None:
         return []

@@ -28,10 +28,10 @@ from shared.terms.versions import TermsVersions
 MAX_USAGE_WAIT_MS = 10 * DAY
 """How long an email waits for a usage fee."""
 _MAX_REVISION_WAIT_MS = HOUR
-"""How long to wait for a credit's revision after a usage fee. If none is needed, no event says so."""
+"""How long to wait for a credit's revision after a usage fee. A fee that changes nothing causes no event."""
 
 CreditPeriod = tuple[str, CalendarPeriod]
-"""A subscription, and a period whose usage fees count for some of its credits."""
+"""A subscription's id and a calendar period. Credits for that period may depend on its usage fees."""
 
 _fee, _month, _entry, _event = usage_fees.c, closed_months.c, ledger_entries.c, subscription_events.c
 HAS_USAGE = select(usage_fees).exists()
@@ -54,7 +54,7 @@ _CREDITED = (
 
 
 class _NeededFee(NamedTuple):
-    """A month whose usage fee counts for the credits of `period`. `revised_at` is when those credits were
+    """A month whose usage fee can affect the credits of `period`. `revised_at` is when those credits were
     last revised (ms), or 0 if there are none. `fee` is the month's row of `usage_fees`, if any."""
 
     subscription: Subscription
@@ -65,7 +65,7 @@ class _NeededFee(NamedTuple):
 
 
 def list_missing_usage(connection: Connection, today: date) -> list[UsageMonth]:
-    """Lists past months without a usage fee, in periods that missed their uptime or earned a credit."""
+    """Lists past months that lack a usage fee, if their SLA period missed the target or earned a credit."""
     missing = {
         (one.subscription.id, one.month): one.subscription.started.account
         for one in _find_needed_fees(connection, _MAY_HAVE_USAGE)
@@ -91,7 +91,7 @@ def find_awaited_usage(connection: Connection, ids: Collection[str], now: int) -
 
 
 def usage_period(subscription: str, cause: str, period: str, zone: str) -> CreditPeriod | None:
-    """Returns the subscription and period whose usage fees count for a credit. None count for goodwill."""
+    """Returns the subscription and period whose usage fees can affect a credit. Returns None for goodwill."""
     if cause == "goodwill" or (day := credit_day(period, zone)) is None:
         return None
     return subscription, CalendarPeriod(month_of(day), period_length(period))
@@ -131,8 +131,8 @@ def _is_free(subscription: Subscription, month: date) -> bool:
 def _find_earning_periods(
     closed: Any, subscription: Subscription, versions: TermsVersions
 ) -> Iterator[CalendarPeriod]:
-    """Yields the periods that may earn a credit, judging by the `closed` month's figures. At a price of 0, an
-    outage credit is 0 too and so is not in the ledger. The month's downtime then shows if one may be due."""
+    """Yields the periods that may earn a credit, judging by the `closed` month's figures. If the price is 0,
+    the ledger has no outage credit until a usage fee is known, so the month's downtime is checked instead."""
     month = CalendarPeriod(closed.month, "month")
     period, figures = read_longer_period(closed) or (month, closed)
     terms = terms_on(subscription, closed.month, versions).terms

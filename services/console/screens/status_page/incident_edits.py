@@ -1,4 +1,4 @@
-"""Changes to an incident other than its next update: edits, the post-mortem, its outages, and withdrawal."""
+"""The forms that edit an incident's texts and post-mortem, choose its outages, and withdraw the incident."""
 
 from __future__ import annotations
 
@@ -113,9 +113,9 @@ def _change(
 def _read_part(request: RequestContext, incident: IncidentResponse, part: str) -> dict[Language, str]:
     """Returns the texts of a title, update or post-mortem by language, without duplicates.
 
-    A language that staff left blank is stored as a copy of another. The form hides these copies: otherwise, a
-    name that staff delete from the original would survive in them. If all texts are equal, the text is shown
-    in the tab of the person's language.
+    A language that staff left blank is stored as a copy of another. The form hides these copies, so that an
+    edit also replaces them. Otherwise a name that staff remove would stay in the copies. If all texts are
+    equal, the text is shown in the tab of the signed-in user's language.
     """
     parts = {update.update: update.text for update in incident.updates} | {"title": incident.title}
     parts["post-mortem"] = incident.post_mortem.text if incident.post_mortem else {}

@@ -32,7 +32,7 @@ def begin_exclusion(request: StaffRequest, target: str, start: str = "", end: st
 
 @SCREEN.post("/{target}/exclude", Role.OPERATIONS)
 def exclude(request: StaffRequest, target: str) -> Response:
-    """Previews an exclusion's effect and who will see its cause, and records it once that is confirmed."""
+    """Excludes downtime from the SLA. Staff first confirm a preview of the effect and who sees the cause."""
     form, review, planned = request.form, None, None
     start, end = form.moment("starts_at", request.zone), form.moment("ends_at", request.zone)
     clause = form.text("clause", required=False)
@@ -70,7 +70,7 @@ def exclude(request: StaffRequest, target: str) -> Response:
 
 @SCREEN.post("/{target}/withdraw-exclusion", Role.OPERATIONS)
 def withdraw(request: StaffRequest, target: str) -> Response:
-    """Previews the credits that an exclusion's withdrawal restores, and withdraws it once confirmed."""
+    """Withdraws an exclusion of downtime. Staff first confirm a preview of the credits that this restores."""
     form, id = request.form, request.form.values.get("exclusion")
     stated = (one for one in request.status.call(GET_TARGET, target).exclusions if not one.withdrawn_at)
     if (one := next((one for one in stated if one.exclusion == id), None)) is None:

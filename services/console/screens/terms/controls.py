@@ -92,7 +92,7 @@ class Control(Struct, frozen=True, eq=False):
         return "open_plan" in fields and f"follows-{self.name}" in fields
 
     def has_two_columns(self, fields: Mapping[str, str]) -> bool:
-        """Whether this table of allowances promises other times on premises than in the cloud."""
+        """Whether this table of deadlines has different times for the cloud and for on-premises."""
         cloud, on_premises = (
             [(fields.get(one.name), fields.get(f"{one.name}-unit")) for one in column.parts.values()]
             for column in self.parts.values()
@@ -101,7 +101,7 @@ class Control(Struct, frozen=True, eq=False):
 
     @property
     def shown(self) -> list[Control]:
-        """The controls to render: the members of a plain group, or else this control itself."""
+        """The controls to render: this control or, for a group without an on/off checkbox, its members."""
         if self.widget != "group" or self.switch:
             return [self]
         return [one for part in self.ordered_parts for one in part.shown]

@@ -56,8 +56,8 @@ def write_field(name: str, kind: Kind, value: Any) -> dict[str, str]:
 
 
 def read_field(form: Form, name: str, kind: Kind, typed: str | None = None) -> Any:
-    """Reads a field's value, or adds a form error and returns None. If the text is unchanged, the value in
-    `{name}_exact` is used. Pass the text as `typed` if several checkboxes make up one value."""
+    """Reads a field's value, or adds a form error and returns None. An unedited field keeps its value from
+    `{name}_exact` (see `write_field`). Pass the text as `typed` if several checkboxes form one value."""
     typed = (form.values.get(name, "") if typed is None else typed).strip()
     with suppress(KeyError, msgspec.DecodeError):
         text, value = msgspec.json.decode(form.values[f"{name}_exact"], type=tuple[str, Any])
@@ -109,7 +109,7 @@ def optional(kind: Kind, default: Any) -> Kind:
 
 
 def in_order(words: Sequence[str]) -> Kind:
-    """The kind for checkboxes that choose some of `words`. It writes each once, in the order of `words`."""
+    """Returns the `Kind` for a set of checkboxes, one per word. Ticked words are written in `words` order."""
     return Kind(str.split, lambda chosen: " ".join(word for word in words if word in chosen))
 
 

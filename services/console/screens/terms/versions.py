@@ -85,8 +85,8 @@ def _render(request: RequestContext, versions: list[TermsResponse], shown: Terms
 def _describe_holidays_end(
     request: RequestContext, shown: TermsResponse, coming: list[TermsResponse]
 ) -> dict[str | None, tuple[str, bool]]:
-    """Returns a pair for the base (key None) and for each plan with its own support terms. The pair is a text
-    that says when the listed holidays run out, and whether it is time to publish more."""
+    """Returns (a text on when the listed holidays run out, whether it is time to publish more), by plan.
+    Plans without their own support terms are left out. The key None stands for the base terms."""
     terms, next_terms = terms_in(shown), [(one.first_day, terms_in(one)) for one in coming]
 
     def describe(plan: str | None) -> tuple[str, bool]:

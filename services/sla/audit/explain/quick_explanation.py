@@ -1,7 +1,7 @@
-"""Explains a credit for the console, part by part.
+"""Explains a credit for the console, part by part. The proof is a replay that reproduces the credit.
 
-If checkpoints can be used, the explanation and its proof come together. Otherwise a first explanation comes
-from the SLA service's last snapshot, and the proof follows once the whole journal has been replayed.
+If the replay can start from a checkpoint (a saved state), explanation and proof come together. Otherwise the
+explanation comes first, from the SLA service's last snapshot. The proof follows after a full replay.
 """
 
 from __future__ import annotations
@@ -46,8 +46,8 @@ MODULES = (__name__,)
 
 
 class ExplainedCredit(Struct, frozen=True):
-    """An explanation with the probe results behind it: those that confirmed each change, and how each
-    location saw the outage. While they are not read yet, `evidence` is empty and `locations` is None."""
+    """An explanation with its probe results. `evidence` has the results that confirmed each change of state,
+    and `locations` how each location saw the outage. Until the results are read, these are [] and None."""
 
     explanation: Explanation
     evidence: list[ConfirmedChange]
@@ -61,7 +61,7 @@ class Proof(Struct, frozen=True):
     entries: int
     late_facts: tuple[LateFact, ...] = ()
     explanation: Explanation | None = None
-    """The explanation to show instead of the first one, if an earlier release calculated differently."""
+    """Replaces the snapshot's explanation if an older Garant calculated the credit differently."""
 
 
 def explain_progressively(
@@ -147,8 +147,8 @@ def explain_from_snapshot(
 def _restore_credit(
     settings: KafkaSettings, revisions: Sequence[CreditRevision], reader: OffsetLookup
 ) -> ReplayedCredit:
-    """Returns the current state of the partition that caused `revisions`. It comes with the events recorded
-    since a day before the credit's outage or period began, and with the one entry before those. Raises
+    """Returns the current state of the credit's journal partition, with the events that explain the credit.
+    Those are read from a day before its outage or period began, starting one journal entry early. Raises
     RecordsMissing and JournalCorrupted."""
     credit = revisions[-1].credit
     partition = credit.journal.partition

@@ -26,7 +26,7 @@ hour, but a producer that varies its lists must not fill the memory.
 
 
 class QuietTargets:
-    """The targets for which a report of more observed time cannot change any month or credit."""
+    """The targets for which the hourly `TargetsObserved` event cannot change any month or credit."""
 
     def __init__(self, timelines: TimelineStore) -> None:
         self._timelines = timelines
@@ -34,12 +34,12 @@ class QuietTargets:
         self._limits: list[tuple[int, str]] = []
         """A heap of (instant in ms, target): when each target stops being quiet even if no event arrives."""
         self._groups: dict[str, TargetGroup] = {}
-        """A cached `TargetGroup` for each list of targets that was reported as observed, keyed by the list's
-        first target. Only quiet targets become members of a group."""
+        """Lets one assignment update all quiet targets of a `TargetsObserved` event. It caches a
+        `TargetGroup` for each event's list of targets, keyed by the list's first target."""
 
     def add(self, target: str, until: int) -> None:
-        """Marks `target` as quiet: before the instant `until` (ms), a report that the target was observed for
-        longer needs no recomputation of credits."""
+        """Marks `target` as quiet until the instant `until` (ms). Until then, `TargetsObserved` events for
+        the target cause no recomputation of credits."""
         self._names.add(target)
         if until < NEVER:
             heapq.heappush(self._limits, (until, target))
@@ -54,8 +54,8 @@ class QuietTargets:
     def observe(self, targets: Sequence[str], through: int, now: int) -> Sequence[str]:
         """Handles a report that `targets` were observed up to `through` (ms).
 
-        Records the new time for the quiet targets, whose credits need no recomputation. Returns the remaining
-        targets, which the caller must process.
+        For quiet targets, whose credits the report cannot change, only `through` is recorded. Returns the
+        other targets, which the caller must process.
         """
         while self._limits and self._limits[0][0] <= now:
             self.remove([heapq.heappop(self._limits)[1]])
@@ -73,10 +73,10 @@ class QuietTargets:
 
 
 def unaffected_until(view: SubscriptionView, target: str, now: int) -> int:
-    """Returns until when (ms) reports of more observed time for `target` cannot change a month or a credit.
+    """Returns how long `target` stays quiet, as an instant (ms). Until then, `TargetsObserved` events for it
+    cannot change a month or a credit.
 
-    Returns `now` if the very next report can. An example is an outage that has ended, but after which no time
-    has been observed yet.
+    Returns `now` if the next event can, for example if an outage has ended and nothing was observed since.
     """
     timeline = view.timeline(target)
     until = _steady_until(view, timeline, now)

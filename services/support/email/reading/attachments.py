@@ -28,7 +28,6 @@ _CHARSET_AND_LANGUAGE = re.compile(r"([\w-]*)'[\w-]*'")
 
 
 def list_attachments(raw: bytes) -> list[Attachment]:
-    """The attachments of an email, in order."""
     return [_describe(number, part) for number, (_, part) in _find_attachments(raw)]
 
 

@@ -1,4 +1,4 @@
-"""The connector to Stripe."""
+"""Hands credits to Stripe as invoice items or credit notes, and reads back what became of them."""
 
 from __future__ import annotations
 
