@@ -1,8 +1,8 @@
-"""Decides when checks start. Slots never repeat or go back, even if the wall clock is set back by minutes.
+"""Decides when checks start. A start time ("slot") is a multiple of the check's interval, in ms since the
+epoch, so all locations have the same slots.
 
-A slot is a multiple of the interval in ms since the epoch, so all locations have the same slots. Time comes
-from the monotonic clock, adjusted to the wall clock: at once if the wall clock is ahead, and slowly if it was
-set back. Slots go back only if the wall clock is set back by more than `MAX_SETBACK_MS`.
+Time comes from the monotonic clock, adjusted to the wall clock: at once if that is ahead, and slowly if it
+was set back. So slots never repeat or go back, unless the wall clock is set back by over `MAX_SETBACK_MS`.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ class Schedule:
         return slots
 
     def restart(self, intervals_ms: set[int], now_ms: float) -> None:
-        """Switches to `intervals_ms` from the next slots on. A slot that has begun is not repeated."""
+        """Replaces the set of check intervals, without repeating checks that have already started."""
         known = {interval: slot for slot, interval in self._next}
         self._next = [(known.get(one, _after(now_ms, one)), one) for one in intervals_ms]
         heapq.heapify(self._next)

@@ -169,8 +169,8 @@ async def _wait_for_subscriptions(
     """Set `may_ingest` once all subscriptions have been read from Kafka. Ingesting must wait for them,
     because a new ticket is tied permanently to the subscription that covers it.
 
-    The delay does no harm, since deadlines run from an email's receipt. If Kafka is unreachable and the
-    service has consumed events before, it waits only 30 seconds, unless its database may have been restored.
+    The delay does no harm, since deadlines run from an email's receipt. If Kafka is unreachable, the wait
+    ends after 30 seconds. It goes on if no event was ever consumed, or after a possible restore.
     """
     try:
         async with asyncio.timeout(_WAIT_FOR_KAFKA_S):

@@ -147,6 +147,6 @@ _ID_FIELDS = {"invoice": "number", "terms": "version", "quarantine": "id", "sell
 
 
 def id_field(action: str) -> str:
-    """The field of a request, an answer or an event that names the action's object."""
+    """The request, response or event field with the changed object's id, such as "number" for an invoice."""
     kind = action.partition(".")[0]
     return _ID_FIELDS.get(kind, kind)

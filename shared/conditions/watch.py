@@ -19,16 +19,16 @@ from shared.security.proxies import refuse_public
 log = structlog.get_logger()
 
 _ALERTED_CASES_MOST = 100
-"""The most cases to list for a condition with `has_own_alert`. A wide outage would cause thousands."""
+"""The most occurrences listed for a problem with `has_own_alert`. A wide outage would cause thousands."""
 _CERTIFICATE_STAGES_MS = (7 * DAY, DAY, 0)
 """The times before a certificate's expiry at which staff are alerted again."""
 
 
 class ConditionWatch:
-    """Checks the conditions in `services/<service>/conditions.toml`, and those common to all services.
+    """Checks for the problems declared in `services/<service>/conditions.toml`, and those of all services.
 
-    `ready` returns the reasons why the service is not ready. `find` returns the cases that no metric shows.
-    It runs before the metrics are read, so it can also update the metrics in `registry`.
+    `ready` returns the reasons why the service is not ready. `find` returns the problems that cannot be read
+    from a metric. It runs before the metrics are read, so it can also update the metrics in `registry`.
     """
 
     def __init__(
@@ -101,6 +101,6 @@ def find_expiring_certificates(now: int) -> Iterator[Finding]:
 
 
 def describe_certificate(subject: str, expires_at: int, now: int) -> ConditionCase:
-    """Builds the condition case for a certificate that expires soon or has expired. Times are in ms."""
+    """Describes an expiring or expired certificate as an occurrence of a problem. Times are in ms."""
     stage = sum(expires_at - now <= left for left in _CERTIFICATE_STAGES_MS)
     return ConditionCase(subject=subject, value=expires_at / SECOND, stage=stage)

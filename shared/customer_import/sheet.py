@@ -61,20 +61,21 @@ class SheetRow(Struct, frozen=True):
     empty: frozenset[str] = frozenset()
     problems: tuple[Finding, ...] = ()
     repeats: int | None = None
-    """The line number of an earlier row that this row duplicates, or whose price includes this row's item."""
+    """The line of the subscription's earlier row, if this row is a duplicate or an item added to that row."""
     details: dict[str, Any] = {}
     """The row's cells from the `DETAIL_COLUMNS`, which were used to derive `values`."""
     warnings: tuple[Finding, ...] = ()
     is_skipped: bool = False
     price_basis: PriceBasis | None = None
-    """Set while the price is still a monthly or yearly amount, as the billing period may not be known yet."""
+    """Whether the price is per month or per year, until it is converted to the billing period's price."""
     guessed: dict[str, str] = {}
     strict: SheetRow | None = None
-    """The same row, read without the columns guessed from vague headers such as "Customer since". It is None
-    if that reading has no subscription or account ID. `guessed` maps the guessed fields to their headers."""
+    """The same row without the columns guessed from vague headers such as "Customer since", which a script
+    may rely on being ignored. None if it then has no subscription or account ID. `guessed` maps the guessed
+    fields to their headers."""
     worded: dict[str, str] = {}
     earlier: SheetRow | None = None
-    """The same row read without the columns that were guessed from their headers' words (see `worded`)."""
+    """The same row as earlier releases read it: without the columns guessed from header words (`worded`)."""
 
 
 class Sheet(Struct, frozen=True):
@@ -292,8 +293,8 @@ def _read_row(row: Row, table: Table, readers: dict[str, Callable[..., Any]]) ->
 
 
 def _choose_amount(row: SheetRow, headers: dict[str, str], price_per: dict[str, str]) -> SheetRow:
-    """Sets the row's price to its monthly or yearly amount. If the row has both, the yearly amount wins
-    unless billing is monthly: the monthly one may be rounded. `headers` and `price_per` are by column."""
+    """Sets the row's price to its monthly or yearly amount. Given both, it prefers the yearly amount, as the
+    monthly one may be rounded. Monthly billing uses the monthly one. Both dicts are keyed by price column."""
     if not row.values.keys() & {"monthly_price", "yearly_price"}:
         period = find_period(headers["price"]) if "price" in row.values else ""
         return structs.replace(row, price_basis=PriceBasis(period, headers["price"]) if period else None)

@@ -16,9 +16,9 @@ from shared.customer_import.report import PlannedEmail, Report
 def add_sla_preview(
     report: Report, support: ServiceClient, credited: Collection[str], quota_warnings: Sequence[QuotaWarned]
 ) -> Report:
-    """A copy of `report` with the credit note warning for `credited` subscriptions and the emails for
-    `quota_warnings`. The copy is for display only: `apply_import` needs the original report's digest. Raises
-    RequestRefused and TokenMissing."""
+    """Returns a copy of the import's `report` with what the SLA will cause. It warns of credit notes if a
+    `credited` subscription has an end date, and lists the emails that `quota_warnings` will send. The copy is
+    for display only: `apply_import` needs the original's digest. Raises RequestRefused and TokenMissing."""
     warnings = [one for one in report.warnings if one.code != "credits_may_follow"]
     ending = {
         one.subscription for one in report.events if isinstance(one, SubscriptionCancelled) and one.ends_on

@@ -59,10 +59,10 @@ class _Mark(Struct, frozen=True):
 class WatchedDatabase(Struct, frozen=True):
     """The tables and callbacks that a service gives to its `RestoreWatch`.
 
-    `changes` are the time columns of tables whose rows are never deleted. `begin_restore` receives the names
-    of the tables that have lost rows. `leave_again` receives the leavers that the database lacks, in the form
-    that `Leavers.find` takes. `report` opens support's review of the restore, and may raise SupportAway.
-    `unprotected` is set to 1 while the topic cannot be used.
+    `changes` has the time column of each append-only table whose rows are counted to detect a restore.
+    `begin_restore` receives the names of the tables that have lost rows. `leave_again` erases or unsubscribes
+    people again, and receives them in the form that `Leavers.find` takes. `report` opens support's review of
+    the restore, and may raise SupportAway. `unprotected` is 1 while the `restore.leavers` topic is unusable.
     """
 
     service: str
@@ -100,13 +100,13 @@ class RestoreWatch:
         self._kafka, self._engine, self._database, self._clock = kafka, engine, database, clock
         self._table, self._tables = database.leavers.table, database.leavers.table.metadata
         self._found: dict[str, _Mark] = {}
-        """The marks that the topic had at the last comparison."""
+        """The row counts, by table, that were saved in Kafka at the time of the last comparison."""
         self._mark_prefix, self._leaver_prefix = "", f"{database.service}/leaver/"
         self.tried, self.compared, self.is_restored = asyncio.Event(), asyncio.Event(), False
 
     async def run(self, beat: Callable[[], None] = lambda: None) -> None:
-        """Compares the database with the topic, then publishes changes until cancelled. Raises database
-        errors. Raises DatabaseBehind if the database is restored while in use, so that the service
+        """Checks for a restore, then keeps the `restore.leavers` topic current until cancelled. Raises
+        database errors. Raises DatabaseBehind if the database is restored while in use, so that the service
         restarts."""
         problem = ""
         while True:
@@ -132,7 +132,7 @@ class RestoreWatch:
                 await asyncio.sleep(_REFUSED_RETRY_S if is_refused and await self._report() else _RETRY_S)
 
     async def wait(self, beat: Callable[[], None]) -> None:
-        """Waits until `compared` is set. If Kafka is down, it waits only if a restore is already known."""
+        """Waits for the check for a restore. If Kafka is down and no restore is known, one try is enough."""
         while not (self.compared.is_set() or (self.tried.is_set() and not self.is_restored)):
             beat()
             await asyncio.sleep(0.1)
@@ -142,9 +142,9 @@ class RestoreWatch:
             return read_unreported(connection, self._tables, self._database.service)
 
     def _compare(self) -> None:
-        """Compares the database with the topic, and records a restore if one shows. People whom only the
-        topic lists as leavers are erased or unsubscribed again. Leavers that the topic lacks are queued for
-        it."""
+        """Detects and records a restore, by comparing the database with the `restore.leavers` topic. Erasures
+        and unsubscriptions that the database lacks are redone. Those that the topic lacks are queued for
+        publishing."""
         service, c = self._database.service, self._table.c
         with read_transaction(self._engine) as connection:
             # The marks of another database, which has another key, say nothing about this one.
@@ -177,7 +177,7 @@ class RestoreWatch:
                     )
 
     def _read_topic(self) -> tuple[dict[str, _Mark], dict[str, _Leaver]]:
-        """Reads this service's records from the topic: the marks by table name, and the leavers by digest."""
+        """Reads this service's saved row counts (by table) and erased or unsubscribed people (by digest)."""
         marks, leavers = dict[str, _Mark](), dict[str, _Leaver]()
         with open_reader(self._kafka) as reader:
             if not (self._kafka.secured or reader.partitions_for_topic(self._kafka.topic(LEAVERS))):
@@ -192,7 +192,7 @@ class RestoreWatch:
         return marks, leavers
 
     def _find_lost_tables(self, connection: Connection, marks: Mapping[str, _Mark]) -> set[str]:
-        """The tables that have fewer rows than their marks say."""
+        """The tables that have lost rows, compared with the saved row counts in `marks`."""
         marked = [(at, marks[at.table.name]) for at in self._database.changes if at.table.name in marks]
         return {at.table.name for at, mark in marked if _count_rows(connection, at, mark.at) < mark.rows}
 
@@ -210,8 +210,8 @@ class RestoreWatch:
         return True
 
     async def _publish(self, beat: Callable[[], None]) -> None:
-        """Publishes changed leavers and marks to the topic, forever. The report of a restore says whether the
-        topic had any marks, so no new marks are published until that report is sent."""
+        """Keeps publishing new row counts and leavers (erased or unsubscribed people). Row counts wait until
+        any restore is reported, because the report says whether Kafka still had the old counts."""
         writes, topic = WriteWatch(self._engine), self._kafka.topic(LEAVERS)
         arguments = {"bootstrap_servers": self._kafka.bootstrap, **aiokafka_arguments(self._kafka)}
         published, is_reported = dict[str, _Mark](), False
@@ -238,8 +238,8 @@ class RestoreWatch:
                     await writes.wait(_LOOK_EVERY_S)
 
     def _read_new_marks(self, published: Mapping[str, _Mark]) -> dict[str, _Mark]:
-        """Returns new marks for the tables whose latest row has changed since the `published` marks. Raises
-        DatabaseBehind if one of these tables has lost rows."""
+        """Returns fresh row counts for the tables whose latest row has changed since the `published` counts.
+        Raises DatabaseBehind if one of these tables has lost rows."""
         marks = {}
         with read_transaction(self._engine) as connection:
             for at in self._database.changes:
@@ -261,8 +261,8 @@ class RestoreWatch:
             return sorted(rows)  # all writers lock the rows in this order
 
     def _note_published(self, rows: Sequence[Row[Any]]) -> None:
-        """Flags the rows as published. If a row has changed since it was read, it is left to be published
-        again. Another instance may have sent the change, and our older record may have arrived after it."""
+        """Flags the rows as published. A row that has changed since it was read is flagged as unpublished,
+        even if another instance has sent the change: our older record may have overwritten it in Kafka."""
         c = self._table.c
         with write_transaction(self._engine) as connection:
             for row in rows:
@@ -272,7 +272,7 @@ class RestoreWatch:
 
 
 def _is_refusal(error: Exception) -> bool:
-    """Whether the leavers topic itself is unusable, as opposed to Kafka being down or refusing the login."""
+    """Whether `error` means that the `restore.leavers` topic is unusable, not the connection or login."""
     if isinstance(error, (PermissionMissing, *PERMISSION_ERRORS)):
         return True
     return not isinstance(error, (BrokerUnreachable, BrokerRefused, KafkaError, *UNREACHABLE))

@@ -1,8 +1,8 @@
 """Distinguishes requests that came through a proxy from direct requests.
 
-A port on loopback or in a private network is private only until somebody puts a proxy in front of it. A
-service therefore serves routes without a token or a password to direct requests only. Tunnels (`ssh -L`,
-`kubectl port-forward`) pass requests on unchanged, and count as direct.
+A port on loopback or in a private network is private only until somebody puts a proxy in front of it. So
+routes that need no token or password accept only direct requests. Tunnels (`ssh -L`, `kubectl port-forward`)
+pass requests on unchanged, and count as direct.
 """
 
 from __future__ import annotations
@@ -56,8 +56,8 @@ def is_proxied(scope: Scope) -> bool:
 
 
 def is_from_this_machine(scope: Scope) -> bool:
-    """Whether a browser's request was made on this machine, or through a tunnel to it. Checks the Origin
-    header too: when a form is posted, Origin reveals the public name of a proxy that adds no headers."""
+    """Whether a browser's request was made on this machine, or through a tunnel to it. Some proxies add no
+    headers, so Origin is checked too: in a form post, it has the host name that the browser really used."""
     headers = Headers(scope=scope)
     names = f"//{headers.get('host', '')}", *headers.getlist("origin")
     return _arrived_on_loopback(scope) and not is_proxied(scope) and all(map(is_local_url, names))

@@ -1,8 +1,8 @@
 """Replays the journal, and compares the result with the published events and the booked credits.
 
-Ledger and topics are read before the journal, so that the journal has the cause of everything in them. Events
-that follow from the latest journal entries may not be published yet, and are not reported as missing. If the
-replay resumes from snapshots, only the effects of the later entries are compared.
+The journal is read last, so it has the entry behind every event and credit that was read. Events that follow
+from the latest journal entries may not be published yet, and are not reported as missing. If the replay
+resumes from snapshots, only the effects of the later entries are compared.
 """
 
 from __future__ import annotations
@@ -154,8 +154,8 @@ class _Pending(Struct):
 
 
 def _allow_divergence(source: TopicSource, partition: int, ledger: _Ledger, pending: _Pending) -> list[str]:
-    """Accepts events that differ from the replay only because an earlier release ran on a newer Python.
-    Removes them from `pending`, and returns a note about them."""
+    """Removes a known, harmless kind of mismatch from `pending`, and returns a note for the report. Releases
+    up to 0.3.0 could publish different events if they ran on a Python newer than 3.11."""
     if (found := find_divergence(source.journal, partition, source.read_topic(REJECTED))) is None:
         return []
     theirs = {_fingerprint(TOPIC_OF[type(event)], data): event for event, data in found.theirs}
@@ -183,8 +183,8 @@ def _allow_divergence(source: TopicSource, partition: int, ledger: _Ledger, pend
 def _allow_restatements(
     source: TopicSource, partition: int, ledger: _Ledger, pending: _Pending
 ) -> Iterator[Difference]:
-    """Accepts the events with which the SLA service restated an earlier release's results. Also accepts what
-    staff booked for the restated credits. Yields a difference for each such credit that awaits a decision."""
+    """Keeps restatements (results recalculated after an upgrade), and what staff booked for them, from
+    counting as mismatches. Yields a difference for each restated credit that staff have not resolved yet."""
     records = source.read_topic(CREDITS)
     genuine = (one for one in records if _fingerprint(CREDITS, one.value) not in pending.unmatched)
     for event in find_restatements(source.journal, partition, genuine):

@@ -1,1 +1,1 @@
-"""Redirects the commands, settings and routes of format 1 to their successors, which `table.py` lists."""
+"""Redirects the first release's commands, settings and routes to their successors, listed in `table.py`."""

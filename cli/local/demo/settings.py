@@ -1,4 +1,4 @@
-"""Where the demonstration runs (`GARANT_DEMO_...`): on this machine, or in a trial on Kubernetes."""
+"""The demo's settings (`GARANT_DEMO_...`), for this machine or a trial installation on Kubernetes."""
 
 from __future__ import annotations
 

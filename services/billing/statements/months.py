@@ -41,14 +41,14 @@ class AccountMonths(Struct, frozen=True):
         return months[::-1]
 
     def is_final(self, month: date, today: date) -> bool:
-        """Whether the month is over. If uptime was promised, it must be closed, with its credits booked."""
+        """Whether the month is over, and every subscription whose uptime is judged has its credits booked."""
         return next_month(month) <= today and not any(
             (one.id, month) not in self.booked and is_ever_closed(one, month, self.versions)
             for one in self.in_service(month)
         )
 
     def closes_at(self, month: date) -> int:
-        """Returns the time (ms) by which the terms close the month for all of the account's subscriptions."""
+        """When the month is due to be closed for all subscriptions (ms): its end plus `close_after_hours`."""
         promises = (uptime_promise(one, month, self.versions) for one in self.in_service(month))
         hours = max((one.close_after_hours for one in promises if one is not None), default=0)
         return day_start(next_month(month), self.versions.zone) + hours * HOUR

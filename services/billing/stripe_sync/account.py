@@ -55,8 +55,8 @@ def connect(settings: StripeSettings) -> Get:
 
 
 class Account:
-    """Reads a Stripe account during one round of the sync. It calls `beat` before each request, and counts
-    all requests in `reads` and the pages of lists in `pages`."""
+    """Reads a Stripe account during one round of the sync. `beat` is a heartbeat callback, called before each
+    request. `reads` counts all requests, and `pages` counts the pages of lists."""
 
     def __init__(self, get: Get, beat: Callable[[], None] = lambda: None) -> None:
         self._get, self._beat = get, beat

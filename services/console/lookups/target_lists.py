@@ -41,13 +41,13 @@ class TargetLists:
         return lists
 
     def list_unmeasured(self, problems: Mapping[str, str]) -> list[Dependents]:
-        """Returns the subscription counts for the targets that are in `problems` or were never reported, and
-        the count of cloud subscriptions without a target."""
+        """Returns the subscriptions that cannot be measured, counted by target. Their target is in `problems`
+        or was never reported, or they are cloud subscriptions without a target."""
         return [self.dependents[one] for one in {*self._unreported, *problems} if one in self.dependents]
 
     def sample_measuring(self, problems: Mapping[str, str]) -> dict[str, str]:
-        """Returns `problems`, plus one target with the status "measured" if any is measured. Callers only
-        need to know that such a target exists, so the others are left out."""
+        """Returns `problems` (a status by target), plus one reported target without a problem, if any, as
+        "measured". One is enough, because callers only need to know whether anything is measured."""
         measured = next((one for one in self.reported if one not in problems), None)
         return dict(problems) if measured is None else {**problems, measured: "measured"}
 

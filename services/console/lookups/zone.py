@@ -22,8 +22,8 @@ class ConsoleZone:
         self._ask_at = self._doubt_until = 0
 
     def read(self, chosen: str = "") -> str:
-        """Returns the zone. Without the setting and without terms, it is `chosen` or else the default. Blocks
-        now and then to ask the services."""
+        """Returns the first of these that is set: GARANT_CONSOLE_ZONE, the zone of the terms, `chosen`, the
+        default. Blocks now and then to ask the services for the zone of the terms."""
         if "zone" in self._settings.model_fields_set:
             return self._settings.zone
         now = self._clock()

@@ -25,7 +25,7 @@ _TIMEOUT_S = 15.0
 
 @ROUTES.get("/{link}")
 def show(request: Request, link: Link) -> Response:
-    """The page that explains a credit without a sign-in."""
+    """The page that explains a credit to the customer. It needs no sign-in."""
     return _ask_console(request, link)
 
 

@@ -1,5 +1,5 @@
-"""The manual of this release. A file's address is /manual/ and its path in the repository, so the relative
-links of the Markdown work as they are written."""
+"""Serves the manual of this release. URLs mirror the repository (docs/README.md is at
+/manual/docs/README.md), so the relative links in the Markdown work unchanged."""
 
 from __future__ import annotations
 

@@ -66,8 +66,8 @@ class Screen:
     def post(self, path: str, *roles: Role, is_routine: bool | None = None) -> Callable[[Handler], Handler]:
         """Registers a handler for a form, which only people with one of the `roles` may send.
 
-        Somebody who stays signed in must sign in again after 12 hours, unless the form `is_routine`. That is
-        meant for work on tickets and incidents, and for forms that change nothing.
+        The form also needs a sign-in within the last 12 hours, even if the user chose to stay signed in.
+        `is_routine` waives that. Set it for work on tickets and incidents, and for forms that change nothing.
         """
         needs_recent_sign_in = not (self.is_routine if is_routine is None else is_routine)
 

@@ -1,6 +1,6 @@
-"""The kinds of check that an agent can probe. `shared.targets.kinds` says how their names are written.
+"""The kinds of check that an agent can run. `shared.targets.kinds` defines check names such as "tcp:443".
 
-When you add a kind, mypy reports if its model lacks a member, or if `Probers.probe` has no case for it.
+When you add a kind, mypy reports a member missing from its config class, or a case in `Probers.probe`.
 """
 
 from __future__ import annotations

@@ -39,9 +39,9 @@ class Assignments:
         """Each removed target with the start and end (ms) of its probing, by location and target id."""
         self._versions: dict[str, int] = {}
         self._trials: deque[tuple[int, int, TargetConfigured]] = deque()
-        """The offset, the time and the event of each recent trial."""
+        """The recent trials (test probes that give staff a quick result), as (offset, time in ms, event)."""
         self.undeclared: dict[str, TargetConfigured] = {}
-        """The targets whose declaration is still to be published. Only the receiver declares them. Otherwise
+        """The targets for which the receiver must still publish a `TargetDeclared`. Agents may not do that:
         an agent could declare itself a target's only location, and so decide the target's state alone."""
 
     def apply(self, offset: int, time_ms: int, key: bytes, value: bytes) -> None:
@@ -95,12 +95,11 @@ class Assignments:
         return location if location and location.token_sha256 == digest_token(token) else None
 
     def targets_of(self, location: str) -> Mapping[str, TargetConfigured]:
-        """The targets that are assigned to a location, by id."""
         return self._assigned[location]
 
     def answer_check_in(self, location: str, known_version: int | None, now: int) -> Assignment:
-        """Returns the targets and trials for the agent at `location`. It is not told who added a target, nor
-        who else probes it. If `known_version` is current, returns only the version."""
+        """Returns the targets and trials (test probes) for the agent at `location`, without saying who added
+        a target or who else probes it. If `known_version` is current, returns only the version."""
         version = self._versions.get(location, 0)
         if version == known_version:
             return Assignment(version)
@@ -122,7 +121,7 @@ class Assignments:
         """Returns only the results in `sent` that the agent was asked for.
 
         A result is also dropped if it is dated between two slots, or over a minute before the location got
-        the target. No other location votes at such a time, so that one result could start an outage.
+        the target. No other location could outvote such a result, so it could start an outage on its own.
         """
         assigned = self._assigned[location]
         has_trials = any(one.target not in assigned for one in sent.results)
@@ -145,6 +144,6 @@ class Assignments:
 
 
 def declare_target(event: TargetConfigured, now: int) -> TargetDeclared:
-    """The declaration that an agent on Kafka would publish for this target."""
+    """Builds the `TargetDeclared` event for a target, like an agent that writes directly to Kafka would."""
     settings = event.interval_s, event.checks, event.locations, event.confirm_down, event.confirm_up
     return TargetDeclared(event.target, event.name, *settings, Instant(now))

@@ -2,7 +2,7 @@
 
 One group of records is in flight at a time. If it is not acknowledged within a second, it is also written to
 disk, and all later records queue behind it until the spool is empty again. So a record may be sent twice,
-with the same bytes, but never before an older one. Counts and limits are in results; a record can hold many.
+with the same bytes, but never before an older one. Limits and counts refer to results, not to records.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ class Outbox:
 
     @property
     def waiting(self) -> int:
-        """The number of unacknowledged results, not counting those in flight for the first time."""
+        """The number of results queued in memory or in the spool, which includes those being sent again."""
         return len(self._fresh) + len(self.spool)
 
     async def run(self) -> None:

@@ -38,7 +38,7 @@ def find_gaps(
 
 
 def _states(view: SubscriptionView, target: str, start: int, end: int) -> list[TimelineSpan]:
-    """Returns the target's states from `start` to `end`. Time decided by request counts is not a gap."""
+    """Returns the target's states from `start` to `end`. Time with request counts is taken as measured."""
     timeline = view.timeline(target)
     counts = counts_between(timeline, start, end, view.zone, view.terms_of)
     return apply_counts([spans_between(timeline, start, end, view.bridge_ms)], [counts], [])[0]

@@ -1,5 +1,5 @@
-"""Compares what the promises would have cost with other terms in force: the same history is replayed twice.
-Nothing is published or stored."""
+"""Replays the history twice, under the real terms and under other terms, and compares credits and missed
+deadlines. Nothing is published or stored."""
 
 from __future__ import annotations
 
@@ -44,11 +44,11 @@ class Progress(Protocol):
 
 
 class TermsUnusable(OperatorError):
-    """The terms cannot be compared: they could not be published either, or they lack the requested plan."""
+    """The terms to compare are not valid for publishing, lack the requested plan, or change the time zone."""
 
 
 class Figures(Struct):
-    """Credits in hundredths of the currency's unit, and missed first-response deadlines."""
+    """Totals under one set of terms. `credits` is in hundredths; `missed` counts missed first responses."""
 
     credits: int = 0
     missed: int = 0
@@ -78,7 +78,7 @@ class Comparison(Struct, frozen=True):
 
 
 def sum_optional_figures(comparisons: Sequence[Comparison]) -> Iterator[tuple[str, int, int]]:
-    """Yields the name of each optional figure that occurs, with its sum before and after."""
+    """Yields each nonzero figure of `OPTIONAL_FIGURES`, summed under the real and the compared terms."""
     for name in OPTIONAL_FIGURES:
         before = sum(getattr(each.before, name) for each in comparisons)
         after = sum(getattr(each.after, name) for each in comparisons)
@@ -87,12 +87,11 @@ def sum_optional_figures(comparisons: Sequence[Comparison]) -> Iterator[tuple[st
 
 
 class OverruledTerms(TermsVersions, kw_only=True):
-    """The terms that were published, and `overruling` ones that apply instead from their date on."""
+    """The published terms, with `overruling` replacing them from its `effective_on` date onwards."""
 
     overruling: TermsVersion
 
     def on(self, day: date) -> TermsVersion:
-        """The version in force on the local date `day`."""
         return self.overruling if day >= self.overruling.effective_on else super().on(day)
 
     def since(self, day: date) -> list[TermsVersion]:
@@ -199,8 +198,8 @@ def sum_up_partition(
 def _count(
     history: History, event: EmittedEvent, credits: dict[str, CreditGranted], missed: dict[str, Key]
 ) -> None:
-    """Notes the last revision of a credit, and a missed deadline with the month in which the ticket was
-    received."""
+    """Collects a replayed event for the totals. `credits` keeps each credit's last revision. `missed` maps
+    each ticket with a missed first response to its month of receipt, account and currency."""
     match event:
         case CreditGranted():
             credits[event.credit] = event

@@ -29,7 +29,7 @@ _FILED_UNDER: dict[type, str] = {
     for kind in get_args(events.Event)
     if not issubclass(kind, events.ProbeEvent | events.ClockAdvanced | _Observation)
 }
-"""By event type, the field under which `Facts` stores an event: "account", "target", or "" for the terms. It
+"""Maps an event type to the field by which `Facts` groups it: "account", "target", or "" for the terms. It
 lists every type that can affect a result, except observations."""
 
 
@@ -40,7 +40,7 @@ class Fact(Struct, array_like=True, gc=False):
     recorded_at: int
     event: events.Event
     stated: bool | None = None
-    """True if a state or observation does not come from the probes. None lets `ProbeWatch` decide."""
+    """Whether a person or another program, not the probes, reported this. If None, `ProbeWatch` decides."""
     author: str = ""
 
 
@@ -54,10 +54,10 @@ class ProbeWatch:
         self._confirmed: dict[str, tuple[int, str]] = {}
 
     def is_stated(self, event: events.Event, origin: str | None = _PROBES) -> bool:
-        """Whether a state or observation does not come from the probes. Call it on each event in order.
+        """Whether a state or observation comes from a source other than the probes. Call it in event order.
 
-        Any producer can forge the `origin` header. But the probes never go back on a change between up and
-        down. So a state that is dated at or before the target's last such change does not come from them.
+        The `origin` header can be forged, so dates are checked too. The probes never backdate a state to or
+        before their last change between up and down, so such a state has another source.
         """
         if not (origin or "").startswith(_PROBES):
             return isinstance(event, _UPTIME)
@@ -79,8 +79,8 @@ class Facts(Struct):
     _sources: dict[tuple[str, int, int], int] = {}
     _filed: dict[str, list[bytes]] = {}
     _probed_lists: dict[tuple[str, ...], int] = {}
-    """Until when the probes observed each list of targets (ms). The same lists arrive every hour, so they are
-    split into single targets only now and then."""
+    """For each list of targets, the time (ms) up to which the probes observed them. The same lists arrive
+    every hour, so they are merged into the per-target `_probed` only when needed."""
     _probed: dict[str, int] = {}
     _stated: dict[str, Fact] = {}
     _keeps_closings: bool = False
@@ -97,7 +97,7 @@ class Facts(Struct):
     def add(
         self, offset: int, entry: events.DecodedEntry | None, stated: bool | None = None, author: str = ""
     ) -> None:
-        """Adds the next entry, unless it is a repeat. `entry` is None where its event is invalid."""
+        """Adds the next journal entry, unless it is a repeat. Pass None if its event is invalid."""
         if offset <= self.position:
             return
         self.position = offset
@@ -130,7 +130,8 @@ class Facts(Struct):
 
     @property
     def filed(self) -> dict[str, list[bytes]]:
-        """The encoded events by "target/NAME", "account/NAME", or "/" for the terms. This part grows."""
+        """The encoded events, keyed by "target/NAME", "account/NAME", or "/" for the terms. They grow with
+        the journal, so checkpoints store them apart from the rest of `Facts`."""
         return self._filed
 
     def _add_probed(self, targets: tuple[str, ...], through: int) -> None:
@@ -152,8 +153,8 @@ class Facts(Struct):
         return self._probed.get(target, -NEVER)
 
     def of_target(self, target: str) -> list[Fact]:
-        """Returns the target's events in order. If a source other than the probes reported the target as
-        observed up to a later time than the probes did, that report is appended."""
+        """Returns the target's events in order. The last item may be a report from a person or another
+        program that the target was observed. It is included only if it covers later time than the probes."""
         facts = [one for one in self._read(f"target/{target}") if not _is_rejected(one.event)]
         watch = ProbeWatch()
         for fact in facts:
@@ -176,12 +177,12 @@ class Facts(Struct):
 
 
 def _is_rejected(event: events.Event) -> bool:
-    """Whether the projection rejects this event of a target. A rejected event is never a late fact."""
+    """Whether the projection rejects this event about a target, which then cannot have changed a result."""
     if isinstance(event, events.DowntimeCorrected | events.DowntimeExcluded | events.MaintenanceAnnounced):
         return event.ends_at < event.starts_at
     return isinstance(event, events.RequestsCounted) and check_count(event) is not None
 
 
 def observed_through(fact: Fact | None) -> int:
-    """Returns until when an observation reaches (ms), or -NEVER if `fact` is not an observation."""
+    """The time (ms) up to which `fact` reports targets as observed, or -NEVER for any other fact."""
     return fact.event.through if fact and isinstance(fact.event, events.TargetsObserved) else -NEVER

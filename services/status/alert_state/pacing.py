@@ -13,7 +13,7 @@ from shared.alerts.pacing import is_flooding
 
 SETTLED_MS = SETTLED_MINUTES * MINUTE
 SAME_OUTAGE_MS = 15 * MINUTE
-"""The minimum time between two alerts about customers who cross a threshold in the same outage."""
+"""The minimum time between alerts about one outage. Customers affected meanwhile share the next alert."""
 
 
 def is_third_outage(starts: Sequence[int]) -> bool:
@@ -22,9 +22,9 @@ def is_third_outage(starts: Sequence[int]) -> bool:
 
 
 def down_sort(cause: str, told_until: Iterable[int], now: int) -> str:
-    """Chooses the rate limit (`Finding.sort`) for a message about failures. `told_until` has the time (ms) of
-    the last reported change of each failing subject. If all were reported within the last hour, they are
-    failing again, and get a separate limit. A flapping target thus cannot delay news of a new failure."""
+    """Returns the rate limit's key (`Finding.sort`) for a message about failing targets or components.
+    `told_until` has the time (ms) of each one's last reported change. If all these times are within the last
+    hour, the message gets a separate limit, so that flapping cannot delay news of a new failure."""
     return f"{cause}.down" if min(told_until) < now - HOUR else f"{cause}.down again"
 
 

@@ -1,4 +1,4 @@
-"""The routes with an incident's outages, customers and cost."""
+"""The routes that report an incident's outages, affected customers and cost."""
 
 from __future__ import annotations
 

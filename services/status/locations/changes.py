@@ -25,8 +25,8 @@ def apply_change(
     heard: HeardLocations,
     now: int,
 ) -> LocationConfigured:
-    """Returns the location with `change` applied. Also drops obsolete settings, which concern neither one of
-    `targets` nor a report that is still known. Raises InvalidRequest."""
+    """Returns the location with `change` applied. Also drops settings about targets that are not in
+    `targets`, and about alerts that are no longer in `heard`. Raises InvalidRequest."""
     given = change.model_dump(exclude_unset=True, exclude={"targets"})
     if not location.monitor and (options := [name for name, value in given.items() if value]):
         raise InvalidRequest(f"{options[0]}: only a monitor has this, and an agent does not; leave it out")

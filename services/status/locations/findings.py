@@ -1,4 +1,4 @@
-"""Finds the conditions of the locations that report over HTTPS."""
+"""Finds operational problems ("conditions") of the locations that report over HTTPS."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ from shared.conditions.declarations import Finding, group_findings, read_declara
 _SETUP_MS = 15 * MINUTE
 """How long staff have to install a new location before its silence is reported."""
 _MOST_VALUE = 2**32
-"""The cap on the value of an agent's condition. A larger value could not be formatted as a time."""
+"""The cap on the number that an agent sends with a problem. A larger one cannot be formatted as a time."""
 
 
 def find_in_locations(
     state: ProjectionState, views: LocationViews, results: LatestResults, now: int
 ) -> Iterator[Finding]:
-    """Finds locations that are silent or refused, and reports that wait for staff. It must run in the
-    projection's thread."""
+    """Yields the locations' problems, such as silence, refused calls, or a suggested correction that awaits
+    staff. It must run in the projection's thread."""
     if state.locations and views.unreadable:
         yield "locations_unreadable", ConditionCase(detail=views.unreadable)
         return
@@ -57,8 +57,8 @@ def find_in_locations(
 
 
 def list_agents_conditions(state: ProjectionState, views: LocationViews, now: int) -> list[ActiveCondition]:
-    """The conditions sent by agents behind firewalls, which cannot be polled. An agent can only report
-    predefined conditions, and only about its own targets."""
+    """The operational problems that agents have sent in. Agents behind firewalls cannot be polled for them.
+    An agent can only report predefined problems, and only about itself or its own targets."""
     kinds, found = read_declarations("services.probe"), list[Finding]()
     for name, location in state.locations.items():
         heard = views.heard.last_call(location)

@@ -1,5 +1,5 @@
-"""Sanitises names and texts that people wrote before they are shown. Templates escape markup, and this module
-handles the characters that remain dangerous after escaping."""
+"""Makes user-written names and texts safe to display. Templates escape markup, and this module handles the
+characters that remain dangerous after escaping."""
 
 from __future__ import annotations
 

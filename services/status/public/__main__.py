@@ -1,4 +1,4 @@
-"""The public process as a child of `garant run status`: see `services/status/runtime/public_process.py`."""
+"""Serves the public status page as a child of `garant run status`. See `runtime/public_process.py`."""
 
 from __future__ import annotations
 

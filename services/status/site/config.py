@@ -1,4 +1,4 @@
-"""The status page's YAML configuration, which gives components public ids and names that reveal nothing.
+"""The status page's YAML configuration. It gives components public ids and names, to hide the internal ones.
 
 The page shows only the file's components, and the targets that staff have added to one of its groups. All
 mistakes in the file are reported at once, each with its line, its path and the reason.
@@ -126,12 +126,12 @@ class PageConfig(_StrictModel):
 
     @property
     def mistakes(self) -> tuple[str, ...]:
-        """The mistakes that made the current file unusable. If there are any, this is an older version."""
+        """The mistakes in the current file. If there are any, this object holds the last good version."""
         return self._mistakes
 
     @model_validator(mode="after")
     def _check_unique(self) -> PageConfig:
-        """Rejects duplicate ids, because ids are used in URLs, and a target listed twice in one component."""
+        """Rejects a target listed twice in one component, and duplicate ids, whose URLs would clash."""
         names = [f"group {group.id}" for group in self.groups]
         names += [f"component {component.id}" for component in self.components]
         names += [f"target {target} of {one.id}" for one in self.components for target in one.targets]
@@ -151,10 +151,10 @@ class PageConfig(_StrictModel):
 
 
 def add_components(config: PageConfig, configured: Iterable[TargetConfigured]) -> PageConfig:
-    """Returns `config` plus a component for each target that staff have put in a page group. A target that
-    the file already shows is skipped. If its group no longer exists, the target joins the last group.
+    """Returns `config` plus a component for each target that staff have put in a page group. Targets that
+    `config` already shows are skipped. A target whose group no longer exists joins the last group.
 
-    The component gets the target's id. If the file uses that id, or it is unfit for a URL, a variant is used.
+    The component's id is the target's id, or is derived from it if that id is in `config` or unfit for a URL.
     The id never depends on other targets, because subscriptions and badges refer to it.
     """
     added: dict[str, list[ComponentConfig]] = {}

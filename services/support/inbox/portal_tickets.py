@@ -40,9 +40,9 @@ _MOST_PER_HOUR = 10
 
 
 def can_open_tickets(settings: SupportSettings, profile: Profile, account: str) -> bool:
-    """Whether the portal offers the account its ticket form. By default the form is off without a mailbox or
-    with a help desk, because staff then work in another tool. An installation whose profile has no time zone
-    predates the form, and must opt in."""
+    """Whether the portal offers the account its ticket form. By default the form is on only if support has a
+    mailbox and no external help desk is in use; otherwise staff work in another tool. An installation whose
+    profile has no time zone predates the form, and must opt in."""
     is_help_desk = settings.receives_email() and not desks_in_use(settings)
     is_on = (
         (is_help_desk and bool(profile.zone)) if settings.portal_tickets is None else settings.portal_tickets

@@ -95,9 +95,10 @@ def render_acknowledgement(
     *,
     is_contact: bool = False,
 ) -> RenderedEmail:
-    """Render an acknowledgement with the deadline `due_at` (ms). Without one, it says that no subscription
-    covers the ticket, unless `without_support` is set. `zone` defaults to the settings' zone. `own_names` are
-    the vendor's names for the severities. `is_contact` says that the recipient is the customer's contact."""
+    """Render the email that confirms a ticket and gives its deadline `due_at` (ms). If `due_at` is None, the
+    email says that no subscription covers the ticket. With `without_support`, it just omits the deadline.
+    `zone` defaults to the settings' zone. `own_names` are the vendor's names for the severities. `is_contact`
+    says that the recipient is the customer's contact."""
     zone = zone or settings.zone
     values: dict[str, Any] = {
         "subject": reply_subject(ticket.ticket, ticket.subject or ""),
@@ -134,8 +135,8 @@ def _describe_outage(ticket: Row[Any], language: Language, zone: str) -> dict[st
 def _describe_incident(
     settings: SupportSettings, ticket: Row[Any], language: Language, zone: str, *, is_contact: bool
 ) -> dict[str, str] | None:
-    """The incident's values for the template. An incident without a public page may be private, so only
-    contacts are told of it, with a link to the portal."""
+    """The template values for the incident noted on the ticket, if any. An incident without a public page may
+    be private, so only contacts are told of it, with a link to the portal."""
     if (stored := getattr(ticket, "incident", None)) is None:
         return None
     incident = TicketIncident.model_validate(stored)

@@ -38,7 +38,7 @@ _WITHOUT_SUPPORT = {
     "response": "waiting",
     "late_by_ms": None,
 }
-"""The columns of a ticket to which no response time is promised."""
+"""The column values to set on a ticket that has no promised response time."""
 
 
 def is_about_resolution(event: object) -> bool:
@@ -50,9 +50,9 @@ def is_about_resolution(event: object) -> bool:
 def apply_deadline_event(
     connection: Connection, settings: SupportSettings, event: DeadlineEvent, clock: Clock
 ) -> AcknowledgementResult | None:
-    """Store a deadline, or whether it was met, on the event's ticket. The ticket is acknowledged as soon as a
-    response deadline for its current severity arrives, or it is known to have none. Returns the result of the
-    acknowledgement, or None if the event triggered none or the ticket was not opened here."""
+    """Store a deadline, or whether it was met, on the event's ticket. The acknowledgement email is sent once
+    the ticket has a response deadline for its current severity, or is known to get no deadline. Returns the
+    acknowledgement's result, or None if the event triggered none or support does not know the ticket."""
     ticket = connection.execute(select(tickets).where(tickets.c.ticket == event.ticket)).one_or_none()
     if ticket is None or ticket.account != event.account:
         return None  # other programs may publish ticket events, too

@@ -45,9 +45,9 @@ _FIRST_LINES_LENGTH = 240
 
 
 def note_outages(connection: Connection, report: RecentOutages, clock: Clock) -> None:
-    """Store the outage report, and note on each ticket from its period what was down. A recent ticket that
-    came during an outage is also raised to `down` as of now, if nobody had chosen its severity. The raise can
-    only bring its deadline forward."""
+    """Store the outage report. On each ticket received since `report.since`, note what was down at the time.
+    A recent ticket that came during an outage also gets the severity `down` from now on, unless somebody
+    chose its severity. This can only make its deadline earlier."""
     lock_inbox(connection)  # otherwise a ticket that is being opened and this report could miss each other
     store_outages(connection, report)
     known, now, c = KnownOutages(connection), clock(), tickets.c
@@ -117,9 +117,9 @@ def send_incident_reply(
     clock: Clock,
     key: str | None = None,
 ) -> None:
-    """Send an incident's reply to one ticket, in that ticket's thread and language. An unclassified ticket
-    becomes `global`. The ticket gets the same text once, or once for each idempotency `key`. Raises NotFound
-    for an unknown ticket, and InvalidRequest if the ticket must not get the reply."""
+    """Send an incident's reply to one ticket, in its thread and language. An unclassified ticket gets the
+    kind `global`. The same text is not sent again, unless the idempotency `key` is new. Raises NotFound for
+    an unknown ticket, and InvalidRequest if the ticket must not get the reply."""
     row = lock_ticket(connection, ticket)
     if row.status == "withdrawn" or is_from_help_desk(row.origin):
         raise InvalidRequest(f"ticket {ticket} was withdrawn or moved, or is answered in a help desk")

@@ -1,4 +1,4 @@
-"""For whom a ticket is opened: the account, the contact who asked, and the subscription that covers it."""
+"""Determines a ticket's requester: the account, the contact who asked, and the subscription that applies."""
 
 from __future__ import annotations
 

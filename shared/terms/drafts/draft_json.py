@@ -64,8 +64,8 @@ def without_form(fields: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def read_draft(fields: Mapping[str, Any]) -> TermsPublished:
-    """Validates a draft's JSON `fields`, and returns the variant of TermsPublished that its terms need.
-    Raises DraftInvalid for an unknown key, a wrong value or a contradiction."""
+    """Validates a draft's JSON `fields`, and returns the event that publishes it, in a schema version that
+    can hold its terms. Raises DraftInvalid for an unknown key, a wrong value or a contradiction."""
     fields = {**without_form(fields), "type": TermsPublishedV2.__name__}
     mistakes = list(_find_unknown_keys(fields, _type_of_draft(), ()))
     if isinstance(terms := fields.get("terms"), Mapping):

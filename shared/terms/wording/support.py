@@ -1,4 +1,4 @@
-"""Support in words: its hours, the times to respond and to resolve, and the hours that are included."""
+"""The SLA page's text on support: opening hours, response and resolution times, and the included hours."""
 
 from __future__ import annotations
 

@@ -127,9 +127,9 @@ def read_grid(
     any_header: bool = False,
     or_fullest: bool = False,
 ) -> Grid:
-    """Reads a CSV or xlsx file. The header is the row that names the most `columns`. If no row clearly does,
-    `any_header` picks the first row with the most words. If no row names any column, `or_fullest` picks the
-    first row with the most filled cells. Raises TableUnreadable."""
+    """Reads a CSV or xlsx file. The header is the row that names the most `columns`. Two options add a
+    fallback for unknown headers: `any_header` takes the first row with the most cells that begin with a
+    letter, and `or_fullest` the first row with the most filled cells. Raises TableUnreadable."""
     if len(data) > MAX_TABLE_BYTES:
         raise TableUnreadable(f"is larger than {MAX_TABLE_BYTES // 1_000_000} MB; split it")
     if kind := next((kind for start, kind in _OTHER_FORMATS.items() if data.startswith(start)), None):
@@ -244,7 +244,7 @@ def _read_xlsx(
 
 
 def _count_known(cells: Sequence[str], known: KnownColumns, budget: WorkBudget) -> int:
-    """Counts the expected columns that a row names, and charges the work to `budget` by the letter."""
+    """Counts the expected columns that a row names. Charges `budget` according to the length of the cells."""
     names = cells[:MAX_COLUMNS]
     budget.spend(len(cells) // 30 + sum(len(name[:100]) + 4 for name in names if name) // 2)
     return known.count(names)

@@ -49,9 +49,9 @@ def paid_before_routes(engine: Engine, clock: Clock, connector: Connector | None
 
     @routes.post("/paid-before")
     def mark(body: MarkAsPaid) -> MarkedAsPaid:
-        """Marks credits as paid before Garant was used. A held or unclaimed credit is settled directly,
-        because a release or claim would let an invoice deduct it first. A credit is skipped if its unpaid
-        amount differs from the request's, or if it cannot be settled."""
+        """Records that the vendor paid these credits before it used Garant. Do not release or claim a credit
+        first: that is not needed, and an invoice could then deduct the credit. A credit is skipped if its
+        unpaid amount differs from the amount in the request, or if it cannot be settled."""
         marked, skipped = [], {}
         for credit, seen in body.credits.items():
             key = f"paid-before/{body.settlement}/{sha256(credit.encode()).hexdigest()[:16]}"

@@ -93,8 +93,8 @@ async def _adopt_from_outbox(engine: Engine, support: SupportClient, account: st
 
 
 def _read_bases(engine: Engine, account: str, zone: str) -> list[tuple[Row[Any], str]]:
-    """Returns each sent statement with a hash of billing's data up to that month. A new hash triggers a check
-    with the status service. New invoices and later months leave the hash unchanged."""
+    """Returns each sent statement with a hash of billing's data up to the statement's month. If the hash
+    changes, the statement may be outdated and is checked. New invoices and later months do not change it."""
     with read_transaction(engine) as connection:
         statements = connection.execute(select(sent_statements).filter_by(account=account)).all()
         known = read_account_months(connection, account)

@@ -1,4 +1,4 @@
-"""Stores the usage fee that applies to each month, and publishes those that are entered here."""
+"""Stores each subscription's monthly usage fee, and publishes the fees entered through billing's API."""
 
 from __future__ import annotations
 
@@ -78,8 +78,8 @@ def _wake_emails(connection: Connection, accounts: Collection[str], now: int) ->
 def enter_usage(
     engine: Engine, request: EnterUsage, today: date, clock: Clock, partitions: int = 1
 ) -> list[dict[str, Any]]:
-    """Publishes the amounts that differ from the stored ones. Returns an `EnteredFee` for each row. Unless
-    it is a dry run, a refused row raises InvalidRequest, and nothing is stored."""
+    """Stores and publishes the request's new or changed usage fees. Returns an `EnteredFee` for each row. An
+    invalid row raises InvalidRequest, and nothing is stored. A dry run only reports each row's outcome."""
     keys = [(row.subscription, date.fromisoformat(f"{row.month}-01")) for row in request.rows]
     results, events, counts = list[dict[str, Any]](), list[UsageCharged](), Counter(keys)
     with write_transaction(engine) as connection:

@@ -21,13 +21,13 @@ Call = Literal["deduct", "credit-note"]
 
 
 class CreditLine(Struct, frozen=True):
-    """A credit as the other system should have it.
+    """A credit as it should appear in the external billing system.
 
     `amount` is in hundredths, net of VAT, and never negative. An amount of 0 removes the line. `account` and
-    `subscription` are the other system's ids. `service_date` decides the VAT rate, and `price` is what a
-    billing period cost on that date. `revision` is the credit's latest revision, and `waiting_since` is when
-    the credit got this amount. `written` is the amount that the other system last accepted, if any.
-    `unanswered` is a later call that may or may not have arrived.
+    `subscription` are that system's ids. `service_date` decides the VAT rate, and `price` is what a billing
+    period cost on that date. `revision` is the credit's latest revision, and `waiting_since` is when the
+    credit got this amount. `written` is the amount that the system last accepted, if any. If a call since
+    then got no answer, `unanswered` is its kind. That call may or may not have taken effect.
     """
 
     reference: str
@@ -48,11 +48,11 @@ class CreditLine(Struct, frozen=True):
     figures of the last revision, and omits the product's name, which staff can change."""
     decisions: int = 0
     """How many declines and undone settlements the credit has had. These can bring back an earlier amount
-    without a new revision, so the count tells the new call from the earlier one."""
+    without a new revision. With this count, sending that amount again does not look like a duplicate."""
     needs_credit_note: bool = False
     """Whether there is an amount that no invoice will deduct, because the subscription has ended."""
     call_id: str = ""
-    """A unique id for this call, set if the system must not mistake it for an earlier, identical call."""
+    """A unique id for the request that sends this line, set if the receiver must not drop it as a repeat."""
     zone: str = "UTC"
     """The vendor's time zone, for a system that dates its documents with an instant."""
     document_dates: tuple[date, date] = (date.min, date.max)
@@ -108,8 +108,8 @@ class Connector(Protocol):
     """The interface to another billing system. Every method may raise CreditWaits, SystemFailed or
     SystemUnreachable.
 
-    A connector may have a `name`, its value of GARANT_BILLING_INVOICED_BY, under which billing records the
-    credits sent to it. It may also implement `WatchesInvoices`, `RationsReads` and `PaysOut`.
+    A connector may have a `name`: the value of GARANT_BILLING_INVOICED_BY that selects it. Billing records
+    that name with each credit sent. Optional protocols are `WatchesInvoices`, `RationsReads` and `PaysOut`.
     """
 
     def find(self, credit: CreditLine) -> Sequence[PlacedCredit]:
@@ -121,7 +121,7 @@ class Connector(Protocol):
         the new amount. If there is no next invoice yet, it does nothing, and billing calls it again later."""
 
     def issue_credit_note(self, credit: CreditLine) -> None:
-        """Issues a credit note, because no invoice follows."""
+        """Issues a credit note for a credit that no future invoice will deduct."""
 
 
 @runtime_checkable
@@ -134,7 +134,7 @@ class WatchesInvoices(Protocol):
 
 @runtime_checkable
 class RationsReads(Protocol):
-    """A connector to a system that limits reads. Billing checks it rarely until the next invoice is due."""
+    """A connector to a system with a read quota. Billing polls it rarely while no invoice is expected."""
 
     def next_invoice_at(self, credit: CreditLine, now: Instant) -> Instant | None:
         """Returns when the invoice for this credit is or was due, or None if that is unknown. Raises
@@ -146,8 +146,8 @@ class RationsReads(Protocol):
 
 @runtime_checkable
 class PaysOut(Protocol):
-    """A system in which an issued document may leave the customer with a balance instead of the money."""
+    """A connector whose system may add a credit to the customer's balance, which must then be paid out."""
 
     def is_paid_out(self, credit: CreditLine, placed: PlacedCredit, *, is_ended: bool) -> bool:
-        """Whether the customer has received the money that `placed` owes them. False while it is under way.
-        `is_ended` means that the subscription has ended. Raises PayoutNeeded if a person must pay it out."""
+        """Whether the customer has received the money that `placed` owes them. A pending payment gives False.
+        `is_ended` means that the subscription has ended. Raises PayoutNeeded if staff must pay by hand."""

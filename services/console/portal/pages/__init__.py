@@ -1,1 +1,1 @@
-"""The pages for contacts who have signed in. Each module with `ROUTES = APIRouter()` is found here."""
+"""The pages for signed-in contacts. The portal loads every module here that has `ROUTES = APIRouter()`."""

@@ -14,7 +14,7 @@ from shared.locales.locale import LANGUAGES
 
 @SCREEN.post("/incidents/{incident}/replies", Role.SUPPORT, is_routine=True)
 def reply_to_tickets(request: StaffRequest, incident: str) -> Response:
-    """Sends the reply or its translation to each ticked ticket, and closes them if `then` is "close"."""
+    """Sends the reply or its translation to each selected ticket, and closes the tickets if the form asks."""
     form, locale = request.form, request.locale
     ticked = [name.removeprefix("ticket-") for name in form.values if name.startswith("ticket-")]
     if not ticked:

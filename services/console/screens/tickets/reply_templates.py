@@ -19,7 +19,7 @@ _ADDRESS = "/tickets/templates"
 
 @SCREEN.get("/templates")
 def list_templates(request: StaffRequest) -> Response:
-    """Every template, by its title in the person's own language, and the person's signature."""
+    """Lists the reply templates, titled in the user's language, and shows the user's signature."""
     signature = call_if_offered(request.support, GET_SIGNATURE, request.person.id)
     return request.render(
         "templates.html", templates=request.support.call(LIST_REPLY_TEMPLATES), signature=signature
@@ -28,7 +28,7 @@ def list_templates(request: StaffRequest) -> Response:
 
 @SCREEN.post("/signature", Role.SUPPORT)
 def save_signature(request: StaffRequest) -> Response:
-    """Saves the signature below the person's replies. An empty field removes it."""
+    """Saves the signature that is appended to the user's replies. An empty field removes it."""
     text = request.form.text("signature", 1_000, required=False)
     if not request.form.errors:
         with request.form.sending():

@@ -13,17 +13,17 @@ from services.sla.projections.measures.timeline import Timeline, record_state
 
 
 class EdgeStates:
-    """Tracks one target's states at the edges of an account's time in service. Once the evidence file has the
-    state at an instant, each later event that changes that state adds a line."""
+    """Tracks one target's states around the start and end of an account's time in service, for the evidence
+    file. If a later event changes a state that the file already has, a new line is added."""
 
     def __init__(self) -> None:
         self.timeline = Timeline()
         self._probed = Timeline()
-        """The timeline from the probes alone. It is kept apart so that a state that somebody else published
-        before the time in service cannot hide an outage."""
+        """The timeline from the probes alone. Without it, a state published by another source could hide an
+        outage that began before the account's time in service."""
         self._edges: set[int] = set()
         self._written: dict[tuple[int, bool], State] = {}
-        """The states already in the file, by (instant, whether sources besides the probes count)."""
+        """The states already in the evidence file, by (instant, is_stated). False means `_probed`'s state."""
 
     def report(self, at: int, state: State | None, is_stated: bool, is_written: bool = False) -> None:
         """Records a change of state at `at`, or only an observation up to `at` if `state` is None."""
@@ -37,9 +37,9 @@ class EdgeStates:
     def missing(
         self, spans: Iterable[tuple[int, int]], now: int, bridge_ms: int
     ) -> Iterator[tuple[int, State, bool]]:
-        """Yields (instant, state, is_stated) for each edge state that the file lacks. `is_stated` means that
-        the state is not from the probes. `spans` are the times in service. If a span has begun by `now` (ms)
-        but has no results yet, it gets the last known state, as an outage continues without results."""
+        """Yields (instant, state, is_stated) for each state that the evidence file still needs at the start
+        or end of the `spans` (times in service). `is_stated` means not from the probes. A span that has begun
+        by `now` (ms) but has no results yet gets the last known state: silence does not end an outage."""
         for start, end in spans:
             for timeline in self._probed, self.timeline:
                 if timeline.states and start <= max(now, timeline.observed_until):
@@ -55,10 +55,10 @@ class EdgeStates:
 
 
 def _edges(timeline: Timeline, start: int, end: int, bridge_ms: int) -> Iterator[int]:
-    """Yields the instants whose states the file needs for the time in service from `start` to `end`.
+    """Yields the instants at which the evidence file must record the target's state, for a time in service.
 
-    One is `start`. If a gap in the measurements crosses `start` or `end`, the states on both sides of the gap
-    decide whether it counts as down. `bridge_ms` is the longest such gap, so nothing further away is needed.
+    These are `start`, and both sides of a measurement gap that crosses `start` or `end`, since they decide
+    whether the gap counts as down. Only gaps up to `bridge_ms` can count, so nothing further away is needed.
     """
     changed_at, states = timeline.changed_at, timeline.states
     yield min(start, timeline.observed_until)

@@ -111,8 +111,8 @@ def _find_cut(
 ) -> datetime | None:
     """Returns the time before which incidents are probably missing, or None if the list seems complete.
 
-    A response with the maximum number of incidents may have been cut off, unless the management API's last
-    page follows it. Other short responses, such as the unresolved incidents, say nothing about older ones.
+    `public` has the public API's responses, and `pages` the management API's. A full response may be cut off.
+    Only the management API's last page rules that out; a short list of unresolved incidents does not.
     """
     full_pages = [page for page in pages if page and len(page) % _MAX_PAGE_INCIDENTS == 0]
     full = full_pages + [page for page in public if page and len(page) % _MAX_PUBLIC_INCIDENTS == 0]

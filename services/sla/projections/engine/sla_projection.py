@@ -145,7 +145,7 @@ class SlaProjection:
         return self._encode_events(offset, emitted) if emitted else []
 
     def _decode_invalid(self, data: bytes, offset: int) -> JournalEntry:
-        """Decodes a journal entry without its event, which is invalid and will be rejected."""
+        """Decodes only the envelope of a journal entry, so that its invalid event can be rejected."""
         try:
             return decode_entry(data)
         except Undecodable as error:
@@ -218,10 +218,10 @@ class SlaProjection:
     def _hold_or_apply(
         self, event: HeldEvent, must_wait: Callable[[HeldCorrections, str], bool]
     ) -> Sequence[EmittedEvent]:
-        """Applies a correction or a request count now, or holds it for later.
+        """Applies a correction or a request count now, or holds it so that an import takes effect at once.
 
-        The event is held if it belongs to a batch, or if `must_wait` finds earlier held events for its
-        target. Once all batches are complete, all held events are applied.
+        The event is held if it belongs to an import batch, or if `must_wait` finds earlier held events for
+        its target. Once all batches are complete, all held events are applied.
         """
         history = self.history
         if event.batch is None and not (history.held and must_wait(history.held, event.target)):
@@ -300,8 +300,8 @@ class SlaProjection:
     def _wake_cohorts(self, name: str) -> list[Cohort]:
         """Returns the cohorts (groups of subscriptions) that depend on the target `name`, which has changed.
 
-        All targets of these cohorts are removed from `QuietTargets`, so that the next report about each
-        target is checked for its effect on credits.
+        Hourly reports about the cohorts' targets may now affect credits, so these targets are removed from
+        `QuietTargets`, the set of targets whose reports need no check.
         """
         cohorts = self._cohorts.depending_on(name)
         self._quiet.remove((name,))

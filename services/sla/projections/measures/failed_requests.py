@@ -31,7 +31,6 @@ _starts_at, _ends_at = attrgetter("starts_at"), attrgetter("ends_at")
 
 
 def check_count(event: RequestsCounted) -> str | None:
-    """Returns the reason why the request count is invalid, or None if it is valid."""
     if event.until < event.since:
         return "a count of requests cannot end before it starts"
     return (

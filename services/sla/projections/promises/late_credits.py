@@ -1,8 +1,8 @@
 """Computes the credits for late first responses. Each ticket uses the terms under which it was recorded.
 
-The credit is granted when the response is sent. For a ticket that stays unanswered, the delay so far is
-credited whenever a month closes, up to the end of that month, and once more when the service window ends.
-Under terms without an uptime promise no month closes, so the delay is credited when each calendar month ends.
+The credit is granted when the response is sent. While a ticket stays unanswered, each closing of a month
+credits the delay up to that month's end. The rest is credited when the subscription's service ends. Under
+terms without an uptime promise no month closes, so the delay is credited when each calendar month ends.
 """
 
 from __future__ import annotations
@@ -111,8 +111,8 @@ def unanswered_since(view: SubscriptionView, judged_until: int = -NEVER) -> int:
     """Returns the earliest missed deadline (ms) among the unanswered tickets whose credit can still change,
     or NEVER if there is no such ticket.
 
-    Delays have been credited up to `judged_until` (ms). A ticket that was due before then normally has its
-    final credit. The exception is a ticket that kept waiting, under terms that pay for each interval of delay
+    Delays have been credited up to `judged_until` (ms), so the credit for an earlier deadline is normally
+    final. It can still grow if the delay lasted past that time and the terms pay per interval of delay
     (`every_minutes`).
     """
     deadlines = (
@@ -132,10 +132,8 @@ def growing_since(view: SubscriptionView) -> int:
 
 
 def next_conclusion(view: SubscriptionView) -> int:
-    """When the credits of unanswered tickets are next updated (ms).
-
-    This is the next closing time of a month, even if that month has no uptime promise.
-    """
+    """Returns the next time (ms) at which the credits of unanswered tickets are updated. That happens
+    whenever a month closes. A month without an uptime promise counts as closed as soon as it ends."""
     earliest, month = NEVER, _first_open_month(view, view.subscription.evaluated_at)
     while month_bounds(view, month)[1] < earliest:
         earliest, month = min(earliest, closes_at(view, month)), calendar.next_month(month)
@@ -147,7 +145,7 @@ def _judged_until(view: SubscriptionView, now: int) -> int:
 
 
 def _first_open_month(view: SubscriptionView, now: int) -> date:
-    """Returns the month that follows the latest month whose closing time has passed at `now` (ms)."""
+    """Returns the first month that is still open at `now` (ms), counting on from the latest closed month."""
     month = calendar.month_of(calendar.local_date(now, view.zone))
     while closes_at(view, month) > now:
         month = calendar.add_months(month, -1)

@@ -38,12 +38,12 @@ DUMPED_AT = "restore.dumped_at"
 """The counter that holds the time of the restored backup. Only `garant restore` sets it. While it is set,
 customers get no sign-in links."""
 _DATABASE = "restore.database."
-"""Each service whose database was restored has a counter, named by this prefix and the service. Its value is
-1 if Kafka is known to be intact, else 0."""
+"""The name prefix of the `counters` rows that list the restored databases, as in "restore.database.billing".
+A row's value is 1 if Kafka is known to be intact, else 0."""
 
 
 def start_review(connection: Connection, now: int) -> None:
-    """Opens the review for support's own database, and ends all sessions and links."""
+    """Opens the review after support's own database was restored. Revokes all sessions and sign-in links."""
     lock_name(connection, "contacts")
     for table in (sign_in_links, portal_sessions, staff_links, staff_sessions, backup_failures):
         connection.execute(delete(table))
@@ -83,8 +83,8 @@ def end_review(connection: Connection, *, discard_news: bool) -> None:
 
 
 def are_links_paused(connection: Connection, *, for_staff: bool = False) -> bool:
-    """Whether sign-in links are paused until a restore is reviewed. Links for staff pause after every restore
-    of support's database. Otherwise a removed admin, who is back in the backup, could confirm the review."""
+    """Whether sign-in links are paused until a restore is reviewed. Staff links pause after every restore of
+    support's database: it may bring back a removed admin, who must not be able to confirm the review."""
     return bool(read_counter(connection, counters, RESTORED_AT if for_staff else DUMPED_AT))
 
 
@@ -94,7 +94,7 @@ def is_own_database_restored(connection: Connection) -> bool:
 
 
 def is_review_open(connection: Connection) -> bool:
-    """Whether a restore awaits confirmation. Release 0.5.0 opened a review only with `RESTORED_AT`."""
+    """Whether a restore awaits confirmation. Reviews opened by release 0.5.0 have only `RESTORED_AT` set."""
     return any(read_counter(connection, counters, name) for name in (HELD_UNTIL, RESTORED_AT))
 
 

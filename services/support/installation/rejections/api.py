@@ -20,8 +20,8 @@ def rejection_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.get("/rejections", responses=PAGED)
     def show_rejections(page: Annotated[RejectionPage, Query()], cut: CutPage) -> Sequence[Rejection]:
-        """Events that the SLA service has rejected and records that a service could not read, each once, the
-        oldest first."""
+        """List the rejections, oldest first and each once. A rejection is an event that the SLA service
+        refused, or a record that a service could not read."""
         with read_transaction(engine) as connection:
             rows = list_rejections(connection, page.state, page.topic, page.after, page.limit + 1)
         return cut(rows, page, lambda row: row.rejection)

@@ -17,7 +17,7 @@ def erasure_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.post("/people/search")
     def find(body: PersonQuery) -> KnownPerson:
-        """The email addresses of a person. Contacts who were removed are found too."""
+        """Find a person's email addresses by contact id or by address, even for a removed contact."""
         with read_transaction(engine) as connection:
             if body.contact and not body.address:
                 return describe_contact(connection, body.contact)

@@ -29,8 +29,8 @@ NET = "garant_amount"
 """The metadata key for an item's or credit note's value in our ledger, before rounding and without tax."""
 REFUSES_KEY = "Stripe refuses GARANT_BILLING_STRIPE_KEY"
 _MOST_KEYS = 200
-"""How many idempotency keys one change may use up. A change is tried at most every 15 minutes, and a key
-expires after a day."""
+"""The most idempotency keys that `post_once` tries for one change. This is enough, because a change is
+attempted at most every 15 minutes, and Stripe forgets a key after a day."""
 _KEY = re.compile(r"\b[prs]k_(?:live|test|org)_[\w*]+")
 
 
@@ -63,9 +63,9 @@ def post_once(
     even if two instances post it at the same time. The key for a new item or credit note leaves out the
     amount, because the instances may disagree on it.
 
-    For a day, Stripe replays its first response to a key, even if that response is outdated: the item may
-    have been deleted, or the cause of a refusal fixed. Every instance then moves on to the same next key.
-    After an internal error at Stripe the key is kept, because the call may still take effect.
+    For a day, Stripe replays its first response to a key, even if the item was since deleted or the cause of
+    a refusal fixed. So keys are numbered, and after such a stale response every instance tries the next
+    number. After an internal error at Stripe the key is kept, because the call may still take effect.
     """
     digest = sha256(f"{credit.account}\n{credit.reference}\n{change}".encode()).hexdigest()
 

@@ -35,9 +35,9 @@ def noon_of(day: date) -> int:
 
 
 def read_invoices(client: stripe.StripeClient, credit: CreditLine) -> list[Json]:
-    """Returns the customer's invoices, newest first, or only the subscription's if it has a Stripe id. Raises
-    CreditWaits if the credit was already sent but Stripe does not know the subscription. The vendor may then
-    have moved to another Stripe account."""
+    """Returns the customer's invoices, newest first. If the subscription has a Stripe id, only its invoices
+    are returned. Raises CreditWaits if the credit was already sent but Stripe does not know the subscription,
+    which suggests that the vendor has switched to another Stripe account."""
     query: Any = {"customer": credit.account, "limit": 100}
     if is_stripes(credit.subscription):
         query["subscription"] = credit.subscription
@@ -94,7 +94,7 @@ def find_draft(invoices: Sequence[Json], credit: CreditLine) -> Json | None:
 
 
 def next_invoice_at(client: stripe.StripeClient, credit: CreditLine, now: Instant) -> Instant | None:
-    """Returns when the credit's invoice is due, if known. Raises CreditWaits if it is long overdue."""
+    """When Stripe should issue the next invoice, if known. Raises CreditWaits if that time is long past."""
     invoices = in_currency(read_invoices(client, credit), credit)
     of_subscriptions = [one for one in invoices if (one.get("parent") or {}).get("subscription_details")]
     if not of_subscriptions:
@@ -120,8 +120,8 @@ def next_invoice_at(client: stripe.StripeClient, credit: CreditLine, now: Instan
 
 
 def _check_not_missed(invoices: Sequence[Json], credit: CreditLine) -> None:
-    """Raises CreditWaits if an invoice was issued without the waiting credit. An invoice that belongs to no
-    subscription includes pending items only if its creator asks for them."""
+    """Raises CreditWaits if Stripe issued an invoice without the waiting credit. This can happen because an
+    invoice outside a subscription includes pending items only if its creator asks for them."""
     since = credit.waiting_since
     lines = (line for one in invoices for line in (one.get("lines") or {"data": []})["data"])
     if any(metadata_of(line).get(REFERENCE) == credit.reference for line in lines):

@@ -169,7 +169,6 @@ def encode_date(day: date) -> Record:
 
 
 def decode_date(value: Record | None, default: date) -> date:
-    """Decodes a date from Tryton's JSON. Returns `default` if it is empty."""
     return default if value is None else date(value["year"], value["month"], value["day"])
 
 
