@@ -27,9 +27,9 @@ from shared.runtime.stop_signal import stop_deadline
     "--port", type=click.IntRange(1, 65_535), help="Port of /live, /ready and /metrics. Default: a free one."
 )
 def agent(url: str, config: Path | None, allow: tuple[str, ...], port: int | None) -> None:
-    """Probe targets from a location that needs only HTTPS.
+    """Probe targets, and report the results over HTTPS.
 
-    URL is the receiver's. Set GARANT_AGENT_TOKEN to the token that the console gave for the location.
+    URL is the receiver's address. Set GARANT_AGENT_TOKEN to the location's token from the console.
     """
     from services.probe.remote.client import ReceiverClient
     from services.probe.remote.settings import AgentSettings

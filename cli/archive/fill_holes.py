@@ -24,15 +24,15 @@ _LONGEST_TRANSACTION = 1_000_000
 
 
 class HoleFiller:
-    """Recreates holes with aborted transactions. It connects only at the first hole, until `stack` closes. So
-    an archive without holes, the usual case, can be restored where transactions are not allowed."""
+    """Recreates offset gaps (holes) with aborted transactions. It connects only when a hole needs filling, so
+    the usual archive without holes needs no right to use transactions. Closing `stack` disconnects it."""
 
     def __init__(self, settings: KafkaSettings, stack: AsyncExitStack) -> None:
         self._settings, self._stack = settings, stack
         self._clients: tuple[AIOKafkaProducer, AIOKafkaConsumer] | None = None
 
     async def fill(self, partition: TopicPartition, start: int, end: int, timestamp: int) -> None:
-        """Advances the end offset of `partition` from `start` to `end`. Raises the Kafka client's errors."""
+        """Uses up the offsets [start, end), so that the next record gets `end`. Raises Kafka's errors."""
         for first in range(start, end, _LONGEST_TRANSACTION):
             await self._abort(partition, first, min(first + _LONGEST_TRANSACTION, end), timestamp)
 

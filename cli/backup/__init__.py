@@ -1,1 +1,1 @@
-"""`garant backup` and `garant restore`: the archive, and beside it dumps of the databases and files."""
+"""`garant backup` and `garant restore`. A backup is the Kafka archive plus dumps of databases and files."""

@@ -35,9 +35,9 @@ def last_dump_file(storage: Storage, home: Path) -> Path:
 
 
 def check_target(storage: Storage, home: Path, *, is_default: bool, new_archive: bool = False) -> None:
-    """Raises OperatorError if the target is not mounted, or lacks the last dump that went there. An empty
-    GARANT_BACKUP_TARGET folder or bucket is also refused if the installation was ever backed up or restored,
-    even with another target. `new_archive` skips all but the check of the mount."""
+    """Raises OperatorError if the backup target is not mounted, or lacks the last dump that went there.
+    `is_default` means that the target is GARANT_BACKUP_TARGET. That target must have a dump if the
+    installation was ever backed up or restored, anywhere. With `new_archive`, only the mount is checked."""
     with suppress(OSError):  # only Linux has both files
         for point in _read_mount_points(_FSTAB) - _read_mount_points(_MOUNTED):
             if Path(storage.location).is_relative_to(point):

@@ -81,7 +81,7 @@ def texts_by_language(texts: Iterable[str], read: Callable[[str], str] = _read_t
 
 
 def print_languages(texts: dict[Language, str]) -> None:
-    """Prints each text once, after the languages in which it is shown."""
+    """Prints each distinct text once, under a heading that lists its languages, such as "en/de:"."""
     by_text: dict[str, list[str]] = {}
     for language, text in texts.items():
         by_text.setdefault(text, []).append(language)

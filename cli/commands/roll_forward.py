@@ -67,10 +67,11 @@ def show_roll_forward(
 ) -> None:
     """Show opening balance, movements and closing balance.
 
-    A positive amount raises what you owe. The closing balance is split in two ways: into `open`, `held` and
-    `unclaimed`, and into `owed` and `overpaid`. `booked_later` and `expected` are for the accrual.
-    `deducted`, `dated_outside`, `booked_outside` and `open_batches` add up to `documents`: the credits on the
-    invoices and credit notes that are dated in the range. Amounts exclude tax and price changes.
+    A positive amount raises what you owe. Amounts exclude tax and price changes. The closing balance is
+    `open` + `held` + `unclaimed`, and is also split into `owed` and `overpaid`. To accrue credits that were
+    earned but not booked in the range, use `booked_later` and `expected`. `documents` is the credit on the
+    invoices and credit notes dated in the range: `deducted` + `dated_outside` + `booked_outside` +
+    `open_batches`.
     """
     if as_json and (as_csv or csv_format):
         raise click.UsageError("Choose either --json or --csv.")

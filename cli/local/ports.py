@@ -1,8 +1,8 @@
 """Finds free ports on the loopback interface.
 
-The kernel gives outgoing connections their ports from its ephemeral range, so ports are picked below it.
-Otherwise a client could get the port of a server that is down, and the server could not start again. That can
-even be a client that tries to reach this server, and then connects to itself.
+Ports are picked below the ephemeral range, from which the kernel assigns the ports of outgoing connections.
+Otherwise a client could be assigned the port of a stopped server, and keep that server from restarting. A
+client that is trying to reach the stopped server could even connect to itself.
 """
 
 from __future__ import annotations

@@ -227,10 +227,10 @@ invoice_emails = Table(
 """The emails that deliver invoices and credit notes. `sent_at` is when the support service accepted the
 email, and `recipient` is then cleared. `resent_at` is when somebody last asked to send the email again.
 
-`problem` is why the email was not delivered: no-address, no-pdf (a character cannot be printed), forgotten
-(the customer was erased), `refused: ...` with support's reason, or a later report from support (bounced,
-undeliverable, cancelled). If `recipient`, `sent_at` and `problem` are all NULL, the customer was erased and
-support still has to erase the email.
+`problem` is why the email was not delivered. Billing sets no-address, no-pdf (an unprintable character) or
+forgotten (an erased customer). Support reports `refused: REASON`, or later bounced, undeliverable or
+cancelled. An erased customer's email that support has yet to erase has no `recipient`, `sent_at` or
+`problem`.
 """
 
 customers = Table(
@@ -252,7 +252,7 @@ hash_keys = hash_key_table(metadata)
 ERASURES = Leavers(leavers, hash_keys)
 """The erased email addresses, which no import or restore brings back into billing details."""
 FORGOTTEN_CUSTOMERS = Leavers(leavers, hash_keys, "account ")
-"""The accounts whose billing details were deleted, which no restore brings back."""
+"""The accounts whose billing details were deleted. They are listed so that a restore cannot undo that."""
 
 sellers = Table(
     "sellers",
@@ -346,8 +346,8 @@ stripe_sync = Table(
     Column("problem", Text),
     info=PRIMARY,
 )
-"""The state of the sync with Stripe, in at most one row. Until `is_following` is set, subscriptions are read
-only for the preview."""
+"""The state of the sync with Stripe, in at most one row. Until `is_following` is set, the sync only previews
+the changes that Stripe's subscriptions would cause, and applies none."""
 
 stripe_products = Table(
     "stripe_products",
@@ -383,9 +383,9 @@ import_holds = Table(
     CheckConstraint("decision IN ('released', 'invoiced-elsewhere')", name="known_decision"),
     info=PRIMARY,
 )
-"""Subscriptions that were already running when they were imported, and for which the import gave no date to
-invoice from. Billing periods that began by `imported_on` are not invoiced until the table `invoice_starts`
-has that date. `decision` is NULL if somebody entered the date by hand."""
+"""Subscriptions that were already running when they were imported, without a date to invoice from. Billing
+periods that began on or before `imported_on` are not invoiced until the subscription has a row in
+`invoice_starts`. `decision` is NULL if somebody entered the date to invoice from by hand."""
 
 contact_handovers = Table(
     "contact_handovers",
@@ -421,10 +421,10 @@ closed_months = Table(
 """The months that the SLA service has closed, with their latest figures. A month's credits are booked once
 billing has read `credits_partition` up to `credits_offset`.
 
-`met` is whether the promise in `terms` was kept. It is NULL, like the uptime, if nothing was measured, and
-also if the month's quarter or year is judged as a whole. That period's last month then has the figures in
-`quarter` or `year`, as JSON. `measured_ms` does not include `excluded_ms` and `unmeasured_ms`, which earlier
-releases did not store.
+`met` is whether the promise in `terms` was kept. `met` and the uptime are NULL if nothing was measured, or if
+uptime is judged by quarter or year. The figures of a quarter or year are in its last month's row, as JSON in
+`quarter` or `year`. `measured_ms` includes neither excluded nor unmeasured time. Earlier releases left
+`excluded_ms` and `unmeasured_ms` NULL.
 """
 
 voids = Table(
@@ -541,9 +541,9 @@ limit_checks = Table(
     ),
     info=PARTLY_REBUILT,
 )
-"""The result of checking each credit revision against the daily limits. A row says which limit holds the
-revision, if any. It also has the day's running totals for the account and for all accounts, without held
-credits."""
+"""The result of checking each credit revision against the daily limits. `hold_reason` is why the revision was
+put on hold, if it was. The `granted_to_` columns are the day's running totals for the account and for all
+accounts, without held credits."""
 
 credit_reviews = Table(
     "credit_reviews",
@@ -575,7 +575,7 @@ unconfirmed_credits = Table(
     info=PARTLY_REBUILT,
 )
 """The credit revisions that may depend on an outage that only an external monitor has reported. A row is
-written before its revision is booked, and deleted once the status service has cleared that revision."""
+written before its revision is booked, and deleted once the status service finds no such dependence."""
 
 releases = Table(
     "releases",
@@ -608,8 +608,8 @@ credit_conditions = Table(
     CheckConstraint("needs_claim OR claim_until IS NULL", name="last_day_is_of_a_claim"),
     info=PARTLY_REBUILT,
 )
-"""The conditions of each credit revision that needs a claim or is forfeited when the subscription ends. A
-NULL `claim_until` means no deadline. `is_renewed` is explained at `LedgerEntry.is_renewed`."""
+"""Whether a credit revision must be claimed, and whether it is forfeited when the subscription ends. No row
+means neither. A NULL `claim_until` means no deadline. `is_renewed` means that the claim period began anew."""
 
 claims = Table(
     "claims",
@@ -629,9 +629,9 @@ claims = Table(
     Index("claims_by_credit", "subscription", "credit"),
     info=PARTLY_REBUILT,
 )
-"""Customers' claims for credits. A claim that is made before its credit exists is not `accepted`. If a claim
-later turns out to cover a credit, an accepted copy is added for that credit. The copy's `made_for` is the
-credit id that the customer originally claimed."""
+"""Customers' claims for credits. A claim that is made before its credit exists is stored with `accepted`
+false. When a claim turns out to cover a credit, a second row is added for that credit, with `accepted` true.
+In that row, `made_for` is the credit id that the customer originally claimed."""
 
 claim_holds = Table(
     "claim_holds",
@@ -639,7 +639,7 @@ claim_holds = Table(
     Column("entry", ForeignKey("ledger_entries.sequence"), primary_key=True),
     info=PARTLY_REBUILT,
 )
-"""The revisions at which a claim began to wait for approval. Only a release ends the wait."""
+"""The credit revisions that were held until staff approve a claim. Only a row in `releases` ends the hold."""
 
 write_offs = Table(
     "write_offs",
@@ -700,11 +700,11 @@ credit_transfers = Table(
 )
 """Credits that an external billing system is to deduct, each under a unique `reference`.
 
-`amount` is what the system should deduct, and `written` is the amount that it last accepted. `unanswered` is
-a later request that got no response ("deduct" or "credit-note"), so its outcome is unknown. `problem` is why
-the transfer failed or is waiting. `document` is the invoice's number, once it is issued. `next_attempt_at` is
-NULL when nothing is left to do. `system` is the connector that has the credit: "api" if there is none, and
-NULL in rows from release 0.1.0. `checked_at` is when the external system was last asked.
+- `amount` is what the system should deduct, and `written` is the amount that it last accepted.
+- `unanswered` is a later request ("deduct" or "credit-note") that got no response, and may have arrived.
+- `problem` is why the transfer failed or is waiting. `document` is the invoice's number, once it is issued.
+- `next_attempt_at` is NULL when nothing is left to do. `checked_at` is when the system was last asked.
+- `system` names the connector in charge. It is "api" without a connector, and NULL in release 0.1.0's rows.
 """
 
 _IS_OPEN = text("state = 'open'")
@@ -727,8 +727,8 @@ batch_lines = Table(
     Index("batch_lines_open", "credit", unique=True, sqlite_where=_IS_OPEN, postgresql_where=_IS_OPEN),
     info=PARTLY_REBUILT,
 )
-"""One row for each credit in a batch for export, with a fixed `amount` and the `number` of its credit note.
-`state` is open, settled or cancelled. A batch's first row has the `options` of the last download, as JSON."""
+"""The credits in export batches, one per row. `number` is the credit note's, and `amount` never changes.
+`state` is open, settled or cancelled. A batch's first row stores the last download's `options`, as JSON."""
 
 country_taxes = Table(
     "country_taxes",

@@ -102,8 +102,8 @@ class _KafkaAgent(AgentProcess):
             self._outbox.put(encode_record(event))
 
     async def _announce(self) -> None:
-        """Reports that the agent is running if it has nothing to probe. Also declares the targets again after
-        the outbox has dropped records."""
+        """Sends heartbeats while the agent has nothing to probe, to show that it is still running. Also
+        declares the targets again after the outbox has dropped records."""
         dropped_before, present_at = 0, 0.0
         while True:
             await asyncio.sleep(_WATCH_EVERY_S)
@@ -135,7 +135,7 @@ class _KafkaAgent(AgentProcess):
 
 
 def check_location(configuration: Configuration, location: str) -> None:
-    """Raises AgentRefused if `location` is not configured, or if its agent may not send a required ping."""
+    """Raises AgentRefused if `location` is unknown, or has a required ICMP check but no right to ping."""
     require_location(configuration, location)
     if configuration.prometheus_at(location) is not None:
         return

@@ -32,8 +32,8 @@ from shared.restore.watch import WatchedDatabase
 
 
 def describe_database(engine: Engine, clock: Clock) -> WatchedDatabase:
-    """Describes support's database for `RestoreWatch`. Staff review every restore, and that review is kept in
-    support's own database. So this service writes its restore report there directly."""
+    """Returns what `RestoreWatch` needs to detect and handle a restore of support's database. Staff review
+    every restore in support, so this service stores its own restore report directly in its database."""
 
     def report(restore: RestoreReport) -> None:
         with write_transaction(engine) as connection:
@@ -57,8 +57,8 @@ def _leave_again(engine: Engine, left: Mapping[str, int]) -> None:
     def find(
         leavers: Leavers, name: ColumnElement[Any], key: ColumnElement[Any] | None = None
     ) -> dict[Any, int]:
-        """Finds the rows whose `name` column is in `left`, and maps each row's `key` column to the time (ms)
-        of the erasure or opt-out. `key` defaults to `name`."""
+        """Finds the rows whose erasure or opt-out must be repeated, by the address or id in the column
+        `name`. Maps each row's `key` column (by default `name`) to the original time (ms)."""
         with read_transaction(engine) as connection:
             query = select(name, name if key is None else key).where(name.is_not(None)).distinct()
             rows = connection.execute(query).all()

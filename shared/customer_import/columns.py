@@ -6,7 +6,7 @@ from garant.client.billing.customers import CUSTOMER_FIELDS
 
 
 def _words(text: str) -> tuple[str, ...]:
-    """Splits a comma-separated list, and adds the French spelling "no" for each entry starting with "n°"."""
+    """Splits a comma-separated list of headers. A French header like "n° client" also yields "no client"."""
     words = text.split(", ")
     return (*words, *(f"no{word[2:]}" for word in words if word.startswith("n° ")))
 
@@ -120,7 +120,7 @@ FALLBACK_HEADERS = DETAIL_COLUMNS | {
     "email": _words("customer email, Kunden-E-Mail, e-mail du client, e-mail del cliente"),
     "contacts": _words("E-Mail Ansprechpartner, Kontakt-E-Mail, e-mail du contact, e-mail del referente"),
 }
-"""Headers that are used for a field only if the file has none of that field's headers from `COLUMNS`."""
+"""Second-choice headers for each field. They count only if no header from `COLUMNS` matches the field."""
 
 LOOSE_HEADERS = {
     "term": _words(
@@ -136,8 +136,8 @@ LOOSE_HEADERS = {
     "street": _words("billing address, Anschrift, Strasse und Hausnummer, Strasse Nr"),
     "contacts": _words("main contact, primary contact, Hauptkontakt, contact principal, contatto principale"),
 }
-"""Vague headers from hand-typed lists, which are tried after the headers above. They are not tried in a sheet
-with a subscription column, because a script may rely on such a sheet being read as before."""
+"""Vague headers from hand-typed lists, tried after `COLUMNS` and `FALLBACK_HEADERS`. They are not tried in a
+sheet with a subscription column: a script may import such a sheet, and rely on their being ignored."""
 
 WORDED_HEADERS = {
     "account": _words(
@@ -158,7 +158,7 @@ WORDED_HEADERS = {
     "contacts": (),
     "contact_name": (),
 }
-"""The fields that `header_words.py` can guess, with extra headers that Garant 0.4.0 ignored."""
+"""Extra headers for `header_words.py`, which guesses only the fields listed here. 0.4.0 ignored them."""
 
 PRICE_COLUMNS = ("price", "monthly_price", "yearly_price")
 """The price of a billing period, and the amounts from which it can be calculated."""

@@ -30,9 +30,9 @@ async def run_queue(work: Callable[[], Awaitable[object]], beat: Callable[[], No
 
 
 def rest_until_work(engine: Engine, every_s: float, attempts: Collection[asyncio.Task[Any]] = ()) -> _Rest:
-    """Returns a function with which `run_queue` pauses. The pause ends when one of the running `attempts`
-    ends. If none runs, it ends when this process writes to the database. It also ends after `every_s`, to
-    notice retries and other instances' writes. On an idle SQLite database, that timeout can grow to 30 s."""
+    """Returns the pause function for `run_queue`. While `attempts` are running, the pause waits for one to
+    finish. Otherwise it waits for this process to write to the database. It times out after `every_s` (up to
+    30 s on an idle SQLite database), to notice retries and other instances' writes."""
     writes = WriteWatch(engine)
     return lambda: (
         asyncio.wait(attempts, timeout=every_s, return_when=asyncio.FIRST_COMPLETED)

@@ -7,7 +7,7 @@ from collections.abc import Collection
 from shared.topics import SLA_STATE
 
 UNFINISHED = "unfinished-upgrade"
-"""While `garant platform upgrade` is unfinished, a topic has this name, and databases this schema version."""
+"""Marks an unfinished `garant platform upgrade`. It is used as a topic's name and as a schema version."""
 _GUIDE = "see docs/operations/upgrade-from-format-1.md"
 CONVERT = f"Convert the installation once with `garant platform upgrade`; {_GUIDE}."
 _FINISH = f"Run `garant platform upgrade` again, as before, until it shows the totals; {_GUIDE}."

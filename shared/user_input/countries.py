@@ -61,7 +61,7 @@ def check_real_country(code: str) -> str:
 
 def list_missing_parts(address: Mapping[str, str], seller_country: str = "") -> list[str]:
     """Lists the fields that a billing address lacks for an invoice. An address without a country counts as
-    Swiss. A Swiss address therefore needs a postal code, or a bare "Hong Kong" would be charged Swiss VAT. A
+    Swiss. Swiss addresses must have a postal code, so that a bare "Hong Kong" is not charged Swiss VAT. A
     German seller must give the full address (§ 14 UStG)."""
     needed = ["postal_code", "town"] if address.get("country", "CH") == "CH" else ["town"]
     if seller_country == "DE":

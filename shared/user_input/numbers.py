@@ -97,8 +97,8 @@ def read_percent(text: str, *, decimal_mark: DecimalMark | None = None) -> Decim
 
 
 def read_amount(text: str, currency: str | None = None, *, decimal_mark: DecimalMark | None = None) -> Amount:
-    """Reads an amount of money in `currency`. The text may name that currency, but any other raises
-    UnreadableValue. If `currency` is None, the text must name none, because the result cannot carry it."""
+    """Reads an amount of money. Raises UnreadableValue if the text names a currency other than `currency`. If
+    `currency` is None, every named currency is refused, because the result would silently lose it."""
     number, named = _parse(_without_currency(text)), find_currency(text)
     if number is None:
         raise UnreadableValue("amount", text, "is not an amount of money; write it like 1200.00")

@@ -45,10 +45,10 @@ class UptimeReplay:
     ) -> None:
         """Starts the replay in the middle of the partition, at a record appended at `now` (ms).
 
-        `first_events` has the offset that caused each target's first event. Agents declare targets only when
-        they start, so the replay may see no declaration. It therefore takes the targets' `policies` from the
-        snapshot at offset `position` (-1 without one). It assumes that a target had this policy all along,
-        unless it finds a declaration of the target at or before `position`.
+        `first_events` maps each target to the offset of the record that caused the target's first event.
+        `policies` come from the snapshot at offset `position`, which is -1 if there is no snapshot. They are
+        needed because agents declare targets only at startup, so the replay may see no declaration. Each
+        policy is assumed to have applied all along, unless its target is declared at or before `position`.
         """
         self._began_at, self._first_events = now, first_events
         self._knows_all_targets, self._assumed_through = position >= 0, position
@@ -62,7 +62,7 @@ class UptimeReplay:
         return target not in self._inexact_since and (self._knows_all_targets or target in self._states)
 
     def refutes_policy(self, offset: int, event: TargetDeclared) -> bool:
-        """Whether this declaration shows that the policy assumed from the snapshot may have been wrong."""
+        """Whether `event` predates the snapshot, so the target may have had another quorum policy before."""
         return event.target in self._assumed and offset <= self._assumed_through
 
     def apply(self, offset: int, event: ProbeEvent, now: int) -> Sequence[UptimeEvent]:
@@ -74,8 +74,8 @@ class UptimeReplay:
         return apply_probe_event(self._states, event, now)
 
     def end_measuring(self, targets: set[str]) -> Sequence[UptimeEvent]:
-        """Stops measuring `targets`, and returns the resulting events. The replay trusts the service on when
-        measuring stopped. A forged stop hides no downtime, as the next probe result must undo it."""
+        """Stops measuring `targets`, and returns the resulting events. The time of the stop is taken from the
+        service unchecked. A forged stop cannot hide downtime, because the next probe result must undo it."""
         end_measuring(self._as_if_down, targets)
         return end_measuring(self._states, targets)
 
@@ -102,7 +102,7 @@ class UptimeReplay:
             del self._as_if_down[target], self._inexact_since[target]
 
     def _declare(self, offset: int, event: TargetDeclared, now: int) -> None:
-        """Resets a target at its first declaration, unless its earlier history is known."""
+        """Restarts the replay of a declared target if the target is unknown, or its policy is in doubt."""
         target = event.target
         if self.refutes_policy(offset, event) or not (self._knows_all_targets or target in self._states):
             self._assumed.discard(target)

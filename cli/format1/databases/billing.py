@@ -1,5 +1,5 @@
-"""Converts billing's database. Every credit gets the bytes that it has on the converted topic, so that it is
-recognised when the SLA service publishes it again."""
+"""Converts billing's database. Each stored credit event is replaced with its exact bytes from the converted
+topic, so that billing recognises the duplicate when the SLA service publishes the credit again."""
 
 from __future__ import annotations
 

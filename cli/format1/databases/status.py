@@ -47,7 +47,7 @@ def _decode_components(row: Values) -> Values:
 
 
 def _fill_languages(stored: str) -> dict[Any, str]:
-    """Returns a stored text in every language, filling gaps in the order that format 1 used for display."""
+    """Returns a stored text in every language. Missing translations get the fallback that format 1 showed."""
     texts = json.decode(stored)
     return in_every_language({one: texts[one] for one in LANGUAGES if one in texts})
 
@@ -58,10 +58,10 @@ def _convert_update(incidents: Mapping[str, Values], row: Values) -> Values:
 
 
 def _find_request_digest(incident: Values, update: Values) -> str | None:
-    """Returns today's digest of the request that wrote an update, so that a retry is recognised.
+    """Recomputes the digest of an update's request in the new format, so that a retry is still recognised.
 
-    The request is reconstructed by trying field values until one set matches the old digest. Returns None if
-    none does, as when the incident's components changed later. A retry is then refused as a conflict.
+    The request is reconstructed by trying field values until they match the old digest. Returns None if
+    nothing matches, as when the incident's components changed later. A retry is then refused as a conflict.
     """
     choices = {
         "text": [json.decode(update["text"])],

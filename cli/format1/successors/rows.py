@@ -39,14 +39,14 @@ class Route(NamedTuple):
     old: str
     new: str = ""
     answer: Mapping[str, str] = {}
-    """Maps each old response field to today's name. A dotted path of old names selects a nested field."""
+    """Maps old response field names to new ones. A nested field's key is its old path, like "facts.fact"."""
     note: str = ""
     body: Mapping[str, str] = {}
-    """Today's name of each old field of the request."""
+    """Maps the old names of the request's fields to their new names."""
     adds: Mapping[str, str] = {}
     """Fields to add to the request's body, because the old path implied them."""
     paged: bool = False
-    """Whether today's route returns in pages a list that the old route returned whole."""
+    """True if the new route is paginated, while the old route returned the whole list."""
     console_page: str = ""
     """The console page to which a removed route redirects, if the console's address is configured."""
 

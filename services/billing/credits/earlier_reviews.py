@@ -10,8 +10,8 @@ from services.billing.tables import credit_reviews, earlier_reviews, ledger_entr
 
 
 def keep_reviews(connection: Connection, credits: Collection[str], until: int) -> None:
-    """Copies the current review reason of each revision of `credits` into the history, as valid up to `until`
-    (ms). Call this before every change of `credit_reviews` for a revision that is booked already."""
+    """Saves why each revision of `credits` needed a review until `until` (ms), so that past holds can still
+    be reported. Call this before every change of `credit_reviews` for a revision that is booked already."""
     if credits:
         c = ledger_entries.c
         reviews = select(c.sequence, credit_reviews.c.reason, literal(until, BigInteger))

@@ -25,10 +25,10 @@ def read_quoted_credits(
 ) -> dict[str, dict[str, Any]]:
     """Returns the last revision of each credit, with its uptime and downtime figures updated for printing.
 
-    An uptime credit gets the current uptime of its period. An outage credit's length (`down_ms`) may be
-    outdated, and no event has the current length. If the outage's month is closed, `down_ms` is therefore
-    removed unless it equals the month's total downtime. If the month is still open, a field `as_of` is added
-    with the date on which the revision was booked.
+    An uptime credit gets the current uptime of its period. An outage credit cannot be updated, because no
+    event has the outage's current length. If the outage's month is open, the credit gets `as_of`, the date on
+    which the revision was booked. If the month is closed, the length (`down_ms`) is kept only if it equals
+    the month's total downtime.
     """
     records, c, entry = read_last_revisions(connection, credits), closed_months.c, ledger_entries.c
     for name, credit in records.items():

@@ -20,8 +20,8 @@ from shared.requests.billing.imports import ImportRow
 def import_rows(
     connection: Connection, rows: Sequence[ImportRow], today: date, clock: Clock, partitions: int = 1
 ) -> ImportPlan:
-    """Stores the accepted rows, without their contacts, and returns the plan that was applied. `partitions`
-    is the number of partitions of the topic subscription.events."""
+    """Stores an import's valid rows, and returns the changes that were made. The rows' contacts are not
+    stored here. `partitions` is the number of partitions of the topic subscription.events."""
     lock_names(connection, (row.subscription for row in rows))
     plan = plan_import(connection, rows, today)
     store_import(connection, plan, today, clock, partitions)

@@ -14,11 +14,10 @@ from services.billing.subscriptions.state import Subscription, Term
 from services.billing.tables import import_holds, invoice_starts, invoices
 
 IS_WAITING = ~exists().where(invoice_starts.c.subscription == import_holds.c.subscription)
-"""The SQL condition that staff have not yet decided whether to invoice the billing periods from before a
-subscription's import.
+"""The SQL condition that an import hold still waits for staff to decide whether its periods are invoiced.
 
-The decision adds a row to `invoice_starts`. A restore also adds such a row when it suspends the
-subscription's invoicing. This condition is then false, and the restore's suspension applies instead.
+The wait ends when the subscription gets a row in `invoice_starts`. Normally the decision adds that row. A
+restore that suspends the subscription's invoicing adds one too, and the suspension then replaces the hold.
 """
 _hold, _issued = import_holds.c, invoices.c
 _LAST_INVOICED = select(func.max(_issued.term_start)).where(
@@ -33,8 +32,8 @@ _HOLDS_AMONG = _HOLDS.where(_hold.subscription.in_(bindparam("ids", expanding=Tr
 
 
 class ImportHold(Struct, frozen=True):
-    """The hold on the invoices for a subscription's billing periods that began on or before `imported_on`.
-    `last_invoiced` is the first date of the latest such period that Garant has invoiced, if any."""
+    """Holds back a subscription's invoices for the billing periods that began on or before `imported_on`. If
+    Garant has invoiced any of these periods, `last_invoiced` is the start date of the latest one."""
 
     imported_on: date
     decision: str | None = None

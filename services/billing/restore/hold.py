@@ -31,7 +31,7 @@ from shared.database.outbox_restore import open_stopped_database, read_counter
 from shared.restore.notes import note_restored, read_unreported
 
 UNFINISHED = "restore.unfinished"
-"""The name of a counter that marks a restore as unfinished, until the lost credits are booked again."""
+"""The name of a row in `counters` that exists from the start of a restore until lost credits are rebooked."""
 WAITING = "Invoicing waits for the last number sent: see Today, or `garant invoice resume`."
 """The message with which the restore commands report that invoicing is paused."""
 

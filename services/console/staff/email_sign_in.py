@@ -46,7 +46,7 @@ async def _refresh(session: Session) -> Session | None:
 
 
 async def check_at_support(request: Request) -> None:
-    """Revalidates the session at support before every route. If support is down, people can only sign out."""
+    """Has the support service revalidate the session before a route. Only sign-out works if it is down."""
     if (session := getattr(request.state, "session", None)) and request.scope["path"] != "/sign-out":
         request.state.session = await _refresh(session)
 

@@ -175,9 +175,9 @@ class Intake:
         self.heard.apply(heard)
 
     async def vote_for_monitors(self) -> None:
-        """Publishes each monitor's up, down or unknown votes in every slot, until the task is cancelled. If
-        Kafka fails to store a slot, the slot is not retried. The monitors' calls were refused during that
-        failure too, so the votes might be wrong."""
+        """Publishes each monitor's up, down or unknown votes in every slot, until the task is cancelled.
+        Votes that Kafka fails to store are dropped, not retried. They may be wrong, because the receiver also
+        refuses the monitors' reports while Kafka is failing."""
         clock = SlotClock(lambda: self._clock() / SECOND)
         schedule = Schedule(set(), clock.now_ms())
         while True:

@@ -61,7 +61,7 @@ class ReceiverClient:
         self._session.verify = ssl.get_default_verify_paths().cafile or True
 
     async def check_in(self, check_in: CheckIn) -> Assignment:
-        """Asks for the location's targets and trials."""
+        """Asks the receiver which targets to probe regularly, and which to probe once as a test (trials)."""
         return await self._call(protocol.CHECK_IN_PATH, check_in, Assignment)
 
     async def send(self, records: Sequence[bytes]) -> None:

@@ -1,4 +1,4 @@
-"""Replays one ticket by the projection's own rules, with some of its facts withheld."""
+"""Replays a ticket as if some events had not been backdated. `rebuild.py` calls those events withheld."""
 
 from __future__ import annotations
 
@@ -43,13 +43,14 @@ class ReplayedTicket(NamedTuple):
 
 
 class TicketFacts:
-    """A ticket's events (`facts`, beginning with its opening), ready to be replayed with some withheld.
+    """A ticket's events (`facts`, the opening first), for replays that show what backdating has changed.
 
-    `true` is the subscription as it really is, and `own` are the subscription's events. `contract` has the
-    possible late facts among the events of the subscription and the terms. `moved` has the openings of
-    tickets that were withdrawn as of their receipt, as in a move, by time of receipt. A move opens a new
-    ticket with the old ticket's current severity. If that severity had been lowered, the new ticket's opening
-    counts as a lowering.
+    `true` is the subscription's actual state, and `own` are its events. `contract` has the possible late
+    facts among the events of the subscription and the terms.
+
+    Moving a ticket withdraws it and opens a new ticket with the same time of receipt. `moved` has the
+    openings of such withdrawn tickets, by that time. A new ticket that opens with a lower severity counts as
+    a lowering.
     """
 
     def __init__(
@@ -88,7 +89,7 @@ class TicketFacts:
         self._offsets = offsets_of(self.candidates)
 
     def replay(self, withheld: frozenset[int]) -> ReplayedTicket:
-        """Replays the ticket up to the present, with the events at the `withheld` offsets withheld."""
+        """Replays the ticket up to now, as if the events at the offsets `withheld` were not backdated."""
         withheld &= self._offsets
         if withheld not in self._replayed:
             shared, name, offset = self._shared, self.opened.ticket, self._facts[0].offset
@@ -106,7 +107,7 @@ class TicketFacts:
         return self._replayed[withheld]
 
     def can_change_months(self) -> bool:
-        """Whether withholding the ticket's candidates can change a credit or a quota."""
+        """Whether any of the ticket's possible late facts (`candidates`) can change a credit or a quota."""
         offsets = sorted(self._offsets)
         replays = (self.replay(frozenset(offsets[index:])) for index in range(len(offsets) + 1))
         has_work = any(one.detail == "work" for one in self.candidates)
@@ -127,8 +128,9 @@ def replay_ticket(
     credits. `facts` begin with the opening, and `history` has the subscription and terms that were known
     then. `severity` overrides the opening's severity.
 
-    A withheld event happens when it was recorded. A withheld lowering of the severity does not happen at all,
-    and a withheld closing of the unanswered ticket waits for the first response.
+    Events at the `withheld` offsets lose their backdating: they count no earlier than they were recorded. A
+    withheld lowering of the severity is skipped. A withheld closing of an unanswered ticket waits for the
+    first response.
     """
     opened, tickets = facts[0].event, tickets or Tickets(history)
     assert isinstance(opened, events.TicketOpened)  # noqa: S101

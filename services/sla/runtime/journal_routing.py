@@ -1,9 +1,9 @@
 """Decides which journal partitions get an input record, regardless of the partition that its producer chose.
 
 An account's partition is the one that Kafka's Java client chooses for its id. librdkafka and others choose
-differently. Rules version 1 simply kept the producer's partition number, so a subscription may have begun in
-an unusual partition. Its account stays there: starting the subscription in a second partition would grant its
-credits twice.
+differently. Under version 1 of the rules, the producer's partition number was kept, so a subscription may
+have begun in an unusual partition. Its account stays there: starting the subscription in a second partition
+would grant its credits twice.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class JournalRoutes:
         self._started_in: dict[str, set[int]] = {}
 
     def note_entry(self, entry: Record) -> None:
-        """If this journal entry starts a subscription, remembers the entry's partition for the account."""
+        """Learns from a journal entry where a subscription began, so its account stays in that partition."""
         data = entry.value or b""
         decoded = decode_entry_with_event(data) if b"SubscriptionStarted" in data else None
         if decoded is not None and isinstance(decoded.event, SubscriptionStarted):

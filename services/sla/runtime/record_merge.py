@@ -60,8 +60,8 @@ class RecordMerge:
     def _is_due(
         self, partition: TopicPartition, earlier: list[TopicPartition], same_topic: list[TopicPartition]
     ) -> bool:
-        """Whether the partition's next record can be released. It waits for all records of the `earlier`
-        topics, and for older records of its own topic. Records published after its fetch do not count."""
+        """Whether the partition's next record no longer has to wait. A record waits for the `earlier` topics,
+        and for older records of its own topic, but never for records published after it was fetched."""
         _, ends = self._waiting[partition][0]
         rank = self._rank(partition)
         return all(self.position(each) >= ends[each] for each in earlier) and all(

@@ -14,8 +14,8 @@ from services.status.incidents.customers import find_affected
 def find_dependents(
     replica: JournalReplica, budgets: BudgetBook, now: int, targets: Collection[str]
 ) -> Dependents | None:
-    """Counts the customers who use `targets`, and finds the smallest budget left. Returns None while
-    customers' figures are unavailable or busy, because a target's alert must not wait for them."""
+    """Counts the customers who use `targets`, and finds the least error budget that any has left. Returns
+    None if the figures cannot be read right now, because a target's alert must not wait for them."""
     wanted = set(targets)
     try:
         groups = budgets.groups()

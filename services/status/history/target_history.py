@@ -1,5 +1,5 @@
-"""One target's history: the timeline that credits are also computed from, and for each state, when it was
-confirmed and why the target was down.
+"""One target's history. Its timeline of states is the same one from which credits are computed. The history
+adds when each state was confirmed, and why the target was down.
 
 An event that the SLA service would reject is ignored here as well. Instants are in ms.
 """
@@ -75,9 +75,8 @@ class TargetHistory(Struct):
     - `partition` is the partition of the target's last event.
     - `imported` is a former monitor's history. The timeline treats it as corrections, but the page does not.
     - `last_failure` is the latest change to down, with the checks that failed.
-    - `monitors` maps each change to down that only monitors voted for, by its instant, to their locations.
-    - `expired` maps an outage's start to the monitors that stopped repeating it, leaving the target
-      unmeasured.
+    - `monitors` names, by outage start, the third-party monitors that alone confirmed an outage.
+    - `expired` names, by outage start, the monitors whose alerts expired and left the target unmeasured.
     """
 
     timeline: Timeline = msgspec.field(default_factory=Timeline)
@@ -234,8 +233,8 @@ def _confirms(history: TargetHistory, correction: DowntimeCorrected, denials: Co
 
 
 def is_imported(history: TargetHistory, at: int, imports: CorrectionIndex | None = None) -> bool:
-    """Whether a change at `at` follows from an import, and not from what was measured. To ask about many
-    changes, pass an index of the target's `imports`."""
+    """Whether the target's change of state at `at` comes from a former monitor's imported history, and not
+    from measuring. For many calls, pass an index of `history.imported` as `imports`."""
     return any(
         each.starts_at <= at < each.ends_at or (at == each.ends_at and state_index(history, at) is None)
         for each in (imports.between(at - 1, at + 1) if imports else history.imported)

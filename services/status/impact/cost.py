@@ -47,8 +47,8 @@ class CostCache:
 
 
 def compute_cost(replica: JournalReplica, outages: Sequence[IncidentOutage], now: int) -> list[CreditShare]:
-    """The credits that would change if the targets had been up instead. An ongoing outage is first ended at
-    `now` (ms), because its own credit is granted only at its end. Raises Unavailable."""
+    """Returns the credits that would change if the targets had been up instead. An outage earns its credit
+    only when it ends, so ongoing outages are treated as ending at `now` (ms). Raises Unavailable."""
     at = Instant(now)
     endings = [TargetStateChanged(one.target, at, "up", at, ()) for one in outages if one.ends_at is None]
     corrections = [

@@ -12,19 +12,21 @@ NEAR_MS = HOUR
 """An outage that ended up to this long before an incident still belongs to it, because a short outage is
 often over before staff have written about it."""
 MAX_UNNOTICED_MS = 5 * MINUTE
-"""A customer can notice an outage up to one probe interval before the first failed probe. So tickets from
-shortly before an outage can be about it, but from no more than this long before."""
+"""How long before an outage's measured start a ticket can already be about the outage. A customer can notice
+an outage up to one probe interval before the first failed probe."""
 
 
 def belongs_to(
     incident: Incident, named: Collection[str] | None, outage: ComponentOutage, lead_ms: int = NEAR_MS
 ) -> bool:
-    """Whether the outage belongs to the incident. A private incident only gets outages of its own targets.
-    Apart from that, staff's last choice about the outage decides. Without a choice, the outage must have hit
-    a `named` component or target (None means all) while the incident was open, or up to `lead_ms` before.
+    """Whether the outage belongs to the incident. The first rule that applies decides:
 
-    A notice (impact "none"), or an incident that names nothing, can stay open for days. It gets only outages
-    near its opening. A notice that names nothing gets only the outages that staff chose.
+    1. A private incident never gets the outages of other targets than its own.
+    2. If staff included or excluded the outage, their last choice applies.
+    3. The outage must have hit something in `named` while the incident was open, or up to `lead_ms` before.
+
+    `named` holds components or targets. None means all, but for a notice (impact "none") it means none. A
+    notice, or an incident with `named` None, can stay open for days, so only its first hour counts.
     """
     if incident.is_private and outage.component not in incident.targets:
         return False  # it would show the incident to other customers

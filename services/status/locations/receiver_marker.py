@@ -1,4 +1,4 @@
-"""The file by which `garant up`, systemd and Compose learn that a location exists, and start the receiver."""
+"""A marker file that tells `garant up`, systemd and Compose to start the receiver once a location exists."""
 
 from __future__ import annotations
 

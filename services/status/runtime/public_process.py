@@ -1,4 +1,4 @@
-"""Runs the public process as a child of the status service, unless it is run separately."""
+"""Runs the public page's web server as a child process of the status service, unless it is run separately."""
 
 from __future__ import annotations
 

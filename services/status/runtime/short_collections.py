@@ -13,9 +13,9 @@ _LONG_S = 0.02
 
 @contextmanager
 def short_collections(long_s: float = _LONG_S) -> Iterator[None]:
-    """Calls `gc.freeze` after each full garbage collection that takes at least `long_s` seconds. Later
-    collections then skip the objects that survived. Reference counting still frees those objects, unless they
-    are in a reference cycle. The error budgets have no cycles."""
+    """Calls `gc.freeze` after each full garbage collection that takes at least `long_s` seconds, so that
+    later collections skip the surviving objects. Frozen objects leak only if they are in a reference cycle.
+    The customers' error budgets have no cycles, so reference counting still frees them."""
     began = 0.0
 
     def note(phase: str, info: Mapping[str, int]) -> None:

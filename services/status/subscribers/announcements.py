@@ -44,7 +44,7 @@ class Announcement(Struct, frozen=True):
 
     @property
     def is_post(self) -> bool:
-        """Whether the announcement is about an incident or maintenance, which can also go to customers."""
+        """Whether this is an incident or maintenance. Such news can go to customers, not only subscribers."""
         return self.kind in ("incident", "maintenance")
 
     def concerns(self, chosen: Sequence[str] | None, since: int) -> bool:

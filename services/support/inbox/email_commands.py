@@ -164,9 +164,9 @@ def _record_decision(
 def split_email(
     connection: Connection, settings: SupportSettings, message: int, severity: Severity | None, clock: Clock
 ) -> tuple[str, bool]:
-    """Move an email out of the ticket that it joined, into a new ticket with the email's time of receipt.
-    Returns that ticket's id and whether it is new. It is opened for the sender, since the old ticket may be
-    another customer's, chosen by staff. Raises NotFound, or InvalidRequest if the email joined no ticket."""
+    """Move an email out of the ticket that it joined, into a new ticket with the email's time of receipt. The
+    new ticket is opened for the sender, because staff may have added the email to another customer's ticket.
+    Returns its id and whether it is new. Raises NotFound, or InvalidRequest if the email joined no ticket."""
     lock_inbox(connection)
     row = get_message(connection, message)
     if row.state == "opened" and row.reason == _SPLIT:
@@ -255,8 +255,8 @@ def _release_as_authenticated(
     clock: Clock,
     is_by_staff: bool,
 ) -> tuple[str | None, bool]:
-    """Handle the email as if its sender were authenticated and a person had written it. The sender's domain
-    identifies a customer only if our mail server really did authenticate the sender."""
+    """Process a released email, skipping the checks for a forged sender and for automatic emails. But the
+    sender's domain selects a customer only if our mail server authenticated the sender."""
     email = received = _parse_again(connection, settings, row, clock)
     sender = email.parsed.sender
     if contact is not None:

@@ -9,7 +9,7 @@ from msgspec import Struct
 from shared.web.oauth import AccessTokens
 
 Tls = Literal["auto", "implicit", "starttls", "none"]
-"""How to encrypt. `auto` follows the port and the server, and sends no secret to another machine in clear."""
+"""How to encrypt. `auto` decides by port and STARTTLS support, but secrets leave this host only over TLS."""
 
 
 class Mailbox(Struct, frozen=True):
@@ -27,7 +27,6 @@ class Mailbox(Struct, frozen=True):
     tls: Tls = "implicit"
     ca_file: str | None = None
     poll_s: float = 5.0
-    """How often to look for new emails."""
     timeout_s: float = 60.0
     retry_s: float = 60.0
     """The longest pause before the next attempt to connect."""

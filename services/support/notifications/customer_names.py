@@ -13,7 +13,7 @@ from shared.requests.support.customer_emails import CustomerNames
 
 
 def store_customer_names(connection: Connection, page: CustomerNames) -> None:
-    """Store a page of billing's names. The first page removes all earlier names."""
+    """Store one page of the customer names that billing sends. The first page removes all earlier names."""
     lock_name(connection, "customer names")
     if page.is_first:
         connection.execute(delete(customer_names))

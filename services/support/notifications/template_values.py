@@ -73,8 +73,8 @@ def deadline_values(
     console_url: str,
     own_names: dict[str, str] | None = None,
 ) -> dict[str, Any]:
-    """The template values for a deadline that is at risk or was missed. `severity` is None for a ticket not
-    opened here. Without `console_url` there is no link. `own_names` are the vendor's names for severities."""
+    """The template values for a deadline that is at risk or was missed. `severity` is None if support lacks
+    the ticket. Without `console_url` there is no link. `own_names` are the vendor's names for severities."""
     return {
         "is_resolution": isinstance(event, events.ResolutionAtRisk | events.ResolutionMissed),
         "ticket": event.ticket,

@@ -112,8 +112,8 @@ def has_words(text: str) -> ColumnElement[bool]:
 
 
 def _list_forms(word: str, spelled: set[str]) -> list[str]:
-    """The spellings of `word` to search for. "Bäckerei" is indexed as "backerei", so a search for "baeckerei"
-    tries that too. A search for "Müller" also tries "mueller", which it takes from `spelled`."""
+    """The spellings of `word` to search for. "Bäckerei" is indexed as "backerei", so "baeckerei" tries that
+    too. `spelled` has the query's words with umlauts written out, so "Müller" also tries "mueller"."""
     shorter = _SPELLED_UMLAUT.sub("", word)
     forms = {word, word.replace("oe", "œ"), *([shorter] if len(shorter) > 3 else [])}
     return sorted(forms | {one for one in spelled if _SPELLED_UMLAUT.sub("", one) == shorter})

@@ -58,8 +58,8 @@ def _rests_on_gaps(credit: Credit, period: _Period | None, versions: TermsVersio
 
 
 def _read_periods(connection: Connection, credits: Sequence[Credit]) -> dict[tuple[str, str], _Period]:
-    """Returns the durations of closed periods for the credits' subscriptions, by subscription and period
-    name. It reads every closed quarter and year, but only those months that missed their uptime target."""
+    """Returns the measured, excluded, unmeasured and down time by (subscription, period name), for `credits`.
+    It covers closed quarters and years, and closed months that missed their target."""
     c, periods = closed_months.c, {}
     query = select(closed_months).where(c.subscription.in_({one.subscription for one in credits}))
     for row in connection.execute(query.where(c.met.is_(False) | ENDS_LONGER_PERIOD).order_by(c.month)):

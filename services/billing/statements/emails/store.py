@@ -19,7 +19,7 @@ _NEEDS_DECISION = (_sent.outdated_at > 0) & _sent.requested_at.is_(None)
 
 
 def remember_statement(engine: Engine, account: str, month: date, summary: str, now: int) -> None:
-    """Stores the summary of a sent statement. A repeat is ignored, because support sends only the first."""
+    """Stores a sent statement's summary. Repeats are ignored, as support emails each statement only once."""
     row = {"account": account, "month": month, "summary": summary, "sent_at": now}
     with write_transaction(engine) as connection:
         lock_switches(connection)
@@ -48,7 +48,7 @@ def queue_changed_accounts(engine: Engine, now: int) -> None:
 
 
 def count_outdated(connection: Connection) -> tuple[int, int]:
-    """How many statements wait for a decision, and when the latest of them became outdated (ms)."""
+    """Counts the outdated statements left to resend or dismiss, and returns their latest `outdated_at`."""
     count, at = connection.execute(
         select(func.count(), func.max(_sent.outdated_at)).where(_NEEDS_DECISION)
     ).one()

@@ -122,7 +122,7 @@ def _read_post(request: RequestContext, status: str | None) -> dict[str, Any]:
 
 @SCREEN.post("/incidents/new", *WRITERS, is_routine=True)
 def open_incident(request: StaffRequest) -> Response:
-    """Puts a new incident on the page, and notifies those whom the person has chosen."""
+    """Publishes a new incident, and notifies subscribers and customers as chosen in the form."""
     form = request.form
     titles = read_texts(form, "title", TITLE_MOST)
     # Once the person has written a title, the suggestions in other tabs no longer translate it.

@@ -57,7 +57,7 @@ def go_to_other_part(form: Form) -> None:
 
 
 def show_part(form: Form, terms: dict[str, Any], plan: str | None) -> None:
-    """Fills the form with the base of `terms`, or with `plan`. The typed clauses and other texts are kept."""
+    """Loads `plan` into the form, or the base terms if it is None. Shared input, such as clauses, is kept."""
     keys = _OF_ALL_PARTS + _OF_OWN_TERMS
     kept = {name: text for name, text in form.values.items() if name.partition(".")[0] in keys}
     terms = {"plans": {}} | terms | dict.fromkeys(WORD_KEYS)

@@ -63,7 +63,7 @@ def list_organizations(request: StaffRequest, q: str = "", start: int = 0) -> Re
 
 @SCREEN.post("/organizations", Role.SUPPORT, is_routine=False)
 def match_organizations(request: StaffRequest, q: str = "", start: int = 0) -> Response:
-    """Saves the customer in each field `account-ORGANIZATION`, for one row or all suggestions on the page."""
+    """Links each submitted organization to the customer chosen in its field `account-ORGANIZATION`."""
     form = request.form
     fields = (one.removesuffix("_picked") for one in form.values if one.startswith("account-"))
     for field in dict.fromkeys(fields):

@@ -280,8 +280,8 @@ def _read_with_total(endpoint: Endpoint[list[T]], response: BatchedResponse | No
 def _read_measuring(
     request: StaffRequest, kept: TargetLists, overview: Overview | None, answer: MeasuringProblems | None
 ) -> tuple[Mapping[str, str] | None, list[Unmeasured]]:
-    """Returns the measuring status by target (None if unknown), and the subscriptions of unmeasured targets.
-    `overview` and `answer` must have been requested with the versions of the cached lists `kept`."""
+    """Returns whether targets are being measured (by target; None if unknown), and the subscriptions of the
+    unmeasured ones. `overview` and `answer` update the cache `kept`, so request both with its version ids."""
     lists = request.console.target_lists = kept.renew(overview, answer)
     if answer is not None:
         unmeasured = find_unmeasured(lists.list_unmeasured(answer.problems), answer.problems)
@@ -322,8 +322,8 @@ def _targets_down(
 
 
 def _budget(cause: BudgetCause, wording: BudgetWording) -> Task:
-    """Returns the task for a cause that uses up error budgets. Nobody can save a budget that is already gone,
-    so the task is then highlighted only if the target is still down."""
+    """Returns the Today page's task for the error budgets that one target is using up. If all these budgets
+    are already exhausted, nothing can save them, so the task is highlighted only while the target is down."""
     tone = "" if cause.left_ms is None and cause.down_since is None else wording.tone(cause)
     title, detail = wording.cause_title(cause), wording.cause_detail(cause)
     return Task("budgets", title, f"{address_of_cause(cause)}&tight=true", detail, tone=tone)

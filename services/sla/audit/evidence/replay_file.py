@@ -40,7 +40,7 @@ class NoHistory(OperatorError):
 
 
 class EvidenceDiffers(OperatorError):
-    """The file would not lead to the account's true results. The message is for staff."""
+    """Replaying an account's file gives other results than the whole journal. The message is for staff."""
 
 
 class Evidence(Struct, frozen=True):
@@ -48,9 +48,9 @@ class Evidence(Struct, frozen=True):
     through: Instant
     """When the last entry of the journal was recorded."""
     credits: tuple[events.Credit, ...]
-    """The last revision of each credit that the file leads to."""
+    """The last revision of each credit that replaying the file produces."""
     targets: dict[str, str]
-    """The name that the file uses for each target, by target id. It is meant for staff only."""
+    """Maps each target's id to its name in the file. Only staff may see this mapping."""
 
 
 class _FileLine(Struct, frozen=True, omit_defaults=True):
@@ -95,15 +95,15 @@ def make_evidence(journal: Journal, account: str) -> Evidence:
 
 
 def _with_own_batches(lines: list[Line]) -> Iterator[Line]:
-    """Gives request counts that took effect at the same journal entry a new batch. The original may include
-    other customers' targets. Without a batch, a replay would redo the month for each count."""
+    """Puts the request counts of each journal entry into a new batch, so that a replay does not recompute the
+    month for each count. The original batch may include other customers' targets."""
     for (recorded_at, offset, kind), group in groupby(lines, key=lambda line: (*line[:2], type(line))):
         yield from (kind(recorded_at, offset, one) for one in batch_counts([line.event for line in group]))
 
 
 def _encode_line(line: Line) -> bytes:
     """Encodes a line. Every state change gets a `stated` flag, which is true if it is not from the probes.
-    The order of lines would not show this, because the probes' edge states can be out of order too."""
+    Line order cannot show that: `edge_states.py` also adds states from the probes out of order."""
     is_stated = isinstance(line, StatedLine)
     stated = is_stated if is_stated or isinstance(line.event, events.TargetStateChanged) else None
     return encode(_FileLine(Instant(line.recorded_at), Raw(encode(line.event)), stated)) + b"\n"

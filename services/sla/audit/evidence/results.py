@@ -61,7 +61,7 @@ def differences(one: Results, other: Results) -> list[str]:
 
 
 def _figures(results: Results) -> dict[str, object]:
-    """Returns the figures to compare, by name. Withdrawn credits and months out of service are omitted."""
+    """The figures that `differences` compares. Omits withdrawn credits, and months without service time."""
     figures: dict[str, object] = {}
     for name, credit in results.credits.items():
         if credit.total:

@@ -29,7 +29,7 @@ class RevisionLine(Struct, frozen=True):
     amount: Amount
     total: Amount
     reason: str | None = None
-    """The cause as a key for translations, such as a cap, a ticket, an exclusion or usage."""
+    """The translation key for the cause, such as "cap_taken", "ticket", "exclusion" or "usage"."""
 
 
 def list_revisions(
@@ -40,9 +40,9 @@ def list_revisions(
 ) -> Iterator[RevisionLine]:
     """Yields each revision with its cause. `span` is the time that the credit covers (ms).
 
-    When a month closes or the service ends, the next journal entry triggers the revision, whatever event it
-    holds. So the clock is given as the cause. If that entry triggers a second revision, its event caused that
-    one.
+    When a month closes or the service ends, the revision is made at the next journal entry, even an unrelated
+    one. The cause of that revision is therefore the passing of time. Only a second revision at the same entry
+    is attributed to the entry's event.
     """
     due = [view.window_end, *(closes_at(view, month) for month in view.subscription.months)]
     if tickets := view.subscription.late_tickets:  # late-response credits also close in months without uptime
@@ -71,10 +71,10 @@ def list_revisions(
 
 
 def _find_batch(view: SubscriptionView, replay: ReplayedCredit, offset: int) -> list[HeldEvent]:
-    """Returns the subscription's events in the batch that took effect at the journal entry `offset`, or [].
+    """Returns the subscription's events in the import or backfill that took effect at journal `offset`.
 
-    A batch takes effect at its last event, which may be about any target, or when the wait for it times out.
-    Single corrections that were recorded meanwhile may have waited with the batch, so they are listed first.
+    Such a batch takes effect at its last event, whichever target that is about, or after a timeout. Single
+    corrections recorded during the batch may have been delayed until then too. They are listed first.
     """
     cause = replay.causes[offset]
     if not (isinstance(cause.event, events.ClockAdvanced) or getattr(cause.event, "batch", None)):
@@ -94,8 +94,8 @@ def _find_batch(view: SubscriptionView, replay: ReplayedCredit, offset: int) -> 
 
 
 def _describe_batch(batch: Sequence[HeldEvent], start: int, end: int) -> str:
-    """Describes a batch in words: a backfill of request counts, or an import and its outages between `start`
-    and `end` (ms). Other corrections in that range are appended."""
+    """Describes a batch in words: either request counts that were loaded afterwards, or an import with its
+    outages between `start` and `end` (ms). Single corrections in that range are appended."""
     corrections = (one for one in batch if isinstance(one, events.DowntimeCorrected))
     inside = [one for one in corrections if one.starts_at <= end and start <= one.ends_at]
     outages = sorted({(one.starts_at, one.target) for one in inside if one.batch and one.state == "down"})
@@ -133,8 +133,8 @@ def _deadline(credit: Credit) -> str:
 
 
 def _find_reason(event: events.Event | None, before: Credit | None, credit: Credit) -> str | None:
-    """Returns the translation key for why the credit was revised, or None if no key applies. If a capped
-    credit changes under the same contract, an earlier credit must now be using more or less of the cap."""
+    """Returns the translation key for why the credit was revised, or None if no key applies. "cap_taken" and
+    "cap_freed" mean that an earlier credit now uses more or less of the cap, under the same contract."""
     if before and not credit.amount and "" < _deadline(before) < _deadline(credit):
         return "deadline"
     if isinstance(event, events.UsageCharged):

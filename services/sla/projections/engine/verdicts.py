@@ -1,5 +1,5 @@
-"""Judges a month under two optional rules of the terms. `uptime.targets: worst` judges each target alone, and
-`claim: {from: outage}` counts the time for a claim from the end of the period's last outage."""
+"""Judges a month's uptime under two optional rules of the terms. With `uptime.targets: worst`, each target is
+judged alone. With `claim: {from: outage}`, the time limit for a claim starts when the last outage ends."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ from shared import calendar
 
 
 def judge_month(view: SubscriptionView, month: date, now: int, since: int | None = None) -> Verdict:
-    """Returns a closed month's figures at `now` (ms), the shortfall of the period that ends with the month,
-    and the deciding target. It works under any terms, not only those with this module's two rules.
+    """Returns a closed month's figures at `now` (ms), and any uptime shortfall of the period that ends with
+    the month. It works under any terms. Under `targets: worst`, the result is that of the worst target.
 
     A caller that judges several months saves time by passing the first month's start (ms) as `since`.
     """
@@ -37,7 +37,7 @@ def judge_month(view: SubscriptionView, month: date, now: int, since: int | None
 
 
 def _verdicts(view: SubscriptionView, month: date, since: int, now: int) -> list[Verdict]:
-    """Returns each verdict that the month can get. Which of them applies depends on the prices."""
+    """One verdict per target under `targets: worst`, or else just one. `choose_worst` picks among them."""
     views = target_views(view, month) if has_window(view, month) else {}
     if views:
         verdicts = _judge_targets(view, views, month, since, now)
@@ -85,12 +85,12 @@ def last_outage_date(
 ) -> date | None:
     """Returns the local date on which the last outage of `month`'s period ended, or None if no outage counts.
 
-    Each entry of `judged` is a view, its findings, and whether it has a shortfall. Under `targets: worst`
-    there is an entry for each target, and otherwise one for the whole subscription.
+    `judged` has (view, findings, whether the uptime promise was missed) for each target under `targets:
+    worst`, and otherwise for the whole subscription.
 
-    A view's outages count if the view has a shortfall, or if a correction or exclusion removed some of its
-    downtime. In a period with a correction, the outages of all views count. Otherwise a correction that gives
-    a shortfall to a target with older outages could shorten the deadline for a claim.
+    An entry's outages count if it missed the promise, or if a correction or exclusion removed some of its
+    downtime. If the period has a correction, all outages count. Without this rule, a correction that makes a
+    target with older outages miss the promise could shorten the deadline for a claim.
     """
     days, counts_all = [], any(is_corrected(view, month) for view, *_ in judged)
     for view, findings, has_shortfall in judged:

@@ -96,14 +96,12 @@ def queue_email(
 ) -> bool:
     """Queue an email in the caller's transaction. Returns False, and changes nothing, if `id` exists already.
 
-    `id` names what the email is about and is always the same for the same thing
-    ("ticket/T-000017/reply/..."). `contact` is the person whose data it holds, and `notification` the
-    notification that it belongs to, if any. `quotes` is the number of the received email that it quotes.
+    `id` prevents duplicates, so derive it from the occasion ("ticket/T-000017/reply/..."). `contact` is the
+    person whose data the email holds. `notification` is the notification that caused the email, if any.
+    `quotes` is the number of the received email that is quoted.
 
-    If `shared` is given, it is sent in place of `email`, which then only supplies the recipient, the time and
-    the row's unique Message-ID. That lets several recipients get the same bytes.
-
-    Raises HeaderInjection, InvalidAddress.
+    To send several recipients the same bytes, pass the common email as `shared`. `email` then only supplies
+    the recipient, the time and the row's unique Message-ID. Raises HeaderInjection, InvalidAddress.
     """
     row = {
         "id": id,
@@ -156,8 +154,9 @@ def select_due_emails(
     held_until: int = 0,
 ) -> list[DueEmail]:
     """Return up to `limit` emails to send next, except the ids in `in_progress`. Bulk emails come last. They
-    are added only as `limits` allow, and only while the result has fewer than `bulk_limit` emails. A bulk
-    email is held back if it was written by `held_until` (ms), or before a restore that awaits review."""
+    are added only as `limits` allow, and only while the result has fewer than `bulk_limit` emails. Bulk
+    emails are held back if they date from `held_until` (ms) or earlier, or from before a restore that awaits
+    review."""
     due = sorted(_find_first_of_each_purpose(connection, now, limit, in_progress, held_until))
     chosen = [row.id for row in due if row.purpose not in BULK][:limit]
     most = limit if bulk_limit is None else min(limit, bulk_limit)
@@ -173,8 +172,8 @@ def select_due_emails(
 def _find_first_of_each_purpose(
     connection: Connection, now: Instant, limit: int, in_progress: Collection[str], held_until: int
 ) -> Iterator[Row[Any, Any, Any]]:
-    """Yield the due time, id and purpose of the first `limit` due emails of each purpose. The query steps
-    through the index from one purpose to the next, so that a long queue takes no longer than a short one."""
+    """For each purpose, yield up to `limit` due emails in queue order, as (due time, id, purpose). The query
+    steps through the index from one purpose to the next, so that a long queue is as quick as a short one."""
     due = (
         select(_columns.next_attempt_at, _columns.id, _columns.purpose)
         .where(_columns.state == "waiting", is_due(outgoing_emails, now), _columns.id.not_in(in_progress))
@@ -233,8 +232,8 @@ def is_own_message(connection: Connection, message_id: str) -> bool:
 def record_bounce(connection: Connection, bounce: Bounce, clock: Clock) -> str | None:
     """Record a bounce and return the id of the email that bounced, or None if that email is not ours.
 
-    The email is identified by its unique return address. The Message-ID that the bounce quotes is easy to
-    forge, so it is used only for emails sent without such an address. A delay does not change the state.
+    The email is identified by its unique return address. The quoted Message-ID is easy to forge, so it is
+    used only for emails sent without such an address. A temporary bounce leaves the email's state as it is.
     """
     by_address = _columns.return_token.in_(bounce.tokens)
     by_message_id = _columns.return_token.is_(None) & (_columns.message_id == bounce.message_id)
@@ -321,8 +320,8 @@ def resend_email(connection: Connection, email: str, clock: Clock) -> None:
 
 
 def give_up_email(connection: Connection, email: str) -> None:
-    """Stop asking staff about a refused or bounced email. Raises NotFound, and InvalidRequest if it is in
-    another state."""
+    """Cancel a refused or bounced email, which takes it off staff's list of undelivered emails. Raises
+    NotFound, and InvalidRequest if the email is in another state."""
     if (state := get_email(connection, email).state) not in UNDELIVERED:
         raise InvalidRequest(f"email {email} is {state}, neither refused nor bounced")
     connection.execute(update(outgoing_emails).where(_columns.id == email).values(state="cancelled"))
@@ -334,7 +333,6 @@ def list_emails(
     account: str | None = None,
     limit: int = 100,
 ) -> list[ListedEmail]:
-    """List the outgoing emails, newest first, optionally only those in `states` or for `account`."""
     query = select(*(_columns[name] for name in ListedEmail.model_fields))
     if states is not None:
         query = query.where(_columns.state.in_(states))

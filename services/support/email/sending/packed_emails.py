@@ -28,7 +28,7 @@ log = structlog.get_logger()
 MOST_DEPENDANTS = 99
 """The most emails compressed against one base. More would save space, but slow down erasing a base."""
 NO_DATA = dict.fromkeys(("data", "packed", "base", "series"))
-"""The columns of an email whose text is erased."""
+"""The column values for an UPDATE that erases an email's text, whether compressed or not."""
 _MOST_GROWTH = 15
 """A base gets no more dependants once they total this many times its size. That happens soon after a change
 of logo or layout, which makes every difference large."""
@@ -59,7 +59,7 @@ def read_emails(connection: Connection, *which: ColumnElement[bool]) -> Iterator
 
 
 async def pack_emails(engine: Engine) -> None:
-    """Packs sent and cancelled emails until the task is cancelled. It is busy at most half of the time."""
+    """A background task that compresses sent and cancelled emails. It works at most half of the time."""
     if engine.dialect.name != "sqlite":
         await asyncio.sleep(_ROLLOUT_S)
     loop = asyncio.get_running_loop()

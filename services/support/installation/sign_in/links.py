@@ -1,7 +1,7 @@
 """The links by which contacts and staff sign in: each is emailed on request, lasts an hour and works once.
 
-Anybody can ask for a link to any address, so requests are limited to keep the mailbox from being flooded. The
-limits must not lock its owner out. So they apply only while a good link exists, and no request ends a link.
+Anybody can request a link for any address, so rate limits protect mailboxes from floods. Nobody must be
+locked out, so the limits apply only while a fresh link exists, and a new request never revokes older links.
 """
 
 from __future__ import annotations
@@ -25,12 +25,12 @@ from services.support.tables import outgoing_emails, sign_in_links, staff_links
 
 LINK_MS = HOUR
 _GOOD_MS = LINK_MS - 10 * MINUTE
-"""A link is "good" up to this age, because it still leaves enough time to use it."""
+"""A link counts as fresh up to this age. An older link may expire before its recipient can use it."""
 _PAUSE_MS = MINUTE
 _UNUSED_A_DAY = 3
-"""After this many unused links in a day, an address gets no more while it still has a good link."""
+"""The limit on an address's unused links in a day. It applies only while the address has a fresh link."""
 _UNUSED_IN_ALL = 200
-"""While all addresses together have this many good, unused links, an address that has one gets no other."""
+"""The limit on fresh, unused links of all addresses together. An address with no fresh link is exempt."""
 _SEARCHED_BYTES = 2_000_000
 
 _TABLES = (sign_in_links, staff_links)
@@ -42,7 +42,7 @@ def digest_of(text: str) -> str:
 
 
 def is_link_due(connection: Connection, table: Table, its_links: ColumnElement[bool], now: int) -> bool:
-    """Whether to send a new link. `its_links` selects the earlier links that the requester could use."""
+    """Whether a new link may be sent now. `its_links` selects this requester's earlier links in `table`."""
     if are_links_paused(connection, for_staff=table is staff_links):
         return False
     c = table.c

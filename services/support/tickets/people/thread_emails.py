@@ -23,7 +23,7 @@ _BEGINNING_BYTES = 100_000
 _EMAILS_AT_EACH_END = 100
 """Only this many of a ticket's oldest and of its newest emails are read: a machine may send thousands."""
 _MAX_SEARCHED_EMAILS = 500
-"""How many of the newest emails are searched for a recipient. No column holds recipients, so each is read."""
+"""How many recent emails are searched for a recipient. No column has recipients, so the emails are parsed."""
 _SEARCHED_BYTES = 20_000
 _DELIVERED_TO = ("delivered-to", "x-original-to", "envelope-to", "x-envelope-to")
 

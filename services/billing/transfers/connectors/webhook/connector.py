@@ -34,8 +34,6 @@ class WebhookSettings(Settings):
 
 
 class WebhookConnector:
-    """The `Connector` that posts credits to another billing system's webhook."""
-
     name = "webhook"
 
     def __init__(self, settings: WebhookSettings) -> None:
@@ -43,10 +41,11 @@ class WebhookConnector:
         self._paused_until_s = 0.0
 
     def find(self, credit: CreditLine) -> list[PlacedCredit]:
-        """Returns the amount that the system last accepted. It cannot be queried, and settles credits itself.
+        """Answers from billing's own records, with the amount that the external system last accepted. That
+        system cannot be queried, and settles credits itself.
 
-        A call that got no response may have arrived. It is therefore repeated unchanged, even if the
-        subscription has since ended, because a different call could give the customer the credit twice.
+        A call without a response may have arrived. The result makes billing repeat that call unchanged, even
+        if the subscription has since ended, because a different call could give the credit twice.
         """
         # Check for a pause here: by `_post`, billing has recorded that the call may have arrived.
         if time.time() < self._paused_until_s:
