@@ -48,10 +48,11 @@ from shared.user_input.text_files import TextUnreadable, decode_text
 def check(file: str, key_files: Sequence[str], since: Sequence[str], as_json: bool) -> None:
     """Check that signed evidence is intact, offline.
 
-    Checks the signatures, and that FILE still has everything in EARLIER, unchanged. Then lists what was
-    excluded or recorded late, and its cost. Without --since, FILE may also be a statement or its signed list.
-    Exit status 1 if a signature is bad or missing, or something is gone or changed; 2 if the files cannot be
-    read or compared, for example if other versions of Garant or tzdata may explain a difference.
+    Checks the signatures, and that FILE still has everything in EARLIER, unchanged. Then lists exclusions and
+    late records, and the credit that they took away. Without --since, FILE may also be a statement (PDF) or
+    the signed list attached to a statement. Exit status 1 if a signature is bad or missing, or something is
+    gone or changed; 2 if the files cannot be read or compared, for example if other versions of Garant or
+    tzdata may explain a difference.
     """
     keys, files, changes, doubts = [], {}, {}, {}
     for name in key_files:
@@ -99,8 +100,8 @@ def _exit_on_error(name: str, as_json: bool) -> Iterator[None]:
 
 
 def _new_since(earlier: SignedFile, late: Sequence[LateFact]) -> list[LateFact]:
-    """Returns the late facts that were recorded after the `earlier` file was made. If that file is a signed
-    list, it cannot tell which facts of its last millisecond it includes, so all of them count as new."""
+    """Returns the late facts that were recorded after the `earlier` file was made. Facts from the file's last
+    millisecond count as new unless the file has their events, which a signed list never does."""
     new = [one for one in late if one.recorded_at >= earlier.figures.through]
     known = late_facts_of_file(map(encode, earlier.lines)) if new else []
     return [one for one in new if one not in known]

@@ -1,4 +1,4 @@
-"""`garant journal`: adds to the journal what it has skipped, and replaces its checkpoints."""
+"""`garant journal`: adds skipped events to the journal, and replaces the journal's checkpoints."""
 
 from __future__ import annotations
 

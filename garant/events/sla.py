@@ -44,8 +44,8 @@ class QuarterFigures(Struct, frozen=True, gc=False):
 
 
 class EndOfPeriod:
-    """A mixin for the figures of a month. If the month is the last of a quarter or year for which uptime is
-    promised, the mixin gives access to the figures of that longer period."""
+    """A mixin that says which uptime period ends with a month: just the month, or also a quarter or year. A
+    quarter or year counts only if the terms promise uptime for that period."""
 
     __slots__ = ()
     if TYPE_CHECKING:

@@ -33,7 +33,7 @@ def leavers_table(metadata: MetaData, name: str = "leavers") -> Table:
 
 class Leavers(Struct, frozen=True):
     """A list of erased or unsubscribed people, each named by an email address or an id. `table` has the
-    hashed names, and `keys` the hash key. Lists that share a table differ in a hashed `prefix`."""
+    hashed names, and `keys` the hash key. `prefix` is hashed with each name, so lists can share a table."""
 
     table: Table
     keys: Table

@@ -19,8 +19,8 @@ from shared.terms.rules import exceeds_allowance, pays_even_if_met, reaches_upti
 
 
 class UptimeBasis(Struct, frozen=True):
-    """The figures that decide whether an uptime credit is earned, in which tier, and for how much downtime
-    beyond the allowance. The time that a target was up affects the amount only through these figures."""
+    """The figures behind an uptime credit, for testing whether a different measurement would earn the same
+    credit. They are the only way in which the time that a target was up affects the amount."""
 
     measured_ms: int
     down_ms: int
@@ -28,7 +28,7 @@ class UptimeBasis(Struct, frozen=True):
     in_longer_cuts_ms: int = 0
     below_percent: Decimal | None = None
     beyond_allowance_ms: int = 0
-    """The downtime beyond the allowance that is needed to earn a credit paid per block of downtime."""
+    """If the credit is paid per block of downtime: how far downtime must exceed the allowance to earn it."""
 
     def is_earned_by(self, down_ms: int, of_ms: int) -> bool:
         """Whether `down_ms` of downtime out of `of_ms` measured would still earn this credit in full."""
@@ -60,9 +60,9 @@ def read_basis(credit: Credit, terms: Terms | None = None) -> UptimeBasis | None
 
 
 def _highest_with_same_total(credit: Credit, rule: Tiers, threshold: Decimal, minimum: Decimal) -> Decimal:
-    """A capped credit might pay the same in a tier for better uptime. Returns the highest tier threshold at
-    which it still would. A tier pays either hours or a percentage of the fee, and the credit's calculation
-    has the rate for only one of the two. So a tier of the other kind is assumed to pay less."""
+    """Returns the highest tier threshold (uptime in percent) that pays this capped credit in full. Because of
+    the cap, a milder tier may pay the same. Tiers pay hours or a percentage of the fee. The calculation has a
+    rate only for the credit's own kind, so a tier of the other kind is assumed to pay less."""
     kind = "hours_of_fee" if "hours_of_fee" in credit.calculation else "percent_of_fee"
     rate = Fraction(credit.calculation["exact"]) * 100 / Fraction(credit.calculation[kind])
     for tier in tiers_above(rule, threshold):

@@ -31,8 +31,8 @@ def late_locale(language: Language) -> Locale:
 
 
 def is_harmless(fact: LateFact) -> bool:
-    """Whether the fact changed results only in the customer's favour, as added downtime does. Customers see
-    such facts folded into one line. A change whose direction is unknown counts as a loss."""
+    """Whether the fact changed results only in the customer's favour, such as more downtime to be credited.
+    Customers see such facts summarised in one line. A change whose direction is unknown counts as a loss."""
     gains = [
         fact.down_after_ms - fact.down_before_ms,
         fact.credit_after - fact.credit_before,

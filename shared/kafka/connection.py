@@ -34,8 +34,8 @@ class KafkaConnection:
         self.failed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
     async def run(self, check: Callable[[], Awaitable[None]] | None = None) -> None:
-        """Waits for the broker, calls `check`, and consumes records until that fails. Raises what `check`
-        raises, and the exception that ended consuming."""
+        """Waits for the broker, runs the startup step `check`, and then consumes records until a consumer
+        fails. Raises the exception of `check` or of that consumer."""
         await reach_broker(self.kafka)
         self.was_reached = True
         await asyncio.to_thread(ensure_topics, self.kafka, ACCESS[self.service])

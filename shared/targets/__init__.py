@@ -1,1 +1,1 @@
-"""How targets and their checks are written, for the agents, the status service and the console."""
+"""The syntax of targets and their checks, shared by the agents, the status service and the console."""

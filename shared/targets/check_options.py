@@ -55,7 +55,7 @@ def read_statuses(value: str) -> str:
 
 
 def read_body_text(value: str) -> str:
-    """Reads a text to look for in a body."""
+    """Validates a text that an HTTP check looks for in the response body."""
     has_control = any(unicodedata.category(one) in ("Cc", "Cs") for one in value[:MAX_TEXT_LENGTH])
     if not value.strip() or len(value) > MAX_TEXT_LENGTH or has_control:
         raise ValueError(f"{value[:60]!r} is not allowed; use 1 to {MAX_TEXT_LENGTH} characters in one line")

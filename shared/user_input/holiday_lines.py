@@ -35,7 +35,7 @@ def find_order(lines: Iterable[str]) -> DateOrder | None:
 
 def read_holiday(line: str, order: DateOrder | None = None) -> Holiday:
     """Reads a holiday like "31.12.2027", "2027-12-24 8-12 Christmas Eve" or "Christmas: 25 December 2027".
-    Ignores text after a #. Raises UnreadableValue, also if the name may hide hours or another date."""
+    Ignores text after a #. Raises UnreadableValue, even for a name that suggests hours or a second date."""
     words = plain_text(line.partition("#")[0][:_LONGEST].replace(";", "; ")).split()
     for typed, rest in _splits(words):
         try:

@@ -10,9 +10,9 @@ from shared.topics import JOURNAL, Topic
 
 
 def compare_input_events(source: TopicSource, settled_ms: int) -> Findings:
-    """Compares the input topics with the journal, in both directions. Records from `settled_ms` on may not be
-    journalled yet, so they count as missing only if the SLA service has skipped them. Raises JournalCorrupted
-    and the errors of `source`."""
+    """Compares the input topics with the journal, in both directions. A record dated `settled_ms` or later
+    may still be on its way to the journal, so it counts as missing only if the SLA service has skipped it.
+    Raises JournalCorrupted and the errors of `source`."""
 
     def partitions(topic: Topic) -> list[int]:
         """Returns the partitions to read. Unused inputs are skipped, as each would cost a connection."""

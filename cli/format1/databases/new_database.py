@@ -51,5 +51,5 @@ class NewDatabase:
 
 
 def convert_stored_event(row: Values) -> Values:
-    """Returns the converted `event` column of a row. Its bytes must equal those on the converted topic."""
+    """Returns a row's `event` column in today's format. It must equal the event's copy in Kafka exactly."""
     return {"event": convert_event(row["event"].encode()).decode()}

@@ -8,8 +8,8 @@ from msgspec import Struct
 
 
 class OldTable(Struct, frozen=True):
-    """How a format 1 table maps to its `successor` table. `kept` lists the columns that keep their names,
-    separated by spaces. `dropped` maps such lists of removed columns to the reason for removing them."""
+    """How a format 1 table maps to its `successor` table. `kept` names the columns that keep their names.
+    `dropped` maps removed columns to the reason. Both separate several column names by spaces."""
 
     successor: str | None
     kept: str = ""

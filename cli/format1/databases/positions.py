@@ -1,4 +1,4 @@
-"""Works out where today's support service resumes the topics that the old support and notify had read."""
+"""Works out where today's support service resumes reading Kafka, from the offsets of its two predecessors."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ _EVENTS_PER_ENTRY = 1 << 20
 
 
 def merge_positions(support: OldDatabase, notify: OldDatabase) -> dict[str, int]:
-    """Returns the rows of support's table `positions`, as an offset for each partition name.
+    """Merges the old support and notify services' offsets into {partition name: offset} for `positions`.
 
-    The old support and notify services both read the topics of deadlines and quotas. These topics resume
-    where the slower service stopped, so some events are read twice. That sends no second email, because a
-    ticket records its acknowledgement and a notification has a unique id.
+    Both services read the topics of deadlines and quotas. These topics resume where the slower service
+    stopped, so some events are read twice. That sends no second email, because a ticket records its
+    acknowledgement and a notification has a unique id.
     """
     of_support = {row["place"]: row["offset"] for row in support.rows("positions")}
     of_notify = {}

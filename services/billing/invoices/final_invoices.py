@@ -1,8 +1,8 @@
 """Decides whether an ending subscription gets a final invoice, and when.
 
-A final invoice charges the price rises that are still open when no regular invoice follows. It has no fee,
-and its billing period is empty: the period begins and ends on the subscription's end date. A final invoice
-stays a draft for some days, so that staff can waive it (see `price_waivers.py`).
+A final invoice charges price increases that were not billed yet, if no regular invoice follows. It has no
+fee, and its billing period is empty: the period begins and ends on the subscription's end date. A final
+invoice stays a draft for some days, so that staff can waive it (see `price_waivers.py`).
 """
 
 from __future__ import annotations

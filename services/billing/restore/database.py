@@ -278,9 +278,9 @@ def book_lost_credits(
     clock: Clock,
     rules: InvoicingRules | None = None,
 ) -> None:
-    """Books the restored events, together with the `records` that arrived on sla.credits after the dump.
-    Everything is booked in time order, so that the daily limits hold back the same credits as they did
-    originally. If `rules` is given, the lost write-offs are booked too, each at its place in that order."""
+    """Books what a restored database has lost: billing's own credit events, already copied back from Kafka,
+    and the `records` that arrived on sla.credits after the dump. With `rules`, lost write-offs are booked
+    too. All are booked in time order, so that the daily limits hold back the same credits as before."""
     with read_transaction(engine) as connection:
         events = _read_unbooked(connection)
     revised, approvals = set[str](), defaultdict[str, list[tuple[int, int]]](list)
@@ -333,9 +333,8 @@ def book_lost_credits(
 class _UnbookedEvent(NamedTuple):
     """A restored event that is still to be booked. Times are in milliseconds.
 
-    `due_at` is the time by which the event is sorted among the lost credits. It normally equals
-    `recorded_at`. If the clock was set back, later events have earlier times. `due_at` is then the earliest
-    of those times, so that the events keep their order.
+    `due_at` is the sort key that places the event among the lost credits. It is the earliest `recorded_at` of
+    this event and all later events, so that the events keep their order even if the clock was set back.
     """
 
     event: BillingEvent

@@ -12,8 +12,8 @@ from shared.database import insert_missing
 def note_restore(connection: Connection, now: Instant, dumped_at: int | None = None) -> None:
     """Records that the database was restored, or aligned with a restored Kafka, at `now` (ms).
 
-    Without `dumped_at`, the time of the dump is taken from the newest ledger entry or event. So call this
-    before anything is booked again.
+    Call this before booking the lost data: if `dumped_at` is None, the time of the dump is estimated from the
+    newest ledger entry or event.
     """
     times = ledger_entries.c.booked_at, credit_events.c.recorded_at, subscription_events.c.recorded_at
     until = dumped_at or max(connection.scalar(select(func.max(at)).where(at <= now)) or 0 for at in times)
@@ -21,7 +21,7 @@ def note_restore(connection: Connection, now: Instant, dumped_at: int | None = N
 
 
 def note_backdated(connection: Connection, at: int) -> None:
-    """Records that the last restore books a credit dated `at` (ms), so the ledger is intact only until then.
+    """Moves the last restore's `intact_until` back to `at` (ms) if needed, as a credit is rebooked at `at`.
     `at` can be earlier than the dump, if billing was lagging behind Kafka when the dump was taken."""
     c = restores.c
     is_last = c.restored_at == connection.scalar(select(func.max(c.restored_at)))
@@ -29,8 +29,8 @@ def note_backdated(connection: Connection, at: int) -> None:
 
 
 def list_restores(connection: Connection, since: int = 0) -> list[tuple[Instant, Instant]]:
-    """Returns two times (ms) for each restore from `since` on: when it took place, and up to when the data
-    was unaffected. A restore can be listed more than once. Restoring a dump erases the record of the restores
-    that came after that dump."""
+    """Returns (restored at, intact until) in ms for each restore from `since` on. Bookings between the two
+    times were rebuilt. One restore can have several entries. A restore is missing from the list if a dump
+    from before it was restored later."""
     found = connection.execute(select(restores).where(restores.c.restored_at >= since))
     return [(restore.restored_at, restore.intact_until) for restore in found]

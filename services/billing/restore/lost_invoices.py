@@ -204,7 +204,7 @@ def _find_lines(
 def _settle_credits(
     connection: Connection, lost: LostInvoice, lines: Sequence[InvoiceLine], now: Instant
 ) -> None:
-    """Books the lost invoice's deductions that Kafka lacked, in the same form as restored deductions."""
+    """Books the lost invoice's deductions that were not recovered from Kafka, and marks them as restored."""
     entries, number = read_entries(connection, lost.subscription), lost.number
     booked = {one.credit for one in list_booked_lines(entries, number)}
     balances = {one.credit: one for one in compute_balances(entries)}

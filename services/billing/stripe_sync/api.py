@@ -100,7 +100,7 @@ def stripe_sync_routes(engine: Engine, zone: str, clock: Clock, *, is_available:
 
     @routes.get("/products")
     def list_products() -> list[StripeProduct]:
-        """Lists Stripe's products by name."""
+        """Lists Stripe's products, sorted by name, each with its SLA setting and number of subscriptions."""
         with read_transaction(engine) as connection:
             counts, slas = count_subscribers(connection), read_product_slas(connection)
             rows = connection.execute(select(stripe_products).order_by(stripe_products.c.name))
@@ -111,8 +111,8 @@ def stripe_sync_routes(engine: Engine, zone: str, clock: Clock, *, is_available:
 
     @routes.put("/products/{product}", status_code=204)
     def put_product(product: AnyId, body: SetProductSla) -> None:
-        """Sets a product's SLA from today. For a subscription that was waiting for this setting, the SLA
-        applies from the date on which the wait began."""
+        """Sets a product's SLA from today. If a subscription could not be synchronized without this setting,
+        the SLA applies to it from the date on which it became pending."""
         today = local_date(clock(), zone)
         with sync_transaction(engine) as connection:
             if body.has_sla and body.plan not in ("", *list_plans(accepted_terms(connection), today)):

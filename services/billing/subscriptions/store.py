@@ -228,7 +228,7 @@ def find_successor(connection: Connection, subscription: Subscription) -> Subscr
 
 
 def select_with_event(kind: type[SubscriptionEvent]) -> Select[str]:
-    """Selects the subscriptions with an event of this kind, and any whose events merely mention its name."""
+    """Selects the subscriptions with an event of this kind. The text search can give false positives."""
     c = subscription_events.c
     return select(c.subscription).where(c.event.contains(kind.__name__))
 
@@ -252,8 +252,8 @@ def list_subscription_ids(
 def list_on_plan(
     connection: Connection, plan: str | None, day: date, after: str, limit: int, account: str | None = None
 ) -> list[str]:
-    """Like `list_subscription_ids`, but lists only the subscriptions that have `plan` on `day`, or on their
-    first day if that is later."""
+    """Like `list_subscription_ids`, but lists only the subscriptions that have `plan` on `day`. For a
+    subscription that starts after `day`, the plan on its first day counts."""
     pages = read_subscription_pages(connection, list_subscription_ids(connection, after, None, account))
     every = (one for page in pages for one in page.values())
     return list(
@@ -298,9 +298,9 @@ def find_held_subscriptions(connection: Connection, subscription: str | None = N
 def hold_entered_again(
     connection: Connection, entered: Iterable[tuple[Subscription, date | None]], now: Instant
 ) -> None:
-    """Holds the invoicing of new subscriptions that staff may be entering a second time after a restore. One
-    is held if its first period to invoice had begun by the day of the last restore, because the customer may
-    already have that invoice. `entered` pairs each subscription with its `invoice_from`."""
+    """Pauses the invoicing of new subscriptions that staff may be re-entering after a restore, since the
+    customer may already have the invoice. This applies if the first billing period that Garant would invoice
+    had begun by the day of the last restore. `entered` pairs each subscription with its `invoice_from`."""
     at = restores.c.restored_at
     if restored_at := connection.scalar(select(func.max(at)).where(at <= now)):
         day, holds = local_date(restored_at, accepted_terms(connection).zone), []

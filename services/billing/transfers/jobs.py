@@ -84,8 +84,8 @@ def plan_transfers(
 
     If a credit was lowered after it had been deducted, the difference is taken from the subscription's other
     open credits, so no customer ever pays more than without credits. Pass the same `cache` in every round.
-    Calls `beat` before each subscription, for the liveness check. With `upserts`, `open_line` chooses each
-    transfer's reference.
+    Calls `beat` before each subscription, for the liveness check. Set `upserts` if the external system
+    updates lines by reference: an unsettled credit then keeps its reference (see `open_line`).
     """
     with read_transaction(engine) as connection:
         reading = partial(_find_unplanned, connection)
@@ -99,7 +99,7 @@ def plan_transfers(
 
 
 def _find_unplanned(connection: Connection, among: Among) -> dict[str, bool]:
-    """Returns {id: True} for each subscription whose transfers are out of date, or that needs an offset."""
+    """Maps to True each subscription that has outdated transfers, or credits to net against each other."""
     c, transfer = ledger_entries.c, credit_transfers.c
     amounts = union_all(
         select(c.subscription, c.credit, func.sum(c.amount).label("amount"))
@@ -278,9 +278,9 @@ def _remove_settled(
 
 
 def _lowers_line(transfer: Row[Any], is_ended: bool) -> bool:
-    """Whether the transfer lowers an amount that the external system may already have. Such a correction must
-    not wait for a quiet period, because an invoice could be issued meanwhile. If the subscription has ended,
-    only a drop to 0 counts, because any remaining amount would become a credit note."""
+    """Whether the transfer lowers an amount that the external system may already have. That is sent without
+    waiting for the credit to stop changing, as an invoice could be issued meanwhile. For an ended
+    subscription it is False unless the new amount is 0, since any other amount would become a credit note."""
     may_have_more = transfer.amount < (transfer.written or 0) or (transfer.unanswered and not transfer.amount)
     return bool(may_have_more) and not (is_ended and transfer.amount)
 
@@ -288,9 +288,9 @@ def _lowers_line(transfer: Row[Any], is_ended: bool) -> bool:
 def ask_before_payout(
     engine: Engine, connector: Connector, credit: str, key: str, zone: str, clock: Clock
 ) -> None:
-    """Checks with the external system that a credit is still open, before a manual payout is recorded under
-    `key`. Only a system that limits reads is asked: billing polls it rarely, so the ledger may be days
-    behind. Raises InvalidRequest if the system already gives the customer the money, or cannot be asked."""
+    """Prevents paying a credit twice. Call it before recording a manual payout under `key`. Raises
+    InvalidRequest if the external system has paid or is paying the credit, or cannot be asked. Checks only
+    systems with a read quota: billing polls them rarely, so the ledger may be days behind."""
     if not isinstance(connector, RationsReads):
         return
     c, entry = credit_transfers.c, ledger_entries.c
@@ -364,7 +364,7 @@ def _transfer_credit(
 
 
 def _forfeits(engine: Engine, line: CreditLine) -> bool:
-    """Whether part of the line is forfeited. The rest gets a credit note once that part is written off."""
+    """Whether the terms forfeit part of `line.amount`. If so, a credit note has to wait for the write-off."""
     with read_transaction(engine) as connection:
         balance, _ = read_credit(connection, line.credit)
         return balance.forfeits and line.amount > read_owed(connection, balance)
@@ -441,8 +441,8 @@ def credit_line(engine: Engine, transfer: Row[Any], zone: str, now: Instant) -> 
 def _book_document(
     engine: Engine, line: CreditLine, document: str, day: date | None, amount: Amount, clock: Clock
 ) -> None:
-    """Books the `amount` that an issued invoice or credit note deducted, even if the plan has changed since,
-    and closes the transfer. Raises CreditWaits if the document charged the credit instead."""
+    """Books the `amount` that an issued invoice or credit note deducted, even if billing now wants another
+    amount, and closes the transfer. Raises CreditWaits if `amount` is negative (a charge)."""
     if amount < 0:  # closing the transfer would send the credit a second time
         raise CreditWaits(
             f"{document} charges {format_amount(-amount)} for {line.reference} instead of deducting it; "

@@ -47,9 +47,9 @@ class IdentityProvider:
     def begin_again(
         self, query: str, secret: dict[str, str], groups_missing: bool = False
     ) -> tuple[str, dict[str, str]] | None:
-        """Like `begin`, but after a failed sign-in: drops the scope `groups` if it was requested, and else
-        adds it. Returns None if that cannot help. The retry is needed because a provider's list of scopes is
-        unreliable: Keycloak lists other clients' scopes, and Okta omits some."""
+        """Retries a failed sign-in like `begin`, with the scope `groups` toggled. Returns None if a retry
+        cannot help. Trial and error is needed because a provider's list of scopes is unreliable: Keycloak
+        lists other clients' scopes, and Okta omits some."""
         if secret.get("is_repeated") or "oidc_scope" in self._settings.model_fields_set:
             return None
         had_groups = "groups" in secret.get("scope", "groups").split()

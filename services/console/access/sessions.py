@@ -37,7 +37,7 @@ class Session(Struct, frozen=True):
     started_at: int
     used_at: int
     lasts_ms: int = LONGEST_MS
-    """The session's lifetime. Release 0.5.0 ignores it, and so treats a lasting session as a normal one."""
+    """The session's lifetime, longer if the person chose to stay signed in. Release 0.5.0 ignores it."""
 
     @property
     def is_lasting(self) -> bool:
@@ -149,7 +149,7 @@ class Sessions:
         return hmac.compare_digest(signature.encode(), self._sign(salt, session).encode())
 
     def sign_address(self, what: str) -> str:
-        """Returns a signature of `what` to put in its URL, so that nobody can guess the URL."""
+        """Signs the text `what`. Put the signature in a URL, so that nobody can guess the URL."""
         signature = hmac.new(self._secret, f"address {what}".encode(), sha256).digest()
         return urlsafe_b64encode(signature).decode().rstrip("=")
 

@@ -34,8 +34,8 @@ def read_conditions(now: int) -> list[ActiveCondition]:
 
 
 def condition_tasks(request: PageContext, conditions: Iterable[ActiveCondition], most: int) -> Iterator[Task]:
-    """Yields a task for each of a condition's first `most` cases. The last of these tasks carries the advice.
-    Skips a condition if the Today page already lists its tickets, credits or targets one by one."""
+    """Yields a task for each of the first `most` occurrences of each condition. Only the last shows how to
+    fix it. Skips a condition if the Today page already lists its tickets, credits or targets one by one."""
     locale = request.locale
     for one in conditions:
         shown = [] if one.is_listed else one.cases[:most]
@@ -55,8 +55,8 @@ def condition_tasks(request: PageContext, conditions: Iterable[ActiveCondition],
 
 
 class PageConditions:
-    """Provides the warnings above a page, one for each case of a condition that links to that page. All pages
-    share a cache of the conditions. Only the request that refreshes the cache waits, and only briefly."""
+    """Provides the warnings above a page: the operational problems ("conditions") that link to that page. All
+    pages share a cache of them. Only the request that refreshes the cache waits, and only briefly."""
 
     def __init__(self, calls: ThreadPoolExecutor) -> None:
         self._calls, self._asked_at = calls, 0
@@ -68,7 +68,7 @@ class PageConditions:
         self._asked_at = 0
 
     def read(self, request: PageContext, skipped: Collection[str]) -> tuple[list[Task], bool]:
-        """Returns the page's tasks without `skipped` conditions, and whether a refresh is running."""
+        """Returns (the page's warnings, whether the cache is being refreshed). Omits `skipped` conditions."""
         path = request.request.scope["path"]
         is_linked = any(re.fullmatch(page.format(subject=".+"), path) for page in _LINKED_PAGES)
         if request.request.method != "GET" or not is_linked:

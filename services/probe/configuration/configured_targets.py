@@ -22,8 +22,8 @@ log = structlog.get_logger()
 
 
 class _ConfiguredHttp(Http):
-    """An HTTP check from the console. Unlike a check from the file, its name includes the query string,
-    because the status service looks up its results by the name that was configured."""
+    """An HTTP check configured in the console. Its name includes the query string, because the status service
+    looks up results by the configured name. Checks from the agents' file leave the query out."""
 
     @property
     def check(self) -> str:

@@ -30,7 +30,7 @@ log = structlog.get_logger()
 
 _FINISH_S = 10
 _MAX_CALL_BYTES = 10_000_000
-"""The size limit of a monitor's call. It leaves room for a call that resolves all alerts at once."""
+"""The size limit of a third-party monitor's webhook request, which may report all its alerts as resolved."""
 _NO_SUCH_ROUTE = "There is no such route. Use the whole address that the console showed for the location."
 
 

@@ -87,7 +87,7 @@ class Publisher:
     async def send_counts(self, counts: Sequence[RequestsCounted]) -> None:
         """Publishes request counts, and returns once they are acknowledged. Raises OperatorError.
 
-        `counts` stays empty until a target has failed requests. The topic is looked up even then, so that a
+        `counts` is empty as long as no request has failed. An empty call still looks up the topic, so that a
         missing permission shows early.
         """
         topic = self._settings.topic(UPTIME_CHANGES)

@@ -40,7 +40,7 @@ class Tally(Struct, array_like=True, gc=False):
     """The fees by currency, in hundredths like `credits`."""
     credits: dict[str, int] = {}
     responses: dict[str, int] = {}
-    """The number of first responses by severity and outcome, with keys such as "down late"."""
+    """The number of first responses, keyed by "SEVERITY OUTCOME", such as "down late" for severity "down"."""
     resolutions: dict[str, int] = {}
     """The number of resolution deadlines by outcome."""
     late_credits: dict[str, int] = {}

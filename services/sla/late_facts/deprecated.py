@@ -1,4 +1,4 @@
-"""Released names that the search for late facts no longer uses."""
+"""Definitions that are kept only because earlier releases had them. Late facts are found without them."""
 
 from __future__ import annotations
 

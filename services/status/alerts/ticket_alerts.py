@@ -1,5 +1,5 @@
-"""Alerts about tickets of the highest severity. The replica says whether the SLA service has accepted them,
-and when a response is due."""
+"""Alerts about tickets of the highest severity. The local replica of the SLA journal says whether the SLA
+service has accepted a ticket, and when a response is due."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from services.status.alert_state.ticket_events import UrgentTicket
 def find_ticket_alerts(
     urgent: Mapping[str, UrgentTicket], replica: JournalReplica, now: int, checkpoints: Checkpoints
 ) -> Iterator[Finding]:
-    """Yields one finding for all recent urgent tickets that have had no alert yet. Raises Unavailable."""
+    """Yields a single alert that covers all recent urgent tickets not yet reported. Raises Unavailable."""
     since = max(first_start(checkpoints), now - STALE_MS)
     found = {
         key: ticket

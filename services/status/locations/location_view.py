@@ -1,4 +1,4 @@
-"""An added location as staff see it: whether it calls, its targets, and what a monitor has reported."""
+"""Describes remote locations (agents and third-party monitors that report over HTTPS) for staff."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ from shared.locations.monitors import (
 
 AGENT_SILENT_MS = 5 * MINUTE
 _PROBLEM_KEPT_MS = 15 * MINUTE
-"""A problem with a location's call stays visible at least this long. A later good report does not prove that
-the problem is solved, because that report may be about something else that the monitor watches."""
+"""An error in a location's HTTP request stays visible at least this long. A later good report does not prove
+that the error is fixed, because that report may be about something else that the monitor watches."""
 
 
 class LocationViews:
-    """Describes the added locations. It must be called in the projection's thread. Times are in ms."""
+    """Builds API responses about remote locations. Use it only in the projection's thread. Times are ms."""
 
     def __init__(self, projection: PageProjection, heard: HeardLocations) -> None:
         self._projection, self.heard = projection, heard
@@ -48,7 +48,7 @@ class LocationViews:
         return {target: one.event for target, one in configured.items() if name in one.event.locations}
 
     def steady_voters(self, target: TargetConfigured) -> list[str]:
-        """The target's locations that also vote while it is up. Some monitors vote only during outages."""
+        """The locations that have a say while the target is up. Some monitors count only during outages."""
         state = self._projection.state
         agents = without_monitors(state.locations, target.locations)
         return [
@@ -70,7 +70,7 @@ class LocationViews:
         return sorted(targets.keys() - {*tested, *location.dismissed})
 
     def describe(self, location: LocationConfigured, now: int) -> RemoteLocation:
-        """The location's summary for lists. While its calls cannot be read, it counts as silent."""
+        """The location's summary for lists. It is "silent" while reports cannot be read from Kafka."""
         heard = self.heard.last_call(location) or LocationHeard(location.location)
         targets, refused_at = self.targets_of(location.location), heard.problem_at or 0
         if (heard.reported_at or 0) > refused_at and now - refused_at > _PROBLEM_KEPT_MS:
@@ -101,7 +101,7 @@ class LocationViews:
         return RemoteLocation.model_validate(fields)
 
     def describe_fully(self, location: LocationConfigured, now: int) -> RemoteLocationDetails:
-        """The location's summary, plus what its monitor has reported on and the suggested corrections."""
+        """The location's summary, its monitor's checks, and suggestions for correcting the downtime."""
         alerts, targets = self.heard.alerts(location).values(), self.targets_of(location.location)
         matched = match_names({one.name for one in alerts}, location, targets)
         originals = match_names({remove_test_prefix(one.name) for one in alerts}, location, targets)
@@ -133,8 +133,8 @@ class LocationViews:
 def _describe_name(
     location: LocationConfigured, alerts: list[MonitorReported], target: str | None, now: int
 ) -> dict[str, Any]:
-    """Describes a name that a monitor reported. The name is down while any of its `alerts` is down. `alerts`
-    must be sorted newest first."""
+    """Describes one check of a third-party monitor, under the monitor's name for it. The check is down while
+    any of its `alerts` is down. `alerts` must be sorted newest first."""
     name, last = alerts[0].name, [one.changes[-1] for one in alerts]
     outages = [one for one in alerts if is_down(one, location)]
     ends = (one.at if one.state == "up" else location.cleared.get(name, 0) for one in last)

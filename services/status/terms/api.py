@@ -96,8 +96,8 @@ def terms_routes(
 
     @routes.post("/terms/check-subscriptions", status_code=204)
     async def check_only_subscriptions(new: NewTerms) -> None:
-        """Refuses terms that drop a plan in use or change the time zone, whatever their name and date. This
-        check is for clients that publish terms directly to Kafka."""
+        """Refuses terms that drop a plan in use or change the time zone. Unlike `/terms/check`, it does not
+        validate the version name or start date. It is for clients that publish terms directly to Kafka."""
         check_against_subscriptions(read_new_terms(new))
 
     @routes.post("/terms/check", status_code=204)
@@ -171,8 +171,8 @@ def _check_date(judged: list[JudgedTerms], event: TermsPublished, now: int) -> N
 
 
 def _check_built_in(judged: list[JudgedTerms], event: TermsPublished) -> None:
-    """Raises RequestValidationError if `event` contradicts the first terms about the built-in terms. Only the
-    first terms can say that those never applied. If they say so, no version may take the built-in name."""
+    """Raises RequestValidationError if `event` sets `built_in_applied` to False although the first published
+    terms did not. If the first terms did, it instead refuses a version named like the built-in terms."""
     first = next((one.event for one in judged if _may_count(one)), event)
     if first.built_in_applied and not event.built_in_applied:
         raise _wrong_field(

@@ -117,7 +117,7 @@ def preview_routes(
 
     @routes.post("/previews/terms", response_class=HTMLResponse)
     def preview_terms(new: NewTerms, language: Language, assets: _Assets = "", plan: str = "") -> Response:
-        """Previews the SLA page on these terms' first day, for the base or any `plan`, public or not."""
+        """Previews the SLA page as of the terms' first day. `plan` selects a plan, even a non-public one."""
         event = read_new_terms(new)
         if plan and plan not in event.terms.plans:
             raise NotFound(f"the terms have no plan {plan}")

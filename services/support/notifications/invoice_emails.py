@@ -86,7 +86,7 @@ def _has_document(number: str) -> ColumnElement[bool]:
 
 
 def invoice_recipient(account: str) -> str:
-    """The contact id of an account's invoice emails in the outbox, by which they can be erased."""
+    """The outbox `contact` id for an account's invoice emails. It is used to find and erase those emails."""
     return f"invoices-{account}"[:200]  # the width of the column `contact`
 
 

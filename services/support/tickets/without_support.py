@@ -1,9 +1,9 @@
-"""Find the tickets whose terms promise no response time, and acknowledge them.
+"""Find the tickets whose terms promise no response time, and confirm their receipt to the customer.
 
-The SLA service publishes nothing for such a ticket, so support applies the same rule to its own copy of the
-terms and plans. Sometimes support cannot decide alone: a change of terms or plan has reached only one of the
-two services, or the response time depends on the deployment or on support hours, which support does not know.
-Then a deadline from the SLA service counts, and a long silence means that there is none.
+The SLA service publishes nothing for such a ticket, so this service checks its own copy of the terms and
+plans. That is not always enough: a change of terms or plan may have reached only one of the two services, and
+the response time may depend on the deployment or on support hours, which are unknown here. In such cases it
+waits for a deadline from the SLA service, and after `_SILENCE_MS` assumes that there is none.
 """
 
 from __future__ import annotations
@@ -103,8 +103,8 @@ def _allowances(terms: Terms, *severities: str, with_out_of_hours: bool = False)
 
 
 def _possible_terms(row: Row[Any], day: date, plan: str | None, versions: TermsVersions) -> list[Terms]:
-    """All terms that the SLA service may have applied to the ticket. They may differ from the current ones if
-    the plan, the subscription's end or the terms were changed afterwards with effect on `day`."""
+    """All terms that the SLA service may have applied to a ticket received on `day`. There can be several, as
+    the plan, the subscription's end or the terms may have been changed retroactively since then."""
     known = [versions.on(day)]
     if known[0].effective_on == day:
         known += [one for one in versions.accepted if one.effective_on <= day]

@@ -76,7 +76,7 @@ def list_subdivisions(country: str) -> dict[str, list[str]]:
 
 
 def suggest_regions(language: str, home: str = "CH") -> list[str]:
-    """The names of the cantons or states of the country `home`, and of all countries, to choose from."""
+    """The region names to offer in a picker: the cantons or states of `home` first, then the countries."""
     cantons = sorted(Region(home, code).name(language) for code in list_subdivisions(home))
     return [*cantons, *(name for code, name in country_names(language).items() if code in _countries())]
 
@@ -130,8 +130,8 @@ def _find_subdivisions(text: str, countries: Iterable[str]) -> list[Region]:
 
 
 def default_years(effective_on: date, today: date) -> range:
-    """Returns the years to list holidays for. They begin with the year of `effective_on`, and end two years
-    after the later of the two dates. Only the last 20 are kept."""
+    """Returns the years to list holidays for: from `effective_on` until two years after `today`, or after
+    `effective_on` if that is in the future. A longer range than 20 years loses its earliest years."""
     last = max(effective_on, today).year + YEARS_AHEAD
     return range(max(effective_on.year, last + 1 - _YEARS_MOST), last + 1)
 

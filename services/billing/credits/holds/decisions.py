@@ -37,7 +37,7 @@ def decide_declines(
 ) -> list[str]:
     """Declines the unpaid part of each credit, or withdraws the declines if `reason` is empty. Returns the
     ids of the changed credits. `credits` maps each id to its expected unpaid amount, or None for any amount.
-    Raises NotFound for an unknown credit, and Conflict if a credit is incomplete or its amount differs."""
+    Raises NotFound for an unknown credit, and Conflict for missing revisions or an unexpected amount."""
     changed = []
     with write_transaction(engine) as connection:
         lock_names(connection, {credit_subscription(one) for one in credits})

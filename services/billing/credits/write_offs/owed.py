@@ -83,8 +83,8 @@ def read_with_owed(
 
 
 def _read_rooms(connection: Connection, subscription: Subscription, zone: str) -> dict[date, InvoiceRoom]:
-    """Returns the subscription's invoices by the first date of their billing period. A period that Garant
-    has not invoiced, for example because another system does, counts as invoiced on that date."""
+    """Returns how much credit each billing period's invoice could deduct, by the period's first date. A
+    period without a Garant invoice (another system may bill it) counts as invoiced on its first date."""
     starts = (start for start, _ in subscription.terms())
     rooms = {start: InvoiceRoom(day_start(start, zone), subscription.price_on(start)) for start in starts}
     c, line = invoices.c, invoice_lines.c

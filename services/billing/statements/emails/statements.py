@@ -57,7 +57,7 @@ _c = statement_queue.c
 
 
 def find_ended_month(switch: Row[Any] | None, zone: str, now: int) -> tuple[date, int] | None:
-    """The first month that has ended and is not queued yet, and when it ended (ms)."""
+    """Returns (month, its end in ms) if statement emails are on and an ended month has yet to be queued."""
     if switch is None or not switch.is_on:
         return None
     month = month_of(local_date(switch.done_until, zone))
@@ -128,7 +128,7 @@ async def _write_email(statement: Statement, language: Language) -> StatementEma
 
 
 def _take_next(engine: Engine, quiet_minutes: int, now: Instant) -> tuple[str, date, bool] | None:
-    """Takes the next due statement, if any. Returns its account, its month and whether to send it now."""
+    """Takes a due statement from the queue, if any. Returns (account, month, whether it is ready to send)."""
     with read_transaction(engine) as connection:
         row = connection.execute(select_due(statement_queue, now).limit(1)).first()
         if row is None:
@@ -175,8 +175,8 @@ def _asks_for_claim(connection: Connection, ids: list[str], today: date) -> bool
 
 
 def _was_customer(connection: Connection, known: AccountMonths, month: date) -> bool:
-    """Whether any subscription that ran in `month` was entered in Garant before the month ended. A migrated
-    subscription must have been entered by the month's first day, or by its start date if that is later."""
+    """Whether the account gets a statement for `month`: a subscription ran then, and was entered in time. In
+    time means within the month or before. If migrated, it means by its first day of service in `month`."""
     in_service, zone = known.in_service(month), known.versions.zone
     ids = [one.id for one in in_service]
     entered_at = read_entered_at(connection, ids)

@@ -32,8 +32,8 @@ class ConnectorEntry(NamedTuple):
     is_readable: bool
     """Whether a credit can be looked up in the system."""
     if_missing: str
-    """A text that explains why a missing deduction is no error. It is set only for a system that people may
-    tidy up."""
+    """The likely reason why a credit is missing from the system, for `garant verify`. It is set only if
+    people may delete old entries, as in a CSV file. A missing credit is then no error."""
 
 
 CONNECTORS: dict[str, ConnectorEntry] = {}
@@ -87,8 +87,8 @@ InvoicedBy = str
 """Who issues the invoices:
 
 - garant: this service.
-- api: another system, which reads credits from the API or from billing.credits, and settles them there.
-- the others: another system, which gets the credits from a connector.
+- api: another system, which reads credits from the API or billing.credits, and settles them through the API.
+- a connector's name: another system, to which that connector sends the credits.
 """
 if not TYPE_CHECKING:  # mypy cannot read a computed Literal
     InvoicedBy = Literal["garant", "api", *CONNECTORS]

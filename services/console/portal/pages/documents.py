@@ -26,7 +26,7 @@ ROUTES = APIRouter()
 
 _TYPESETTING_S = 30.0
 _PDFS_AT_A_TIME = 3
-"""The limit per account. Billing typesets a PDF for each request, and needs time to issue invoices too."""
+"""How many PDFs one account may request at once, so that rendering them does not hold up invoicing."""
 _typesetting, _lock = Counter[str](), Lock()
 
 

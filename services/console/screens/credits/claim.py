@@ -11,7 +11,7 @@ from services.console.staff.request import RequestContext
 
 
 def read_claim(request: RequestContext, first_day: date | None, last_day: str | None) -> dict[str, Any]:
-    """Reads a claim from the form. Refuses a date before `first_day`, and needs a reason after `last_day`."""
+    """Reads the form's claim. It must not predate `first_day`. A claim after `last_day` needs a reason."""
     form = request.form
     asked_on, reason = form.day("asked_on"), read_reason(form, "reason", required=False)
     if asked_on and asked_on > request.today:

@@ -34,8 +34,8 @@ class Bar(Struct, frozen=True):
 
 
 class Row(Struct, frozen=True):
-    """A row of the timeline. `kind` is "target", "location", "credited", or "stated" for corrected, imported
-    or excluded time."""
+    """A row of the timeline. `kind` is "target", "location", "credited" or "stated". A "stated" row shows
+    time that was corrected, imported or excluded."""
 
     name: str
     kind: str
@@ -129,7 +129,7 @@ def _location_rows(scale: _Scale, explained: ExplainedCredit, target: str) -> It
 
 
 def _credited_days(scale: _Scale, found: Explanation) -> Iterator[Bar]:
-    """Yields a bar with the earned amount for each started 24 hours of an uninterrupted outage."""
+    """If an unbroken outage is credited per day, yields a bar with each full or partial day's amount."""
     credit, days = found.credit, found.credit.calculation.get("days", [])
     is_whole = found.ends_at - found.starts_at == found.down_ms
     if credit.cause != "outage" or credit.calculation["rule"] != "started-day" or not is_whole:

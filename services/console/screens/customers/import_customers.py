@@ -169,7 +169,7 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
 
 
 def _decide(request: RequestContext, picker: TargetPicker) -> ImportChoices:
-    """Reads the import choices. By default, a subscription that had no targets gets them from its start."""
+    """Reads the import choices. By default, a subscription's first targets are backdated to its start."""
     sent = request.form.values
     if "all_targets" in sent:
         request.form.values = {**sent, "picked": " ".join(picker.probed), "targets": ""}

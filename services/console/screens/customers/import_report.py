@@ -1,4 +1,4 @@
-"""The report of an import in the reader's language, sorted into the lists of its page."""
+"""Translates and groups the results of a customer import for the report page."""
 
 from __future__ import annotations
 

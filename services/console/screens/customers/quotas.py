@@ -11,7 +11,7 @@ from services.console.staff.request import StaffRequest
 
 @SCREEN.get("/subscriptions/quotas")
 def list_quotas(request: StaffRequest) -> Response:
-    """The quotas, the fullest first, and the tickets whose work counts once somebody classifies them."""
+    """Shows the quotas, most used up first, and the unclassified tickets, whose work is not counted yet."""
     worklist = request.support.call(GET_WORKLIST)
     quotas, unclassified = worklist.quotas, worklist.unclassified
     request.customers.read_names([one.account for one in quotas] + [one.account for one in unclassified])

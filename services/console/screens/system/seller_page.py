@@ -104,7 +104,7 @@ def _list_currencies(request: RequestContext, seller: Seller) -> list[str]:
 
 
 def _list_rates(seller: Seller) -> list[tuple[str, str]]:
-    """The date and percentage in each row of VAT rates. The last row is for a new one."""
+    """The form's VAT rows as (start date, percentage), with an empty last row for adding a rate."""
     rates = dict(seller).get("vat_rates", ())
     return [*((one["since"].replace(str(ALWAYS), ""), one["percent"]) for one in rates), ("", "")]
 

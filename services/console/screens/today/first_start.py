@@ -27,8 +27,8 @@ def prepare_form(request: RequestContext, known: dict[str, str]) -> tuple[dict[s
 
 
 def _read_issuer(request: RequestContext) -> str:
-    """Returns who invoices ("garant" or "other"), or "" if this form cannot change that. Once there are
-    customers, billing staff decide."""
+    """Returns who issues the invoices ("garant" or "other"), or "" if this form may not change the issuer.
+    Once there are customers, only billing staff may change the issuer."""
     seller = request.billing.call(GET_SELLER)
     is_open = seller.can_switch and not request.billing.call(GET_OVERVIEW).subscriptions
     return ("garant" if seller.invoiced_here else "other") if is_open else ""

@@ -20,7 +20,7 @@ from shared.runtime.demonstration import DEMO_VERSIONS
 
 SKIPPING_ROLES = (Role.SUPPORT, Role.BILLING, Role.OPERATIONS)
 _MOVING_IN_MS = 31 * DAY
-"""For how long after monitoring began Today suggests importing past outages."""
+"""The Today page suggests importing past outages for this long after monitoring began."""
 
 
 class Step(Struct, frozen=True):
@@ -61,8 +61,8 @@ def list_steps(
     has_tickets: bool = True,
     console: ConsoleSettings | None = None,
 ) -> list[Step]:
-    """Returns the remaining setup steps in order. An argument is None if its service is unreachable. Its step
-    is then left out, and without `setup` all steps are. The demonstration has no steps. A vendor `abroad`
+    """Returns the remaining setup steps in order. An argument is None if its service is unreachable, and its
+    step is then left out. The list is empty if `setup` is None, and in the demonstration. A vendor `abroad`
     must publish its own terms, because the built-in terms have the wrong time zone."""
     if setup is None or has_demo_terms(terms):
         return []

@@ -27,7 +27,7 @@ def name_targets(parts: Sequence[AccountHistory]) -> dict[str, str]:
 
 
 def plans_by_version(parts: Sequence[AccountHistory], before: date = date.max) -> dict[int, set[str | None]]:
-    """Maps each terms version's number to the account's plans under it. Ignores days from `before` on."""
+    """The plans that the account had, by version number of the terms. Only days before `before` count."""
     plans: dict[int, set[str | None]] = {}
     for own in parts:
         terms = own.history.terms
@@ -47,14 +47,13 @@ def plans_by_version(parts: Sequence[AccountHistory], before: date = date.max) -
 
 
 def terms_lines(own: AccountHistory, plans: Mapping[int, set[str | None]] | None = None) -> Iterator[Line]:
-    """Yields each version of the terms, with only the plans that the account ever had under it.
+    """Yields the evidence lines for each version of the terms, without the plans that the account never had
+    under that version. Plans listed in `plans` are kept too. Each version gets its date as its name, because
+    the real name may reveal a plan.
 
-    Plans listed in `plans` are kept too. A version is renamed after its date, because its real name may
-    contain the name of a plan.
-
-    If the account gets another plan later, the version is yielded again with that plan, so that the first
-    line keeps its bytes. But such a repeat cannot be backdated. So if a plan applies to days before the first
-    terms were recorded, the plan is added to every line of those first terms.
+    Lines in earlier evidence must not change. So if the account gets another plan later, the version is
+    repeated in a new line with that plan. A repeated line cannot be backdated, hence one exception: a plan
+    that applies to days before the first terms were recorded is added to every line of those terms.
     """
     recorded_on = [calendar.local_date(line.recorded_at, own.history.terms.zone) for line in own.terms]
     stages: dict[int, list[set[str | None]]] = {}
@@ -89,8 +88,8 @@ def terms_lines(own: AccountHistory, plans: Mapping[int, set[str | None]] | None
 
 
 def account_lines(own: AccountHistory, targets: Mapping[str, str], plans: object = None) -> Iterator[Line]:  # noqa: ARG001
-    """Yields the events of the account's subscriptions and tickets, with target and work ids anonymised.
-    `plans` is ignored: every plan that these events name is kept, since a later event may put it in force."""
+    """Yields the account's subscription and ticket events, with the ids of targets and work entries
+    anonymised. Plan names are never removed, as a later event may put a plan in force. `plans` is unused."""
     subscriptions: set[str] = set()
     entries: dict[tuple[str, str], str] = {}
     for line in own.lines:

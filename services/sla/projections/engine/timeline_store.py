@@ -27,7 +27,7 @@ class _Observation(Struct, eq=False, gc=False):
 
 
 class TargetGroup(_Observation, eq=False, gc=False):
-    """Targets that are reported in one list. They share `through`, so one assignment updates all of them."""
+    """Targets that one event reported as observed. They share one "observed up to" time, for fast updates."""
 
     targets: Sequence[str]
     """The targets that one event reported as observed. A later event with the same list updates the whole
@@ -62,7 +62,7 @@ class TimelineStore(Mapping[str, Timeline]):
 
     @property
     def saved_form(self) -> tuple[list[str], list[int], list[bytes | Timeline]]:
-        """The store as it is saved in a snapshot: the targets' names, their `through`, and their timelines.
+        """The store for a snapshot: the targets' names, the times observed up to (ms), and the timelines.
 
         The names are a list of their own to avoid memory fragmentation. Loading replaces them with interned
         strings, and the freed originals would otherwise leave gaps between the timelines.

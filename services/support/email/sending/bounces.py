@@ -120,7 +120,7 @@ def _find_addresses(*texts: str) -> tuple[str, ...]:
 
 
 def _quoted_message_id(raw: bytes, part: Part) -> str | None:
-    """The Message-ID of the email, or of the headers, that the bounce has attached."""
+    """The Message-ID of the bounced email, if `part` is an attached copy of that email or its headers."""
     if part.kind not in ("message/rfc822", "text/rfc822-headers", "message/global", "message/global-headers"):
         return None
     return _find_message_id(part.decoded(raw, _QUOTED_MOST))

@@ -20,5 +20,5 @@ Outcome = Literal["accepted"] | DeliveryProblem
 def work_events(
     connection: Connection, row: Row[Any], delivery: ZammadDelivery, minutes_per_unit: float, is_latest: bool
 ) -> list[events.TicketEvent]:
-    """The events that make the work on the ticket `row` agree with the delivery."""
+    """The events that update the logged work time of the ticket `row` to match a Zammad webhook payload."""
     return reconcile_work(connection, row, translate_work(delivery, minutes_per_unit), is_latest)

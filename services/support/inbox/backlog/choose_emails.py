@@ -1,5 +1,5 @@
-"""Choose which emails of an IMAP folder are ingested: all that arrived after it was connected, and earlier
-ones that still wait for an answer or that staff ask for. Nothing in the folder is changed."""
+"""Choose which emails of an IMAP folder are ingested. All emails that arrived after it was connected are. An
+older email is ingested if it seems to await an answer, or if staff ask for it. The folder is not changed."""
 
 from __future__ import annotations
 
@@ -151,9 +151,9 @@ def _find_under_other_name(connection: Connection, entries: Sequence[FolderEntry
 def _find_before_upgrade(
     connection: Connection, settings: SupportSettings, entries: Sequence[FolderEntry], now: int
 ) -> int | None:
-    """Guess when a folder was connected that an earlier release watched while it was empty, leaving no
-    record. The guess is when the first email arrived (ms). It is None if the folder has an old email, or one
-    from before that release first ran. Only one folder can qualify."""
+    """Estimate when the folder was connected (ms), after an upgrade: earlier releases kept no record of a
+    folder that stayed empty. Returns the first email's arrival, or None if that email is too old for the
+    backlog or predates the earlier release's first run. Only one folder can get this estimate."""
     c = mailbox_connections.c
     started = connection.scalar(delete(mailbox_connections).where(c.mailbox == "").returning(c.connected_at))
     # That release could log in only with a password.
@@ -173,7 +173,7 @@ def _read_waiting_times(connection: Connection, name: str) -> set[int]:
 def _add_to_backlog(
     connection: Connection, name: str, uidvalidity: int, states: Sequence[tuple[FolderEntry, str]]
 ) -> None:
-    """Store the backlog state of the emails (in order of UID), and move the position past them."""
+    """Store the emails' backlog states (sorted by UID), and advance the folder's read position past them."""
     folder, position = (
         {"mailbox": name, "uidvalidity": uidvalidity},
         read_position(connection, name, uidvalidity),

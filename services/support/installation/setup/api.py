@@ -1,4 +1,4 @@
-"""How the mailbox is set up, and the steps of the setup that staff have said they do not need."""
+"""The routes that show and test the mail setup, list the features in use, and let staff skip setup steps."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> API
 
     @routes.get("/features")
     def show_features() -> list[str]:
-        """Lists the features that support's setup or data show to be in use."""
+        """Lists the features in use, such as "tickets", judging by this service's settings and data."""
         with read_transaction(engine) as connection:
             return read_features(connection, settings)
 

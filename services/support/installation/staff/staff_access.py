@@ -1,8 +1,8 @@
 """Who may sign in to the console by a link, and in which browser.
 
-Others may read the Sent folder, so an emailed link is bound to the browser that asked for it. A stranger can
-ask from any number of browsers: a link for each would flood the mailbox, and a limit would lock people out.
-So after a few unused links, the browsers that ask for an address share one. Earlier links stay as they are.
+Others may read the Sent folder, so an emailed link works only in the browser that asked for it. A stranger
+could ask from many browsers and flood the mailbox, but a hard limit would lock the owner out. So once an
+address has a few unused links, all further browsers share a single link. Earlier links are unaffected.
 """
 
 from __future__ import annotations

@@ -15,7 +15,6 @@ from shared.web.api import IdempotencyKey
 
 
 def outage_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
-    """The routes that the status service and an incident's page call."""
     routes = APIRouter(tags=["tickets"])
 
     @routes.put("/outages", status_code=204, response_class=Response)
@@ -33,8 +32,8 @@ def outage_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
     @routes.post("/incident-tickets/replies")
     def reply(body: IncidentReply, key: IdempotencyKey = None) -> SentReplies:
         """Answer several tickets, each in its own thread. The reply counts as their first response, and
-        unclassified tickets become `global`. A ticket gets the same text once, or once for each idempotency
-        key."""
+        unclassified tickets are classified as `global`. Repeating a request sends no duplicate. To send the
+        same text again, use a new idempotency key."""
         sent = SentReplies(answered=[], skipped=[])
         for ticket in dict.fromkeys(body.tickets):
             try:

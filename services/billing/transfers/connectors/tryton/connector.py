@@ -58,8 +58,8 @@ class TrytonConnector:
         self._party_codes: dict[str, str] = {}
 
     def list_changed(self, accounts: Collection[str]) -> set[str]:
-        """Returns the accounts that have a new invoice since the last call, or whose draft was changed,
-        posted or deleted. It makes one request."""
+        """Returns the accounts whose invoices have changed since the last call: an invoice was created, or a
+        draft invoice was edited, posted or deleted. It makes one request."""
         codes = {account: self._party_codes.get(account, account) for account in accounts}
         is_news = ["OR", ["state", "in", _UNISSUED], ["id", ">", self._newest_invoice]]
         domain = [["type", "=", "out"], ["party.code", "in", list(codes.values())], is_news]
@@ -123,8 +123,8 @@ class TrytonConnector:
         self._create_credit_note(charge.invoice, _new_line(credit, charge, credit.amount))
 
     def _change_line(self, credit: CreditLine, placed: PlacedCredit) -> None:
-        """Sets the line to the new amount, or removes it if that is 0. The amount is capped at what the
-        invoice charges, except on the credit note at a subscription's end, which charges nothing."""
+        """Updates the credit's invoice line in Tryton, or removes the line if the amount is 0. The amount is
+        capped at what the invoice charges. The credit note at a subscription's end is not capped."""
         line_id = int(placed.id)
         lines = self._client.search(LINE, [["id", "=", line_id]], ["invoice", "origin", "description"])
         if not lines:
@@ -156,7 +156,7 @@ class TrytonConnector:
             self._write_lines(invoice, ["delete", [line_id]])
 
     def _find_party(self, account: str) -> Record:
-        """Returns the party with the code `account`, or its replacement, which now has its invoices."""
+        """Returns the account's party (customer) in Tryton. If it was merged, returns the surviving party."""
         fields = ["code", "active", "replaced_by"]
         found = self._client.search("party.party", [["code", "=", account]], fields)
         if not found:
@@ -182,7 +182,7 @@ class TrytonConnector:
         return self._client.search(INVOICE, domain, _INVOICE_FIELDS, [["invoice_date", "ASC"], ["id", "ASC"]])
 
     def _list_posted_since(self, credit: CreditLine, invoices: list[Record]) -> list[Record]:
-        """Returns the `invoices` posted while the credit waited, judged by when their `move` was created."""
+        """Returns the `invoices` that missed the credit: they were posted after `credit.waiting_since`."""
         if credit.waiting_since is None:
             return []
         issued = [one["id"] for one in invoices if one["state"] in _ISSUED]
@@ -190,7 +190,7 @@ class TrytonConnector:
         return self._client.search(INVOICE, domain, ["id"], [["id", "ASC"]])
 
     def _read_missed(self, line: Record) -> Record | None:
-        """If `line` is on a credit note, returns the invoice that was posted without the credit, if any."""
+        """If `line` is on a credit note for an invoice that missed the credit, returns that invoice."""
         model, _, origin = (line["origin"] or "").partition(",")
         if model != LINE:
             return None
@@ -207,8 +207,8 @@ class TrytonConnector:
         return _sum_amounts([*lines, *self._client.search(LINE, domain, ["amount"])])
 
     def _write_lines(self, invoice: Record, change: list[Any]) -> None:
-        """Changes a draft's lines through the invoice, so that Tryton recomputes its taxes. The timestamp
-        makes Tryton refuse if somebody has changed, validated or posted the draft since it was read."""
+        """Changes a draft's lines through the invoice, so that Tryton recomputes its taxes. `_timestamp` is
+        an optimistic lock: Tryton refuses if the draft was changed, validated or posted since we read it."""
         self._client.call(
             f"model.{INVOICE}.write",
             [invoice["id"]],
