@@ -63,7 +63,6 @@ def _ascii_domain(domain: str) -> str:
 
 
 def domain_of(address: str) -> str:
-    """The domain of a normalised address."""
     return address.rpartition("@")[2]
 
 

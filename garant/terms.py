@@ -465,9 +465,9 @@ ClaimDays = Annotated[int, Meta(ge=0, le=3_660)]
 class Claim(_Section, frozen=True):
     """Requires the customer to claim each credit.
 
-    The claim is due `within_days` after the last date of the credit's period or outage, or `within_months`
-    calendar months after the end of that date's month. If `within_days` is None, the customer may claim at
-    any time.
+    The deadline is counted from the last date of the credit's period or outage. `within_days: 30` allows 30
+    more days. `within_months: 1` allows until the end of the following month. If `within_days` is None, the
+    customer may claim at any time.
     """
 
     within_days: Annotated[ClaimDays | UnsetType | None, Since(5, ClaimDays | None, was_required=True)] = (

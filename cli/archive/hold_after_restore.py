@@ -1,4 +1,4 @@
-"""Pauses invoicing and emailed sign-in links after `garant restore`, until people have confirmed them."""
+"""Pauses invoicing and emailed sign-in links after `garant restore`, until staff have checked the data."""
 
 from __future__ import annotations
 

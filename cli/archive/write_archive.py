@@ -1,8 +1,8 @@
-"""Adds to the archive the records that Kafka has received since the last run, while the services run.
+"""Copies new Kafka records to the archive, while the services keep running.
 
-Effects are copied before their causes: snapshots, the SLA service's events, the journal, the journal's input
-events, and last the probe results. So every copied record has its cause in the archive, and after a restore
-the projections publish missing effects again, byte for byte.
+Derived records are copied before their sources. The order is: snapshots, the SLA service's events, the
+journal, the journal's input events, and the probe results. So the archive has the source of every copied
+record. After a restore, the projections publish any missing derived records again, byte for byte.
 """
 
 from __future__ import annotations
@@ -140,7 +140,7 @@ def _count_records(partition: ArchivedPartition) -> int:
 
 
 def _ranges(settings: KafkaSettings, consumer: OffsetLookup) -> Iterator[KafkaPartition]:
-    """Yields every partition with its current offsets. Topics with effects come before their causes."""
+    """Yields every partition with its current offsets, in copying order: derived topics before sources."""
     effects = [topic for topic in HISTORY if topic not in (JOURNAL, *_SOURCES, PROBE_RESULTS)]
     for tier in (effects, [JOURNAL], _SOURCES, [PROBE_RESULTS]):
         for topic, found in partition_offsets(settings, *tier, reader=consumer).items():

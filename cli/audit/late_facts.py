@@ -45,7 +45,7 @@ def describe_late_facts(facts: Sequence[LateFact], zone: str, most: int | None =
 
 
 def print_late_facts(parts: Sequence[tuple[list[LateFact], str]], most: int | None, err: bool) -> None:
-    """Prints the late facts of several partitions under one heading. Each part is (facts, time zone)."""
+    """Prints the events that changed past results. `parts` has (facts, time zone) for each partition."""
     if facts := list(merge(*(late for late, _ in parts), key=lambda one: one.recorded_at)):
         click.echo(
             "\n  ".join([f"{HEADING}:", *describe_late_facts(facts, parts[0][1], most)]) + "\n", err=err

@@ -106,7 +106,7 @@ def verify(
 
 
 def _note_restore(findings: Findings) -> None:
-    """Adds a note if a restore awaits review. An auditor without access to the support service gets none."""
+    """Adds a note if staff have yet to review a restore. Does nothing if support cannot be asked."""
     with suppress(OperatorError):
         if SUPPORT.call(GET_BACKUPS, timeout_s=5.0).review:
             findings.left_out.append(

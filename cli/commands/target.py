@@ -306,7 +306,7 @@ def _answers_everywhere(probed: dict[str, Any]) -> bool:
 def remove_target(target: str, yes: bool = False) -> None:
     """Stop monitoring a target. Its history and credits are kept.
 
-    It first names the subscriptions that depend on the target. An ongoing outage counts until monitoring
+    The subscriptions that depend on the target are listed first. An ongoing outage counts until monitoring
     stops.
     """
     confirm_removal(target, is_confirmed=yes)
@@ -391,8 +391,8 @@ def cancel_maintenance(target: str, maintenance: str) -> None:
 def correct_downtime(target: str, author: str, dry_run: bool, yes: bool, **correction: Any) -> None:
     """Correct the state of a target in the past.
 
-    The credits that follow are shown first. Uptime and credits are computed again at once. If the
-    measurement was right but does not count, use `garant target exclude`.
+    The resulting credits are shown first. Uptime and credits are computed again at once. If the measurement
+    was right but does not count, use `garant target exclude`.
     """
     from cli.outages.review import review_correction
     from services.sla.audit.outage_import.plan import ObservedSpan

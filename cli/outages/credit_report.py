@@ -30,8 +30,8 @@ _THIS_MACHINE = ("127.0.0.1", "localhost", "::1")
 
 
 def reach_kafka() -> KafkaSettings:
-    """Returns the Kafka settings of the installation that the commands call, without waiting for the broker.
-    Raises an OperatorError if the broker does not answer, or if it is unclear which broker to use."""
+    """Returns the installation's Kafka settings, after a single attempt to reach the broker. Raises an
+    OperatorError if the broker does not answer, or if it is unclear which broker to use."""
     settings = KafkaSettings()
     urls = [url for name in ("STATUS", "BILLING") if (url := os.environ.get(f"GARANT_{name}_URL"))]
     if urls and "bootstrap" not in settings.model_fields_set:

@@ -49,7 +49,7 @@ class ConditionKind(Answer):
 
 
 class ConditionCase(Answer):
-    """One occurrence of an operational problem, such as the occurrence for one target."""
+    """One occurrence of an operational problem. A problem that affects three targets has three cases."""
 
     subject: str = Field(
         default="",

@@ -117,7 +117,7 @@ class AgentProcess(ABC):
             self._configure()
 
     def _configure(self) -> None:
-        """Gives the agent the current targets of the file and the console, from the next slots on."""
+        """Passes the current targets of the file and the console to the agent. Running checks go on."""
         self._agent.configure(self._merge_targets())
         log.info("configuration.changed", targets=len(self._agent.configuration.targets))
 

@@ -31,9 +31,9 @@ def match_subscriptions(rows: list[SheetRow], billing: ServiceClient) -> list[Sh
 def match_rows(
     rows: list[SheetRow], known: dict[str, SubscriptionResponse], billing: ServiceClient
 ) -> list[SheetRow]:
-    """Matches the rows to billing's subscriptions. A row can have two versions: one with the columns that
-    `header_words.py` guessed, and one without them. Both are matched, and the version to import is returned.
-    Raises RequestRefused."""
+    """Matches the rows to billing's subscriptions. Earlier releases ignored the columns whose meaning is now
+    guessed from their header. So each row is matched with and without those columns, and the version that
+    suits the existing subscriptions is returned (see `_choose_reading`). Raises RequestRefused."""
     if any("account" in row.worded for row in rows):
         accounts = {one.account: "" for one in known.values()}
         rows = drop_guessed_accounts(rows, accounts | billing.call(GET_CUSTOMER_NAMES))
@@ -63,9 +63,9 @@ def match_rows(
 
 
 def _read_as_products(rows: list[SheetRow], known: dict[str, SubscriptionResponse]) -> list[SheetRow]:
-    """A column such as "Products" is guessed to hold targets if no customer has two rows. But a customer may
-    have been imported earlier with one row per product. For such a customer, this reads the column as the
-    product. Otherwise the row could turn one product's subscription into another's."""
+    """Reads a column that was guessed to hold targets as the product instead, for customers who already have
+    a subscription per product. The guess is made for a header like "Products" if no customer has two rows.
+    Left as it is, such a row could overwrite the subscription of a different product."""
     accounts = {
         one.account for one in known.values() if one.subscription.endswith(f"-{make_id(one.product)}")
     }
@@ -90,8 +90,8 @@ def _is_product(row: SheetRow) -> bool:
 def _choose_reading(
     row: SheetRow, earlier: SheetRow, known: dict[str, SubscriptionResponse], keeps_product: bool
 ) -> SheetRow:
-    """Chooses between two versions of a row. `earlier` lacks the columns that `header_words.py` guessed. It
-    wins if it can be imported, because a script may rely on those columns being ignored."""
+    """Chooses between `row` and `earlier`, the same row without the columns whose meaning was guessed.
+    Prefers `earlier` if it can be imported: import scripts may rely on those columns being ignored."""
     current, values, warnings = known.get(earlier.subscription), earlier.values, earlier.warnings
     can_start = {"account", "price", "term", "starts_on"} <= values.keys() and row.subscription not in known
     if row.worded and (earlier.problems or not (current or can_start)):

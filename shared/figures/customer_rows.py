@@ -21,8 +21,8 @@ from shared.user_input.words import fold_text
 
 
 class Price(Struct, frozen=True, gc=False):
-    """A customer's total price in one currency. `annual` is the yearly amount in hundredths. `term` is the
-    longest billing period among the subscriptions, so the price for that period needs no rounding."""
+    """A customer's total price in one currency. `annual` is the yearly amount in hundredths. The total is
+    shown per `term`, the subscriptions' longest billing period. A shorter period could need rounding."""
 
     currency: str
     annual: int
@@ -38,8 +38,8 @@ class Price(Struct, frozen=True, gc=False):
 
 
 class CustomerRow(Struct, gc=False):
-    """A row of the customer list. `starts_on` and `ended_on` are None while a subscription is running. The
-    plan "" means the base terms."""
+    """A row of the customer list. `starts_on` is set only for a future customer, and `ended_on` only for a
+    former customer. The plan "" means the base terms."""
 
     account: str
     name: str
@@ -68,8 +68,8 @@ def build_rows(
 
 
 def find_worst_uptimes(uptimes: Iterable[CurrentUptime]) -> dict[str, CurrentUptime]:
-    """Each account's worst uptime. An uptime that breaks its promise is worse than any that keeps its own.
-    Otherwise a broken promise could hide behind a lower figure that was promised less."""
+    """Each account's worst uptime. A broken promise ranks worse than a kept promise, whatever the figures.
+    For example, 99.8 % where 99.9 % was promised is worse than 99.5 % where 99 % was promised."""
     best_first = sorted(uptimes, key=lambda one: (one.is_missed, one.is_below, -Decimal(one.uptime_percent)))
     return {account: one for one in best_first for account in one.accounts}
 
@@ -139,7 +139,7 @@ def cut_customer_page(
 
 
 def sort_rows(rows: Iterable[CustomerRow], column: str, is_descending: bool) -> list[CustomerRow]:
-    """The rows in the order of `sort_accounts`."""
+    """Sorts the rows by `column`. Ties are sorted by name, and rows without a value come last."""
     found = {row.account: row for row in rows}
     names = {account: row.name for account, row in found.items()}
     return [found[one] for one in sort_accounts(names, found, column, is_descending)]

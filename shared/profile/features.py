@@ -20,12 +20,12 @@ Feature = Literal[
     "connector",
     "batches",
 ]
-"""A feature that screens can hide. `invoicing` means that Garant currently issues the invoices, `invoices`
-that any exist or will exist, and `connector` that another billing system reports its deductions itself."""
+"""A feature that screens can hide. `invoicing`: Garant currently issues the invoices. `invoices`: invoices
+exist or will exist. `connector`: another billing system reports its deductions itself."""
 
 
 def list_features(terms: Iterable[Terms], **reasons: object) -> list[str]:
-    """Returns the features that a plan of the `terms` calls for, and those with a true value in `reasons`."""
+    """Returns the features that the `terms` or their plans need. A keyword like `claims=True` adds one."""
     found = [*reasons.items()]
     for plan in (plan for one in terms for plan in one.of_all_plans()):
         found += [("uptime", plan.uptime), ("claims", plan.credits.claim), ("quotas", plan.quota)]

@@ -33,8 +33,8 @@ shorter wait would only keep an idle service busy."""
 
 
 def catch_up_with_terms(kafka: KafkaSettings, engine: Engine, table: Table) -> None:
-    """Makes `table` a copy of `terms.events`, even if the database or Kafka was restored. Changes nothing if
-    the topic cannot be read in full, which `TermsFollower` reports. Raises BrokerUnreachable."""
+    """Makes `table` a copy of `terms.events`, even after a restore of the database or Kafka. Silently changes
+    nothing if part of the topic is unreadable; `TermsFollower` reports that. Raises BrokerUnreachable."""
     try:
         _copy_topic(kafka, engine, table)
     except (PermissionMissing, RecordsMissing, RecordsUnreadable):

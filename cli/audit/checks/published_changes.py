@@ -41,7 +41,7 @@ class PublishedChanges(Struct):
     """The records of one partition of uptime.changes, grouped for the comparison with a replay."""
 
     by_cause: dict[int, list[PublishedChange]] = {}
-    """The distinct events, keyed by the offset of their cause in the same partition of probe.results."""
+    """The events without duplicates, by the offset of the record in probe.results that caused them."""
     first_causes: dict[str, int] = {}
     """For each target, the offset of the probe result that caused its first event."""
     stated: list[tuple[int, str]] = []
@@ -49,10 +49,10 @@ class PublishedChanges(Struct):
     differences: list[Difference] = []
     """The records that name a probe result as their cause, although no probe result can have caused them."""
     counts: dict[tuple[str, str], tuple[int, int]] = {}
-    """Request counts share one line of `stated` for each target and producer. This maps (target, producer) to
-    the index of that line and the number of counts so far."""
+    """Keeps frequent `RequestsCounted` events to one line of `stated` for each target and producer. Maps
+    (target, producer) to the index of that line and the number of such events so far."""
     endings: set[int] = set()
-    """The offsets of the events that end the measuring of a silent target."""
+    """The offsets of the events that were published because a target's probe results stopped arriving."""
 
 
 def read_changes(records: Iterable[Record]) -> PublishedChanges:
@@ -138,7 +138,7 @@ def describe_change(event: UptimeEvent, target: str | None = None) -> str:
 
 
 def unexpected_change(partition: int, offset: int, about: str, detail: str = "") -> Difference:
-    """Returns the difference for a record of uptime.changes that the probe results do not cause."""
+    """Builds the audit finding for a record of uptime.changes that the probe results do not explain."""
     return Difference(
         "unexpected-state", f"unexpected-state:{UPTIME_CHANGES.name}/{partition}/{offset}", about, detail
     )

@@ -1,4 +1,4 @@
-"""Reads and checks the converted topics for the conversion of the databases."""
+"""Helps to convert the old databases, by reading and checking the topics' records in the new format."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def read_events(history: ConvertedHistory, topic: Topic, decode: Callable[[bytes
 
 
 def map_credits(history: ConvertedHistory) -> dict[str, str]:
-    """Maps each credit's JSON, as the old billing service stored it, to the credit's converted record."""
+    """Maps each credit's old JSON, as billing stored it, to its JSON in the new data format."""
     records = {}
     for partition in history.old.ranges[CREDITS]:
         for old, new in zip(

@@ -70,7 +70,7 @@ def convert_notifications(
 
 
 def _name_occasion(event: events.EmittedEvent) -> str:
-    """Returns the old notify service's id for an event, or "" if it sent no emails about such events."""
+    """Returns the id that the old `notify` service gave `event`, or "" for a kind that caused no email."""
     match event:
         case events.QuotaWarned() if not isinstance(event, events.QuotaRestored):
             entry = event.journal.partition, event.journal.offset

@@ -1,5 +1,5 @@
-"""The ledger's rules for batches, which export credits to another billing system as credit notes. A credit in
-an open batch can be settled only by its line in that batch, and a restore recreates the lines."""
+"""The ledger's rules for batches, which export credits to another billing system. Each line of a batch is one
+credit note. While a line is open, its credit can be settled only with that credit note."""
 
 from __future__ import annotations
 
@@ -34,10 +34,9 @@ def find_open_line(connection: Connection, credit: str) -> Row[Any] | None:
 
 
 def settle_line(connection: Connection, credit: str, amount: int, document: str | None) -> bool:
-    """Updates the batches for a settlement of `credit`. Returns whether the settlement matches a line's
-    credit note (`document`) and amount, and marks that line as settled. Raises Conflict if the credit has an
-    open line that does not match. A settlement that reverses a whole credit note cancels the line, and
-    returns False."""
+    """Marks the batch line with this credit, amount and credit note (`document`) as settled. Returns whether
+    a line was marked. If `amount` reverses a whole settled credit note, cancels that line instead and returns
+    False. Otherwise raises Conflict if the credit has an open line with another amount or credit note."""
     if _mark_reversed(connection, credit, amount, document):
         return False
     line = find_open_line(connection, credit)
@@ -61,8 +60,8 @@ def _mark_reversed(connection: Connection, credit: str, amount: int, document: s
 
 
 def restore_line(connection: Connection, event: BillingEvent) -> None:
-    """Applies an `event` that a restore has recovered to the lines of its batch. This happens at once, even
-    if the ledger still lacks the credit. Otherwise the credit could be offered for a second batch."""
+    """Rebuilds a batch line from `event` after a database restore. This happens at once, even if the ledger
+    still lacks the credit. Otherwise the credit could be offered for a second batch."""
     if isinstance(event, CreditSettled):
         _mark_settled(connection, event.credit, event.amount, event.document)
         _mark_reversed(connection, event.credit, event.amount, event.document)

@@ -150,9 +150,9 @@ HELD_CREDITS = (
 )
 """A subquery for the credits that are on hold (see `CreditBalance.held`).
 
-Its columns are `subscription`, `credit`, the open `amount`, the reason for a `review`, and `entry`. `entry`
-is the ledger entry that caused the hold: the last one that exceeded a daily limit, or the one that waits for
-a review or approval. If there are several causes, the earliest entry counts.
+Its columns are `subscription`, `credit`, the open `amount`, the reason for a `review`, and the ledger `entry`
+that caused the hold. Three entries can cause a hold: the last entry that exceeded a daily limit, an entry
+that awaits review, and an entry whose claim awaits approval. `entry` is the earliest of these.
 """
 
 
@@ -194,9 +194,8 @@ _OPEN_CREDITS = (
 
 
 def list_open_credits(connection: Connection, among: Among = None) -> Sequence[Row[str, str, str, bool]]:
-    """Returns the distinct rows (`subscription`, `account`, `currency`, `is_doubtful`) of all credits that
-    are open or incomplete. `is_doubtful` is true for a credit that is incomplete or has a negative open
-    amount."""
+    """Returns the distinct (`subscription`, `account`, `currency`, `is_doubtful`) of the credits that are
+    open or `CreditBalance.incomplete`. `is_doubtful` marks an incomplete credit or a negative open amount."""
     if connection.dialect.name == "postgresql":
         connection.execute(text("SET LOCAL jit = off"))  # compiling this takes longer than running it
     return connection.execute(_OPEN_CREDITS.where(is_among(_sum.subscription, among))).all()

@@ -93,8 +93,8 @@ async def send_next(engine: Engine, support: SupportClient, clock: Clock) -> boo
 def _write_next(engine: Engine) -> InvoiceEmail | InvoiceDocument | None:
     """Builds the oldest queued email, or returns None if the queue is empty.
 
-    If the customer's personal data was erased, returns only the document, because support may already have
-    the email and must erase it. An email whose PDF cannot be rendered is marked as failed and is not retried.
+    If the customer's personal data was erased, returns the document instead. The caller must then ask support
+    to erase any copy of the email. An email whose PDF cannot be rendered is marked as failed and not retried.
     """
     c = invoice_emails.c
     waiting = select(invoice_emails).where(c.sent_at.is_(None), c.problem.is_(None)).order_by(c.number)
@@ -116,8 +116,8 @@ def _write_next(engine: Engine) -> InvoiceEmail | InvoiceDocument | None:
 def _store_result(engine: Engine, number: str, changes: dict[str, object], is_erased: bool = False) -> None:
     """Stores the result of passing an email to the support service.
 
-    If the customer's personal data was erased meanwhile, nothing is stored, so the email stays queued until
-    support has erased its copy. `is_erased` means that support has done so.
+    An email whose recipient was erased meanwhile must stay queued until support has erased its copy too. For
+    such an email, nothing is stored unless `is_erased` confirms that support has done so.
     """
     c = invoice_emails.c
     change = update(invoice_emails).where(c.number == number).values(changes)
@@ -154,9 +154,9 @@ def cancel_emails(connection: Connection, account: str) -> None:
 
 
 def queue_email(connection: Connection, number: str, recipient: str, now: Instant, account: str = "") -> None:
-    """Queues the email for the invoice or credit note `number`. If `recipient` is empty, nothing is sent, and
-    the problem is "no-address". But if the `account` had an address for its last document, that address has
-    been erased or lost. The document then counts as not delivered, so that staff notice it."""
+    """Queues the email for the invoice or credit note `number`. Without a `recipient`, records the problem
+    "no-address" instead. If the `account` had an address for its last document, the problem is a lost
+    address. Only a lost address makes the document count as undelivered, so that staff notice it."""
     c, to = invoice_emails.c, {"recipient": recipient}
     if not recipient:
         latest = select(c.problem).where(_is_of(account)).order_by(c.queued_at.desc(), c.number.desc())

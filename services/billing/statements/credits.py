@@ -16,7 +16,7 @@ from shared.terms.credit_periods import is_for_month
 
 
 def is_under_review(balance: CreditBalance) -> bool:
-    """Whether the credit's amount is uncertain: it is incomplete, held, or will be held once claimed."""
+    """Whether the amount is uncertain: revisions are missing or wrong, or a hold applies now or on claim."""
     return balance.incomplete or balance.held or (balance.needs_release and balance.claimable > 0)
 
 

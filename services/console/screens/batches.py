@@ -100,7 +100,7 @@ def settle(request: StaffRequest, batch: str) -> Response:
 
 @SCREEN.post("/{batch}/cancel", Role.BILLING)
 def cancel(request: StaffRequest, batch: str) -> Response:
-    """Cancels the batch or its ticked lines. Settles it instead if the person says that it was imported."""
+    """Cancels the batch or its ticked lines. If the billing system did import it, settles it instead."""
     reason = request.form.choice("reason", ("not-imported", "deleted", "imported"))
     if reason == "imported":
         return settle(request, batch)

@@ -11,7 +11,7 @@ from services.sla.checkpoints.contents import CreditState, Shards, pack_shards, 
 
 
 class Checkpoint(Struct, frozen=True, array_like=True):
-    """A `CreditState` and the events emitted after it, up to the interval's last credit."""
+    """A saved `CreditState`, and the later events up to the last credit before the next checkpoint."""
 
     common: bytes
     subscriptions: Shards

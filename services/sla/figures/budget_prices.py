@@ -28,31 +28,31 @@ from shared.terms.plans import ByDate
 from shared.terms.versions import TermsVersions
 
 UnitCredits = tuple[Fraction, ...]
-"""Unrounded credits in hundredths, normally at a price of one hundredth. `Payer.total` scales them."""
+"""Unrounded credits (hundredths) of the subscription `Payer.unit`. `Payer.total` scales them to a payer."""
 
 
 class Payer(Struct, frozen=True, gc=False):
-    """A subscription prepared for pricing credits. Its daily rates are `factor` times those of `unit`."""
+    """A subscription whose credits are forecast: those of a shared stand-in (`unit`), times `factor`."""
 
     account: str
     subscription: str
     currency: str
     factor: int
     rates: tuple[Hashable, ...]
-    """A key that is equal for payers that can share one computation of credits. Its first item normally is
-    None. It holds the real prices if the price changes within the dates, or if there are usage fees."""
+    """A cache key: payers with equal keys share one computation of credits. The first item holds the real
+    prices if the price changes within the dates or there are usage fees. Otherwise that item is None."""
     source: SubscriptionHistory
     is_limited: bool = False
-    """Whether a cap or a minimum can lower the payer's credits. Such a payer's `rates` key is unique."""
+    """Whether a cap or a minimum can lower the credits. Such a payer shares its `rates` with no other."""
     unlimited: Payer | None = None
-    """For a limited payer: the same subscription without limits, whose `rates` other payers can share."""
+    """If `is_limited`: this payer without caps and minimum, so that its uncapped credits can be cached."""
     cap_cache: CapCache = {}
     """The amounts of the caps. They never go stale: a new payer is built if subscription or terms change."""
 
     @property
     def unit(self) -> SubscriptionHistory:
-        """The subscription at a price of one hundredth, or at its real prices if `rates` includes them. Read
-        this property within `JournalReplica.reading`."""
+        """The subscription with its price set to 0.01, so that its credits can be scaled to any price. The
+        real prices stay if `rates` includes them. Read this property within `JournalReplica.reading`."""
         return self.source if self.rates[0] else replace(self.source, prices=ByDate([date.min], [Amount(1)]))
 
     def total(self, credits: UnitCredits) -> int:
@@ -108,8 +108,8 @@ def within_caps(
 
 
 def pending_credits(view: SubscriptionView, now: int) -> dict[CreditKey, CreditAmount]:
-    """Returns the credits that will use the caps but may not be granted yet: those of ended months that are
-    still open, and those of overdue tickets, as if they were answered at `now` (ms)."""
+    """Returns the upcoming credits that will count against the caps. They are for months that have ended but
+    are not closed yet, and for overdue tickets. Those tickets are treated as answered at `now` (ms)."""
     pending: dict[CreditKey, CreditAmount] = {}
     # No cap spans more months. Months can close out of order if their terms have different delays.
     for month in recent_months(now, view.zone)[:-1]:
@@ -127,8 +127,8 @@ def pending_credits(view: SubscriptionView, now: int) -> dict[CreditKey, CreditA
 
 
 def _as_at_close(view: SubscriptionView, month: date, now: int) -> SubscriptionView:
-    """Returns the view with which `month` will close if nothing happens after `now` (ms). The present view
-    would leave out an outage that is still ongoing."""
+    """Returns a copy of `view` in which `month` is closed, assuming that nothing happens after `now` (ms).
+    Closing the month makes an ongoing outage count, which `view` would leave out."""
     months = dict(view.subscription.months)
     set_by_key(months, month, ClosedMonth(0, NO_FIGURES))
     timelines = {name: forecast_timeline(view.timeline(name), now) for name in all_targets(view.subscription)}

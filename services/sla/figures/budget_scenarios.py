@@ -48,7 +48,8 @@ class Closing(Struct, frozen=True):
     spans: list[Span] = []
     """The availability as the terms count it. It is set only in the forecast without further downtime."""
     by_target: Sequence[Closing] = ()
-    """Under `uptime.targets: worst`, the closing of each target. The other fields describe one of them."""
+    """Under `uptime.targets: worst`, a forecast for each target. The other fields describe the target with
+    the lowest uptime, or in `Scenarios.present` the most urgent target."""
 
     @property
     def down_share(self) -> Fraction:
@@ -64,7 +65,7 @@ class Closing(Struct, frozen=True):
         return [*self.credits_by_key(view).values()]
 
     def credits_by_key(self, view: SubscriptionView) -> dict[CreditKey, CreditAmount]:
-        """The `credits` in the form that `apply_caps` takes."""
+        """What the period's downtime earns at the prices of a subscription, by credit key and before caps."""
         earned = {outage_key(each[0][0]): outage_credit(view, each) for each in self.long_outages}
         if shortfalls := [each.shortfall for each in self.by_target or [self] if each.shortfall]:
             earned[period_key(view, self.month)] = _highest_credit(view, self.month, shortfalls)
@@ -72,8 +73,8 @@ class Closing(Struct, frozen=True):
 
 
 def _highest_credit(view: SubscriptionView, month: date, shortfalls: list[Shortfall]) -> CreditAmount:
-    """The highest credit that any of `shortfalls` earns. Amounts are compared before rounding, so the choice
-    also holds for every multiple of the subscription's prices."""
+    """The highest credit that any of `shortfalls` earns. Amounts are compared before rounding, because the
+    result is reused for subscriptions with other prices, which round differently."""
     credits = [shortfall_credit(view, month, each) for each in shortfalls]
     return max(credits, key=lambda each: Fraction(each.calculation["exact"])) if credits[1:] else credits[0]
 
@@ -83,7 +84,7 @@ class Scenarios:
     the availability if the targets stay up from `now` on, and `down` if they stay down."""
 
     shown = 0
-    """The index in `present.by_target` of the target that `present` describes."""
+    """If targets are judged alone: the index of the one that `present`, the forecast as of now, shows."""
 
     def __init__(
         self, view: SubscriptionView, month: date, now: int, up: list[Span], down: list[Span]
@@ -95,7 +96,7 @@ class Scenarios:
         self.promise: UptimeTerms = promise
         outages = (each.down_spans for each in find_outages(down, True))
         self.outage: list[DownSpan] = next((each for each in outages if each[-1][1] >= now), [])
-        """The ongoing outage, or one that begins now, extended as far as it can last."""
+        """The outage that is ongoing or begins now, assuming that the targets never recover."""
         self.present = self.closing(now)
 
     def closing(self, until: int, long_outages: list[list[DownSpan]] | None = None) -> Closing:
@@ -123,7 +124,7 @@ class Scenarios:
         )
 
     def further_ms(self, closing: Closing) -> int:
-        """The downtime from now on that leads to `closing`."""
+        """How much more downtime, counted from now, the forecast `closing` assumes."""
         return total_ms(clip(self.outage, self._now, closing.until))
 
     def first_below(self, percent: Decimal) -> Closing | None:
@@ -160,11 +161,11 @@ class Scenarios:
         return exceeding(shortest) if shortest in lengths else None
 
     def next_step(self, missed: Closing, behind_ms: int = 0) -> Closing | None:
-        """Forecasts the outage with which the credit takes its next step beyond the forecast `missed`. A step
-        is the next tier, day or block, or under the rule `exact` a further hour. Returns None if there is
-        none.
+        """Forecasts the shortest outage that earns a higher credit than the forecast `missed` does. Higher
+        means the next tier, day or block, or one more hour under the rule `exact`. Returns None if no outage
+        does.
 
-        `missed` may describe a target with more downtime than this one. `behind_ms` is then the difference.
+        `missed` may describe another target, which has `behind_ms` more downtime than this target.
         """
         rule, until = self.promise.credit, None
         if isinstance(rule, Tiers):
@@ -188,7 +189,7 @@ class Scenarios:
         return clip(self.outage, 0, until)
 
     def counts_more_at(self, down_ms: int) -> int | None:
-        """Returns when the outage's counted downtime first exceeds `down_ms`; None if it ends before."""
+        """The instant at which the outage's counted downtime exceeds `down_ms`, or None if it never does."""
         needed_ms = down_ms + 1
         if (rules := terms_of_outage(self._view, self.outage[0][0]).terms.uptime) is not None:
             needed_ms += -needed_ms % (rules.step_minutes * MINUTE or 1)
@@ -201,10 +202,10 @@ class Scenarios:
 
 
 class WorstTargetScenarios(Scenarios):
-    """The scenarios under `uptime.targets: worst`. `targets` has the `up` and `down` of each target alone.
+    """The forecasts when each target is judged alone. `targets` has an (`up`, `down`) pair for each target.
 
-    `present` describes a target that has missed the promise, or else a target that is down, or else the
-    current target with the lowest uptime. Breaches and credits take all targets into account.
+    The forecast as of now (`present`) shows the most urgent target. A missed promise ranks first, then being
+    down, then the lowest uptime among the targets in service. Breaches and credits consider all targets.
     """
 
     def __init__(
@@ -239,7 +240,7 @@ class WorstTargetScenarios(Scenarios):
         return self._earliest(each.first_below(percent) for each in self._targets)
 
     def next_step(self, missed: Closing, behind_ms: int = 0) -> Closing | None:
-        """Forecasts the next higher credit. A target raises it only after overtaking the worst target."""
+        """Forecasts the shortest outage that raises the credit. Only the worst target's downtime counts."""
         worst = max(missed.by_target, key=lambda each: each.down_share)
         return self._earliest(
             each.next_step(worst, behind_ms + max(total_ms(worst.down_spans) - total_ms(own.down_spans), 0))

@@ -1,4 +1,4 @@
-"""Finds the rights to terminate that a month gave, and the credits that a cap or minimum reduced to zero."""
+"""Finds a customer's rights to terminate, and the credits that a cap or minimum reduced to zero."""
 
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ from shared.terms.versions import TermsVersions
 
 
 def read_consequences(replica: JournalReplica, account: str, now: int) -> list[Consequences]:
-    """Lists the account's subscriptions that have a right to terminate or zeroed credits in the month of
-    `now` (ms) or the twelve before it. Raises Unavailable."""
+    """Lists, by subscription, the account's latest right to terminate and the credits that a cap or minimum
+    reduced to zero. Covers the month of `now` (ms) and the twelve before it. Raises Unavailable."""
     found = []
     with replica.reading() as histories:
         for number, ids in replica.ids_of(account).items():
@@ -51,7 +51,7 @@ def recent_months(now: int, zone: str) -> list[date]:
 
 
 def period_key(view: SubscriptionView, month: date) -> CreditKey:
-    """The key of the credit for the period in which `month` is judged."""
+    """The key of the uptime credit for the period (month, quarter or year) that contains `month`."""
     return uptime_key(view, view.period(month))
 
 

@@ -59,8 +59,8 @@ class MonthUptimes(Struct):
 def measure_targets(
     view: SubscriptionView, month: date, now: int, *, is_closed: bool
 ) -> dict[str, Measurement]:
-    """Measures each target that is judged alone in `month`, or else the whole subscription under the name "",
-    from the start of the month's period to `now` (ms)."""
+    """Measures availability from the start of the period that contains `month` to `now` (ms). If the terms
+    judge each target alone, the result has an entry per target. Otherwise its only key is ""."""
     measured = {}
     for name, own in (target_views(view, month) or {"": view}).items():
         _, since, findings = findings_since(own, month_bounds(view, month)[0], now)

@@ -1,4 +1,4 @@
-"""Tracks the partitions that this instance owns, from their restore until another instance takes them over.
+"""Tracks which Kafka partitions this instance owns, and loads and saves their state as owners change.
 
 During a rebalance, each instance saves its partitions and keeps them in memory. Partitions that come back to
 the same instance continue at once. Only partitions that move are restored, while the others keep running.
@@ -92,8 +92,8 @@ class Worker(Protocol[P]):
     """The interface of a worker, which runs a projection on the partitions of a topic."""
 
     async def apply(self, waiting: deque[Any]) -> bool:
-        """Applies some of the `waiting` records, and publishes their events or starts to. Returns whether
-        more records are waiting."""
+        """Applies some of the `waiting` records, and publishes the resulting events. Publishing may still be
+        in progress on return. Returns whether more records are waiting."""
 
     async def restore(self, number: int, store: StateStore) -> P:
         """Returns the state of a partition as it was saved last."""
@@ -243,7 +243,7 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
             stop_process(self.name, error)
 
     async def close(self) -> None:
-        """Saves everything and gives up all partitions."""
+        """Saves the changed partitions and stops work on all. Saving times out after `_CLOSE_WITHIN_S`."""
         self._closed = True
         await self._stop_restoring()
         async with self.lock:

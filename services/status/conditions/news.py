@@ -32,14 +32,15 @@ class TrackedCase(BaseModel):
 
 
 class TrackedCondition(BaseModel):
-    """A condition, with its cases by subject."""
+    """One kind of operational problem. `cases` has its occurrences by what they affect, such as a target."""
 
     kind: ConditionKind
     cases: dict[str, TrackedCase] = {}
 
     def note_round(self, found: ActiveCondition | None, unwell: Collection[str]) -> list[ConditionCase]:
-        """Counts a round, and returns the reported cases that are now over. A case does not end while a
-        service that reported it is `unwell` (unreachable or not ready), because that service may not know."""
+        """Records the latest check for this problem. Returns the cases that are over and that staff were
+        alerted to. A case stays open while a service that found it is `unwell` (unreachable or not ready),
+        because that service may not know."""
         present = {case.subject: case for case in found.cases} if found else {}
         for subject, case in present.items():
             one = self.cases.setdefault(subject, TrackedCase(case=case))

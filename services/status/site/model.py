@@ -84,7 +84,7 @@ class Figure(Struct, frozen=True):
 
     @property
     def has_large_gap(self) -> bool:
-        """Whether the gap is over 1 % of the measured time, so that the uptime alone would mislead."""
+        """Whether the time without data exceeds 1 % of the measured time, so the uptime could mislead."""
         return self.gap_ms * 100 > self.measured_ms
 
     @property
@@ -99,7 +99,8 @@ class Figure(Struct, frozen=True):
 
     @property
     def coverage_percent(self) -> str | None:
-        """The measured share of the counted time, rounded down to three decimals. None if no time counts."""
+        """Measured time as a percentage of measured plus unmeasured time, rounded down to three decimals.
+        None if both are 0."""
         counted_ms = self.measured_ms + self.unmeasured_ms
         return format_percent(self.measured_ms, counted_ms) if counted_ms > 0 else None
 
@@ -133,14 +134,14 @@ class Quarter(Struct, frozen=True):
 class Month(Struct, frozen=True):
     """A component's figures for a calendar month, and the uptime promised for it, if any.
 
-    `met` is None if nothing was measured or promised. It is also None if the promise covers a whole quarter
-    or year. Then `per_quarter` is set, `length` says which of the two it is, and the period's latest month
-    has the period's figures in `quarter`.
+    `met` says whether the promise was kept. It is None if nothing was measured or promised. In a running
+    period, it is False only if the promise can no longer be kept. If uptime is too low but can still recover,
+    `met` is None and `can_recover` is set.
 
-    While a period is still running, `met` is False only if the promise can no longer be kept. If the uptime
-    is too low so far but can still reach the promise, `can_recover` is set and `met` is None.
+    If the promise covers a whole quarter or year (`length`), `per_quarter` is set and `met` is None. The
+    period's latest month then has the period's result in `quarter`.
 
-    `uncounted_ms` is downtime that `figure` omits because the terms ignore short outages or count in steps.
+    `uncounted_ms` is downtime that `figure` omits because the terms ignore short outages or round them down.
     """
 
     month: date
@@ -184,7 +185,7 @@ class ConditionChange(Struct, frozen=True):
 
 class ComponentOutage(Struct, frozen=True):
     """An outage of a component, from `starts_at` until `ends_at` (None if ongoing). `down_ms` is its length
-    so far, minus excluded maintenance. Downtime that staff have `excluded` is still part of `down_ms`."""
+    so far, without excluded maintenance. `excluded` is the part of `down_ms` that staff have excused."""
 
     id: str
     component: str
@@ -270,8 +271,7 @@ class MaintenanceWindow(Struct, frozen=True):
     moved: bool = False
     """Whether the maintenance was rescheduled after its first announcement."""
     exclusion: Exclusion = "all"
-    """How much maintenance the terms can exclude from uptime. "no promise" means that they promise no
-    uptime."""
+    """How much maintenance may be excluded: "all", a "limited" time, or "no promise" without uptime terms."""
     edited_at: int = 0
     """When the maintenance was last reworded or cancelled (ms), or 0 if never."""
 
@@ -367,7 +367,7 @@ class Incident(Struct, frozen=True):
         return tuple(one for one in self.updates if self.classify_update(one) != "post_mortem")
 
     def with_components(self, components: Sequence[str] | None) -> Incident:
-        """Returns a copy that affects `components` (None: no change). The rest become former components."""
+        """Returns a copy with these `components` (None: no change). Removed ones become former components."""
         if components is None:
             return self
         told = self.general_audiences
@@ -483,12 +483,12 @@ class Site(Struct, frozen=True):
     consumed_until: int | None = None
     """While Kafka is unreachable, the time (ms) up to which all events were read."""
     decides_credits: bool = True
-    """Whether the credits of the base terms and of every public plan use uptime as this page counts it."""
+    """Whether this page counts uptime the same way as the base terms and all public plans do for credits."""
     sla: tuple[SlaDocument, ...] = ()
     """The public terms for the SLA page, the base terms first. Empty if there is no SLA page."""
     feed_revisions_since: int | None = 0
-    """From this instant on, a maintenance gets a new feed id whenever it changes. Older entries keep their
-    ids from release 0.2.0, so that feed readers do not show them again. None until the database is read."""
+    """Since when (ms) each change to a maintenance window gets a new feed id. Older entries keep their ids
+    from release 0.2.0, so that feed readers do not show them again. None while not yet loaded."""
     keys: tuple[PublicKey, ...] = ()
     """The public keys that verify signed evidence, the current key first."""
     brand: Brand = Brand()

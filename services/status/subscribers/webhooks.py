@@ -199,7 +199,7 @@ def queue_alert_calls(connection: Connection, alert: StaffAlert, console_url: st
 
 
 def reschedule_calls(connection: Connection, hook: str, at: int) -> None:
-    """Makes all calls that wait for a webhook due at `at` (ms)."""
+    """Moves the next attempt of all the webhook's waiting calls to `at` (ms)."""
     connection.execute(update(webhook_calls).where(is_waiting_for(hook)).values(next_attempt_at=at))
 
 
@@ -232,8 +232,8 @@ def _append_calls(
 ) -> list[str]:
     """Appends calls to a webhook's queue, and returns their ids. `bodies` maps announcement keys to bodies.
 
-    Earlier calls are retried at once, unless the receiver has asked for a pause, so that news does not wait
-    for hours after the receiver has recovered.
+    Earlier calls are retried at once, so that new calls do not wait behind them for hours after the receiver
+    has recovered. A pause that the receiver has asked for is still respected.
     """
     due_at = max(now, hook.paused_until)
     reschedule_calls(connection, hook.hook, due_at)

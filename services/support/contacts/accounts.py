@@ -34,7 +34,7 @@ def find_accounts(
 
 
 def select_account_ids(search: str, also: Sequence[str] = (), only: Sequence[str] = ()) -> Select[Any]:
-    """The query for the ids of all accounts that `find_accounts` finds, in order."""
+    """Selects the sorted ids of the accounts that match the filters. `find_accounts` explains those."""
     of_subscriptions = select(subscriptions.c.account)
     of_contacts = select(contacts.c.account).where(IS_CONTACT)
     if only:  # SQLite would build the whole union before it applied a condition on its result

@@ -49,8 +49,8 @@ def opt_out_subscriber(connection: Connection, subscriber: str, now: int) -> Non
 
 
 def find_earlier_opt_outs(connection: Connection, new_addresses: Iterable[str]) -> dict[str, int]:
-    """Map addresses to the time of their opt-out (ms). The result has all contacts who opted out, and any of
-    `new_addresses` that unsubscribed before becoming a contact's address."""
+    """Map addresses to the time of their opt-out (ms). Covers all contacts, and also `new_addresses`: a
+    person may have unsubscribed before being added as a contact."""
     return OPT_OUTS.find(connection, new_addresses) | read_opt_outs(connection)
 
 

@@ -41,9 +41,9 @@ class Decision(Struct, frozen=True):
 def classify_email(email: ReceivedEmail, context: EmailContext, settings: SupportSettings) -> Decision:
     """Decide what becomes of the email. Only an authenticated sender can open, join or answer a ticket.
 
-    That sender may be a program if it is a contact or sends from a customer's domain, because monitoring, a
-    customer's ticket system or a mailing list may report a problem. Bounces, reports and automatic replies
-    never count as requests.
+    A machine-generated email can open a ticket if it comes from a contact or a customer's domain. The reason
+    is that monitoring, a customer's ticket system or a mailing list may report a problem. Bounces, reports
+    and automatic replies never count as requests.
     """
     parsed, authenticated = email.parsed, email.authenticated_domain is not None
     joinable = _joinable_tickets(email, context, settings)

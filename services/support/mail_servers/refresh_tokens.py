@@ -1,7 +1,7 @@
-"""Keep the newest refresh token in the database, since a provider that issues one may revoke the old one.
+"""Keep the newest OAuth refresh token in the database, because the provider may revoke earlier tokens.
 
-The stored token is encrypted with the refresh token in the settings. So a dump alone opens no mailbox, and a
-new token in the settings starts afresh.
+The encryption key is derived from the original refresh token in the settings, so a database dump alone opens
+no mailbox. If the token in the settings is replaced, the stored token is no longer used.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ _RENEWING = threading.Lock()
 
 
 def keep_refresh_token(tokens: AccessTokens | None, engine: Engine) -> AccessTokens | None:
-    """Wrap `tokens` so that their refresh token is kept in the database. Other tokens are returned as is."""
+    """Wrap `tokens` so that their refresh token is kept in the database. Without one, return `tokens`."""
     if tokens is None or not isinstance(tokens.grant, RefreshToken):
         return tokens
     return _StoredTokens(tokens, engine)

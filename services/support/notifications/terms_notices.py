@@ -134,7 +134,7 @@ class NoticeGate:
         return notification in self._released
 
     async def run(self) -> None:
-        """Releases notices until the task is cancelled. Database errors are raised."""
+        """Lets pending notices be sent after each `catch_up`, until cancelled. Raises database errors."""
         writes = WriteWatch(self._engine)
         while True:
             pending = await asyncio.to_thread(self._read_pending)

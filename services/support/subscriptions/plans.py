@@ -39,7 +39,7 @@ def read_plans(connection: Connection, *conditions: ColumnElement[bool]) -> dict
 
 
 def plan_on(plans: PlansByDate, day: date) -> str | None:
-    """The plan on `day`, even if the terms lack it. Before the start, the first plan is returned."""
+    """The plan's name on `day`, not checked against the terms. The first plan also covers earlier days."""
     days = sorted(plans)
     return ByDate(days, [plans[since] for since in days]).on(day)
 

@@ -1,4 +1,4 @@
-"""The bodies and queries about rejected events."""
+"""The request bodies and query parameters of the support service's routes for rejected events."""
 
 from __future__ import annotations
 

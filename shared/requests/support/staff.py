@@ -1,4 +1,4 @@
-"""The bodies that manage staff, their sign-in and their reply templates."""
+"""The request bodies of the routes that manage staff, their sign-in and their reply templates."""
 
 from __future__ import annotations
 

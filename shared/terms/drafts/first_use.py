@@ -1,4 +1,4 @@
-"""What an installation needs before terms use a feature for the first time."""
+"""Warns when new terms introduce a feature for which the installation has to be prepared."""
 
 from __future__ import annotations
 

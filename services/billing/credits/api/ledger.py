@@ -1,4 +1,4 @@
-"""The routes for a subscription's ledger."""
+"""The routes that list a subscription's credits and ledger entries, and that settle or release credits."""
 
 from __future__ import annotations
 
@@ -74,8 +74,8 @@ def ledger_routes(
     @routes.post("/subscriptions/{subscription}/settlements", response_model=list[CreditResponse])
     def settle(subscription: AnyId, body: SettleCredit) -> list[dict[str, Any]]:
         """Records that a credit was settled without an invoice from Garant: another billing system deducted
-        it, or staff paid it out. A negative amount without a `document` waives money that the customer owes
-        because the credit was lowered after its deduction."""
+        it, or staff paid it out. If a credit is lowered after its deduction, the customer owes the
+        difference. To waive that debt, send a negative amount without a `document`."""
         if body.document_date:
             periods = (one["period"] for one in balances_of(subscription) if one["credit"] == body.credit)
             limits = limit_document_dates(next(periods, ""), zone, local_date(clock(), zone))

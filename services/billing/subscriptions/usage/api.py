@@ -1,4 +1,4 @@
-"""The routes for usage fees."""
+"""The routes that enter and list monthly usage fees, and that find the months whose fee is missing."""
 
 from __future__ import annotations
 
@@ -51,9 +51,9 @@ def usage_routes(engine: Engine, zone: str, clock: Clock, partitions: int) -> AP
 
     @routes.get("/missing-usage")
     def list_missing() -> list[UsageMonth]:
-        """Lists the months that lack an expected usage fee, and that missed the uptime promise or earned a
-        credit. A fee is expected if the subscription had usage before, or if its price is 0 and you enter
-        usage at all."""
+        """Lists past months whose usage fee is missing, if their period missed the uptime promise or earned a
+        credit. A fee is expected from the period of a subscription's first usage on. Once any usage fee has
+        been entered in Garant, a fee is also expected for each month with a price of 0."""
         with read_transaction(engine) as connection:
             return list_missing_usage(connection, local_date(clock(), zone))
 

@@ -42,7 +42,7 @@ class TargetPicker:
 
     @property
     def is_away(self) -> bool:
-        """Whether the status service has failed to answer any call so far."""
+        """Whether at least one of this picker's calls to the status service has gone unanswered."""
         return self._options.is_away
 
     @property
@@ -52,17 +52,16 @@ class TargetPicker:
 
     @cached_property
     def probed(self) -> dict[str, str]:
-        """The names of the `offered` targets, by id."""
+        """The names, by id, of all targets that are configured in the picker's `sources`."""
         return {one.target: one.name for one in self.offered}
 
     @property
     def picked(self) -> list[str]:
-        """The ids that are picked."""
         values = self._form.values
         return list(dict.fromkeys(values.get("picked", "").split())) if values else self.present
 
     def read(self, unknown: Unknown = "ask") -> list[str]:
-        """Returns the ids that were picked or typed. An unchanged selection keeps the order of `present`."""
+        """Returns the ids that were picked or typed. An unchanged selection keeps its original order."""
         self._options.allow(self.present)
         ids = self._options.read("targets", unknown=unknown)
         return self.present if set(ids) == set(self.present) else ids

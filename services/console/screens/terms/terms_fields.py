@@ -32,8 +32,8 @@ Hours = list[tuple[str, str]]
 def write_fields(
     terms: dict[str, Any], plan: str | None = None, followed: Followed | None = None, spare: Terms = BUILT_IN
 ) -> dict[str, str]:
-    """Converts `terms` in the API's JSON form to form fields that show the base or `plan`. An unused section
-    is prefilled from the base or else from `spare`, in case the person adds it."""
+    """Fills the form with the base terms, or with `plan`. `terms` is JSON as the API sends it. An unused
+    section is prefilled from the base or else from `spare`, in case the person adds that section."""
     base = {name: terms.get(name, {}) for name in SECTIONS}
     plans, spare_sections = terms.get("plans", {}), msgspec.to_builtins(spare)
     shown = base if plan is None else plans[plan]
@@ -85,12 +85,12 @@ def read_followed(fields: Mapping[str, str], terms: dict[str, Any]) -> Followed:
 
 
 def read_base(fields: Mapping[str, str]) -> dict[str, Any]:
-    """Reads the base terms' sections from their hidden field, which exists while the form shows a plan."""
+    """Returns the base terms' sections while the form shows a plan. A hidden field carries them."""
     return dict(msgspec.to_builtins(_decode(fields.get("base", ""), Plan)))
 
 
 def read_plans(fields: Mapping[str, str]) -> dict[str, dict[str, Any]]:
-    """Reads each plan's sections from the hidden fields, as of the last switch between base and plans."""
+    """Returns each plan's sections from the hidden fields, without the current edits to the shown plan."""
     names = (f"plan-{number}" for number in range(1, PLANS_MOST + 1))
     plans = (_decode(fields[name], tuple[str, Plan]) for name in names if name in fields)
     return {name: msgspec.to_builtins(plan) for name, plan in plans}
@@ -112,7 +112,7 @@ def name_open_plan(fields: Mapping[str, str], terms: dict[str, Any]) -> str | No
 
 
 def list_hidden_fields(fields: Mapping[str, str]) -> dict[str, str]:
-    """Returns the hidden fields. While a plan is shown, they include the clauses and other texts."""
+    """Returns the fields that the form must carry unseen. On a plan's form, these include the clauses."""
     words = WORD_KEYS if "open_plan" in fields else ()
     return {name: text for name, text in fields.items() if _HIDDEN.fullmatch(name) or name.startswith(words)}
 

@@ -11,8 +11,8 @@ from services.probe.checks.web.response import CheckFailed, Response, list_value
 MAX_BODY_BYTES = 2 * 1_024 * 1_024
 """The most bytes of a body that are read, and also the most that are decompressed."""
 _PATIENCE_S = 60
-"""Applies when time runs out on a body of known length. If the body would take longer than this at its rate
-so far, it counts as stalled rather than still arriving."""
+"""The longest projected download time of a body that is merely slow. When a check times out on a body of
+known length, the time is projected from the rate so far. Above this limit, the body counts as stalled."""
 _PACKED = ("gzip", "x-gzip", "deflate")
 _NOT_ASKED_FOR = ("br", "zstd")
 

@@ -75,8 +75,8 @@ def calculation_steps(credit: Credit) -> tuple[CalculationStep, ...]:
 
 
 def _started_day(credit: Credit, number: int, day: dict[str, Any]) -> CalculationStep:
-    """Returns the step for one begun 24 hours of downtime, which earn a day's price. An outage credit uses
-    the price on the date when those hours begin, a monthly credit that on the month's first day."""
+    """Explains the credit for one started 24 hours of downtime, which is a day's price. An outage credit uses
+    the price on the date when those hours begin. A monthly credit uses the price on the month's first day."""
     date = f"begun on {day['date']}" if credit.cause == "outage" else f"at the rate of {day['date']}"
     return CalculationStep(f"24 hours no. {number}, {date}", _describe_rate(credit, day), str(_rate(day)))
 
@@ -115,7 +115,7 @@ def _name_fee(credit: Credit) -> str:
 
 
 def _repeated_share(credit: Credit) -> CalculationStep:
-    """Returns the step for a late response, or for the blocks of a period's downtime."""
+    """Explains a credit that pays a share of the fee for a late response, or for each block of downtime."""
     calculation, every_ms = credit.calculation, credit.calculation.get("every_ms")
     reason = f"each full {format_duration(every_ms)} late" if every_ms else "the late response"
     if (down_ms := calculation.get("in_blocks_ms")) is not None:
@@ -153,8 +153,8 @@ def describe_limit(credit: Credit) -> str:
 
 
 def word_rate(day: dict[str, Any], word: Callable[[str, int, bool], str]) -> str:
-    """Formats a daily rate so that it can be multiplied: "(fixed + usage)" in brackets if it has both parts.
-    `word(amount, days, is_usage)` formats each part."""
+    """Formats a daily rate for a formula. A rate with two parts gets brackets, "(fixed + usage)", because a
+    factor may follow. `word(amount, days, is_usage)` formats each part."""
     fixed = word(day["price"], day["term_days"], False)
     if "usage" not in day:
         return fixed

@@ -19,7 +19,7 @@ from services.sla.audit.outage_import.problems import Problem
 _RETRY_MS = 10 * MINUTE
 """In any log, a second "down" row within this time confirms the first and is not a new outage."""
 _SILENCE_MS = 6 * HOUR
-"""How long a log of every heartbeat may pause within one outage. Garant's probes have the same default."""
+"""In a log of every check, "down" rows this far apart are still one outage. Matches Garant's own default."""
 
 
 class Entry(Struct, frozen=True):
@@ -78,8 +78,8 @@ def end_log_entries(entries: Iterable[Entry], until: int) -> tuple[list[Entry], 
 def _find_longest_repeat(log: Sequence[Entry]) -> int:
     """Returns how far apart (ms) two "down" rows may be and still belong to one outage.
 
-    The limit is higher for a log of every heartbeat, where most rows repeat the state, than for a log of
-    changes. If only "down" rows repeat, they may be separate outages, so the lower limit applies.
+    A log of every check gets at least `_SILENCE_MS`. It is recognised because most rows repeat the state. Any
+    other log gets `_RETRY_MS`. So does a log in which only "down" rows repeat: they may be separate outages.
     """
     pairs = [(one, other) for one, other in pairwise(log) if one.start < other.start]
     repeats = [(one, other) for one, other in pairs if one.state == other.state]

@@ -1,4 +1,4 @@
-"""Decides which corrections import a former monitor's history, and in which order.
+"""Plans the import of a former monitor's history, as an ordered list of corrections to publish.
 
 Time that Garant measured or a person corrected is kept, and history that is already imported is skipped. An
 import can therefore be repeated or resumed. Instants are in ms, and spans are half-open.
@@ -107,7 +107,7 @@ def _plan_target(
     ups: list[ObservedSpan],
     downs: list[ObservedSpan],
 ) -> TargetPlan:
-    """Returns the plan for one target, and appends its corrections to `ups` and `downs`."""
+    """Summarises the import of one target. Appends its "up" corrections to `ups`, its outages to `downs`."""
 
     def bridge_ms(instant: int) -> int:
         return terms.bridge_hours(calendar.local_date(instant, terms.zone)) * HOUR
@@ -142,13 +142,12 @@ def _plan_target(
 
 
 def _in_safe_order(outages: Iterable[ObservedSpan], zone: str) -> list[ObservedSpan]:
-    """Orders outages so that, where possible, an interrupted import grants no credit that is taken back
-    later.
+    """Orders outages so that an interrupted import avoids granting credits that are taken back later.
 
-    Overlapping outages of several targets form a group: they are one outage to a subscription that depends on
-    them all. Within a group the earliest outage comes first, because its start is part of the credit's id.
-    Within a month the longest group comes first. Until its parts add up to a long outage, which has a credit
-    of its own, they count towards the month's credit.
+    Overlapping outages of several targets form a group, because a subscription with all those targets sees
+    one outage. Within a group the earliest outage comes first, because its start is part of the credit's id.
+    Within a month the longest group comes first. A half-imported group may still be too short for an outage
+    credit, and then counts towards the month's credit. So the order cannot prevent every reversal.
     """
     groups: list[tuple[int, int, list[ObservedSpan]]] = []
     for outage in sorted(outages, key=lambda each: (each.starts_at, -each.ends_at, each.target)):

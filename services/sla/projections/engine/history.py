@@ -50,5 +50,5 @@ class History(Struct):
     """The corrections and request counts that wait for an import or a backfill to finish; otherwise None."""
 
     def is_held(self, offset: int) -> bool:
-        """Whether the entry at `offset` is a correction or a count that has not taken effect yet."""
+        """Whether the journal entry at `offset` waits in `held` for its import or backfill to finish."""
         return self.held is not None and offset in self.held.corrections

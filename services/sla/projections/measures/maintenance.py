@@ -36,8 +36,8 @@ def excluded_time(
 ) -> ExcludedSpans:
     """Returns the excluded maintenance of a target within [start, end) (ms): ascending, without overlaps.
 
-    `terms_of(month)` are the terms that apply to a calendar month: whether they exclude maintenance, and how
-    long before its start it had to be announced.
+    `terms_of(month)` returns the terms for a calendar month. Those terms decide whether maintenance is
+    excluded, and how much notice it needs.
     """
     excluded: ExcludedSpans = []
     for _, maintenance in items_since(timeline.maintenance, start, maintenance_ends):

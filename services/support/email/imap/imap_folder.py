@@ -214,8 +214,8 @@ class ImapFolder:
         raise IMAPClientError(f"the email with uid {uid} was not given")
 
     def find_other(self, uid: int) -> int:
-        """Return the UID of another email near `uid`, or `uid` itself if there is none. The choice is random,
-        so that a second damaged email is not picked every time."""
+        """Pick another UID near `uid`, to test whether a failed fetch is the server's fault. Return `uid` if
+        there is no other. The pick is random, because the other email may be damaged too."""
         near = self._client.search(["UID", f"{max(1, uid - _UIDS_AT_ONCE)}:{uid + _UIDS_AT_ONCE}"])
         return int(random.choice([one for one in near if one != uid] or [uid]))
 

@@ -113,9 +113,9 @@ def _find_handover(audits: list[Audit]) -> tuple[int, set[str]]:
 
 
 def _split_messages(messages: list[_Message], start: int) -> tuple[list[int], list[int]]:
-    """Returns the sorted times (ms) of the customer's messages, and of the agents' responses since the
-    customer first wrote. A customer's message from before `start`, such as one to a bot that later handed the
-    ticket over, counts as written at `start`."""
+    """Returns two sorted lists of times (ms): the customer's messages, and the agents' responses. `start` is
+    when the ticket was created, or handed over by a bot. An earlier customer's message counts as written at
+    `start`. An agent's message before the customer's first message is not a response."""
     asked = sorted(max(one.at, start) for one in messages if one.side == "user")
     return asked, sorted(one.at for one in messages if one.side == "agent" and asked and one.at >= asked[0])
 

@@ -213,9 +213,9 @@ class _Thread:
         return email.sender in self._insiders and not (is_known or self._find_choice(email.sender))
 
     def _is_trusted(self, email: ThreadEmail) -> bool:
-        """Whether the email may add participants. An email may not if it was written for another customer, or
-        came from a contact's former address. An outsider may be a supplier. So an outsider's email adds
-        nobody if staff excluded the sender, or if staff only added the email to the ticket by hand."""
+        """Whether the email may add participants. It may not if it was written for another customer, or came
+        from a contact's former address. Nor may an outsider's email, if staff excluded the sender or only
+        added the email to the ticket by hand. Such an outsider could be a supplier."""
         is_left_out = self._find_choice(email.sender) is False and not self._is_customer(email.sender)
         if is_left_out or self._has_left(email.sender, email.message):
             return False
@@ -231,8 +231,8 @@ class _Thread:
 
     def _list_reply_addresses(self, email: ThreadEmail) -> Iterator[str]:
         """The addresses in the email's Reply-To that can be trusted. A forged Reply-To must not divert the
-        replies of a customer's ticket. For example, a visitor of a web form chooses both the Reply-To and the
-        subject, which can name any ticket. And an unverified email may only pretend to be a customer's."""
+        replies of a customer's ticket. For example, a visitor could name any ticket in a web form's subject,
+        and enter their own Reply-To. Or an unverified email could impersonate a customer."""
         is_request = email.has_opened_ticket
         is_free = is_request and (email.is_verified or self._ticket.account == UNKNOWN_ACCOUNT)
         for address in email.reply_to:
