@@ -148,7 +148,7 @@ def _check_token_url(url: str) -> str:
 KAFKA_DEFAULTS_NAME = "kafka.env"
 """A file in GARANT_HOME with the Kafka settings for the data in that folder. The environment overrides it."""
 RECEIVER_MARKER = "run.receiver"
-"""A marker file in GARANT_HOME. The status service keeps it there while any location needs the receiver."""
+"""The status service keeps this file in GARANT_HOME while a location needs the receiver service to run."""
 LOCAL_KAFKA_USER, LOCAL_KAFKA_PASSWORD = "garant", "kafka/password"
 """The login for the Kafka that `garant up` starts: the user name, and the password file's path within
 GARANT_HOME. The file exists only if that Kafka asks for a password."""

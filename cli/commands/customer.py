@@ -74,8 +74,8 @@ def show_customer(account: str, as_json: bool) -> None:
 def correct_statements(action: str, author: str, as_json: bool, **chosen: str | None) -> None:
     """List, send or dismiss corrected statements.
 
-    A statement is listed if a verdict, a right or an amount has changed since it was emailed. Without
-    --account and --month, `send` and `dismiss` apply to the whole list.
+    A statement is listed if a result (met or missed), a right to terminate or a credit has changed since it
+    was emailed. Without --account and --month, `send` and `dismiss` apply to the whole list.
     """
     given = {name: value for name, value in chosen.items() if value is not None}
     if action == "list":
@@ -139,8 +139,8 @@ def switch_emails(author: str, as_json: bool, **wanted: str | None) -> None:
 def forget_customer(account: str) -> None:
     """Erase the billing details of an account.
 
-    Its email domains and the emails with its invoices and statements are erased, too. Issued invoices keep
-    the address that is on them, and the outbox says when each email was sent.
+    This also erases the account's email domains, and its invoice and statement emails. Issued invoices keep
+    their address, and the outbox still shows when each email was sent.
     """
     BILLING.call(DELETE_CUSTOMER, account)
     SUPPORT.call(ERASE_INVOICE_EMAILS, account)

@@ -1,4 +1,4 @@
-"""`garant webhook`: other systems that the status page posts its announcements and alerts to."""
+"""`garant webhook`: manages the webhooks that send announcements and staff alerts to other systems."""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ _cut_option = click.option("--cut", help="A cut of a backup of format 1; by defa
 @_cut_option
 @click.pass_context
 def check(context: click.Context, folder: str, cut: str | None) -> None:
-    """Read every file, and compare checksums and running digests."""
+    """Check that a backup is complete and undamaged, by reading every file and record."""
     context.invoke(archive.verify, location=_find_archive(context, folder, cut), records=True)
 
 
@@ -27,7 +27,7 @@ def check(context: click.Context, folder: str, cut: str | None) -> None:
 @_cut_option
 @click.pass_context
 def restore(context: click.Context, folder: str, cut: str | None) -> None:
-    """Write the records to a broker without topics."""
+    """Restore a backup to a Kafka broker that has no topics yet."""
     context.invoke(archive.restore, location=_find_archive(context, folder, cut))
 
 

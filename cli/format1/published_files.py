@@ -10,6 +10,6 @@ _OLD_TYPE = re.compile(rf'"type"\s*:\s*"({"|".join(RENAMED_EVENTS)})"'.encode())
 
 
 def rename_event(line: bytes) -> bytes:
-    """Gives the line's event today's name if it has an old one. Unlike the conversion of a history, this does
-    not cut texts that are too long: the person who publishes the file gets an error, and can shorten them."""
+    """Converts the event in `line` to today's format if its type has an old name. It does not cut overlong
+    texts, unlike the conversion of stored events: the publisher gets an error, and can shorten them."""
     return convert_event(line) if _OLD_TYPE.search(line) else line

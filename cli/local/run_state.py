@@ -1,4 +1,4 @@
-"""The processes of `garant up`, which it writes to GARANT_HOME/run.json for other commands."""
+"""The file GARANT_HOME/run.json, in which `garant up` lists its processes for other commands to read."""
 
 from __future__ import annotations
 

@@ -25,7 +25,7 @@ class BillingSettings(ServiceSettings):
     invoiced_by: InvoicedBy = "garant"
     """Who issues the invoices. If it is not Garant, another system gets the credits to deduct."""
     webhook_upserts: bool = False
-    """Whether the webhook's receiver overwrites a line that has the same reference (see `upserting.py`)."""
+    """Whether the webhook's receiver overwrites an invoice line that is sent again (see `upserting.py`)."""
     round_to_5_cents: bool = True
     """Whether totals in CHF are rounded to 0.05, on a line of their own: there are no smaller coins."""
     issue_after_hours: int = Field(default=24, ge=0, le=24 * 28)

@@ -40,9 +40,10 @@ from shared.requests.billing.customers import CustomerSearch
 from shared.user_input.words import fold_text
 
 Promises = dict[str | None, tuple[int, str]]
-"""For each target: the number of subscriptions with an uptime promise, and the first one's account."""
+"""Maps a target to (number of subscriptions that are promised its uptime, account of one of them). The key
+None stands for cloud subscriptions that have a promise but no target."""
 DRAFTS_AHEAD = timedelta(days=32)
-"""How far ahead the summaries keep the sort keys of draft invoices. The console lists the next 31 days."""
+"""How far ahead the summaries can serve the list of draft invoices. The console lists the next 31 days."""
 
 
 class NextInvoice(NamedTuple):
@@ -69,7 +70,7 @@ class Summary(Struct, frozen=True, gc=False):
     """The targets with an uptime promise. `(None,)` if a cloud subscription has a promise but no target."""
     next_invoice: NextInvoice | None
     waiting: tuple[str, int, Amount] | None
-    """The currency, number and sum of the invoices that wait after an import."""
+    """(currency, count, sum) of the invoices for periods before the import that await staff's approval."""
     starts_on: date = date.max
     listed: str = ""
     """The subscription's `SubscriptionSummary`, as JSON."""
@@ -98,8 +99,8 @@ class Summaries:
         return {one.account: one.name for one in self.by_id.values()}
 
     def find_page(self, query: CustomerSearch, others: dict[str, str]) -> CustomerPage:
-        """Returns one page of `query.accounts`, sorted as `sort_accounts` would. `others` has the names of
-        the accounts without a subscription."""
+        """Sorts `query.accounts` by `query.sort`, in the same order as `sort_accounts`, and returns the
+        requested page. `others` maps the accounts that have no subscription to their names."""
         wanted, keys = set(query.accounts), [(fold_text(name), account) for account, name in others.items()]
         keys = sorted([key for key in self._by_name if key[1] in wanted] + keys)
         if query.sort == "-name":
@@ -114,7 +115,7 @@ class Summaries:
         return sorted((fold_text(name), account) for account, name in self.names.items())
 
     def _rank(self, sort: str) -> list[list[str]]:
-        """Sorts the accounts by plan or price, and returns each in a list of its own for `cut_customer_page`.
+        """Ranks the accounts by plan or price, as `ranks` for `cut_customer_page`, with one account per rank.
         An account whose subscriptions have all ended has no plan or price, and is left out."""
         if sort not in self._ranks:
             ordered = sort_accounts(self.names, self._rows, sort.removeprefix("-"), sort.startswith("-"))

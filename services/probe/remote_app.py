@@ -1,4 +1,4 @@
-"""The process of a remote agent, which reports over HTTPS. The receiver declares its targets for it."""
+"""The process of a remote agent, which reports over HTTPS. The receiver declares the agent's targets."""
 
 from __future__ import annotations
 
@@ -73,8 +73,8 @@ class _RemoteAgent(AgentProcess):
         return self._file.model_copy(update={"targets": tuple(filter(None, targets))})
 
     async def _check_in(self, watch: ConditionWatch) -> None:
-        """Polls the receiver for this location's targets and trials, and applies them. If a call fails, the
-        targets stay as they are. Raises AgentRefused only if the very first call's token is refused."""
+        """Polls the receiver for the targets to probe, and for one-off test probes (trials). If a call fails,
+        the targets stay as they are. Raises AgentRefused only if the very first call's token is refused."""
         version, is_first, reported_at = None, True, time.monotonic()
         while True:
             conditions = None

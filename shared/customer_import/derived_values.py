@@ -32,7 +32,7 @@ def derive_price(values: dict[str, Any], price_per: str) -> Iterator[Finding]:
 
 
 def derive_start(values: dict[str, Any]) -> None:
-    """Moves the start to the trial's end if the subscription begins with that trial."""
+    """If a subscription begins with a trial, moves its `starts_on` to the end of the trial."""
     if values.get("status") == "trial" and "period_end" in values:
         values.setdefault("trial_end", values["period_end"])
     if (start := values.get("starts_on")) and values.get("trial_start", start) <= start:
@@ -40,9 +40,9 @@ def derive_start(values: dict[str, Any]) -> None:
 
 
 def derive_term(values: dict[str, Any], may_correct: bool) -> Iterator[Finding]:
-    """Sets the billing period from the interval and its count, such as "month" and 3. An export without the
-    count shows only "month" for a quarter. The dates of the current period reveal that. With `may_correct`,
-    the dates then set the billing period if they span whole months. Otherwise a problem is yielded."""
+    """Sets the billing period from an interval and a count: "month" and 3 make a quarter. If the export has
+    no count, the current period's dates may show a longer period than the interval. With `may_correct`, that
+    longer period is used if it spans whole months. Otherwise a problem is yielded."""
     if "term" not in values:
         return
     months = TERM_MONTHS[values["term"]] * values.get("interval_count", 1)

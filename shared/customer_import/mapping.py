@@ -32,12 +32,12 @@ from shared.user_input.words import fold_text, nearest
 CONTRACT_LENGTH = re.compile(
     r"(?!1 ?m)\d|unbe(frist|stimmt)|unlimited|indefinite|open.ended|ind[eé]termin|illimit", re.IGNORECASE
 )
-"""Matches the start of a contract length, such as "12 months" or "unbefristet". "1 month" does not match,
-because such a contract can only be billed monthly."""
+"""Matches cells that begin like a contract length, such as "12 months" or "unbefristet", and so do not give
+the billing period. "1 month" does not match, because it also implies monthly billing."""
 _PRICE_ID = re.compile(r"price_\w+|plan_[A-Za-z0-9]{14,}")
 _ON_REQUEST = ("email", "contacts", "contact_name", "trial_start", "trial_end", "interval_count")
-"""Fields that are not guessed from fallback headers if the sheet has subscription IDs. A guess could change
-who gets the invoices, or for which periods."""
+"""Fields that are not guessed from FALLBACK_HEADERS if the sheet has subscription IDs. A wrong guess could
+change who gets the invoices, or which periods are invoiced."""
 _NAME_OR_ID = KnownColumns(
     {"account": ("Konto", "compte", "conto", "customer", "Kunde", "client", "cliente")}
 )
@@ -49,11 +49,11 @@ _LAST_RANK = 1_000
 
 
 class SheetColumns:
-    """A file's columns and their guessed fields. Raises TableUnreadable.
+    """A file's columns, and the field that each is guessed to hold. Raises TableUnreadable.
 
     `samples` has some values for each header. `has_targets` checks whether any given cell names a target.
-    `is_native` is true if a header plainly names the subscription. Scripts may have been importing such a
-    file since before Garant read statuses and seats. So those columns must neither stop the import nor
+    `is_native` is true if the file has a standard header for the subscription ID. Old scripts may import such
+    files, so their status and seat columns, which Garant once ignored, must neither stop the import nor
     silently change it. `loose` has the headers that Garant 0.3.0 ignored or read as IDs, such as MRR and
     "Customer since". `worded` has the headers that `header_words.py` recognised. `earlier` is the mapping
     without the `worded` headers, as Garant 0.4.0 read the file.
@@ -99,7 +99,7 @@ class SheetColumns:
     def _guess_by_words(
         self, has_plans: Callable[[], bool], has_targets: Callable[[list[str]], bool]
     ) -> dict[str, str]:
-        """Guesses fields with `header_words.py`. Skips a field that has a column, or that two headers fit."""
+        """Guesses missing fields from words in unused headers. Skips a field if several headers fit it."""
         fields = self.list_fields({})
         for header in self._headers_of("contacts"):
             if self.samples[header] and "@" not in "".join(self.samples[header]):
@@ -197,9 +197,9 @@ class SheetColumns:
                     self._guessed[header] = Column("term", self.grid.labels.index(header), _LAST_RANK)
 
     def _pass_over_seconds(self) -> None:
-        """Where several columns hold the same field, keeps the likeliest and drops the rest. But a second
-        column that decides what the customer pays normally stays, so that the cells can be compared. An
-        equally likely column with a standard header stays too, so that `find` makes the user choose."""
+        """Where several columns hold the same field, keeps only the likeliest, with two exceptions.
+        Duplicates of INVOICED_COLUMNS, such as the price, normally stay, so that their cells can be compared.
+        An equally likely column with a standard header stays too, so that `find` makes the user choose."""
         for header, column in list(self._guessed.items()):
             if (first := self._headers_of(column.name)[0]) == header:
                 continue

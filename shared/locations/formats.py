@@ -28,9 +28,9 @@ _NAME = re.compile(r"[^\x00-\x1f\x7f-\x9f\u2028\u2029]{1,200}")
 class MonitorFormat(NamedTuple):
     """The webhook format and setup texts of one monitoring product, whose display name is `product`.
 
-    Staff paste `setup` into the monitor, and `sign_of_life` makes it send heartbeats. In both, `{address}` is
-    the URL. `repeats_every_minutes` is how often `setup` makes it repeat an ongoing outage, or None for
-    never. `how_to_test` says how to fire a test alert that does not count as an outage.
+    Staff paste `setup` into the monitor to send alerts, and `sign_of_life` to send heartbeats. In both texts,
+    `{address}` is the URL. With that setup, the monitor reports an ongoing outage again every
+    `repeats_every_minutes` (None: never). `how_to_test` says how to fire a test alert that is no outage.
     """
 
     product: str
@@ -62,7 +62,7 @@ def _read_time(value: str | float) -> int:
 
 
 def _with_start(report: Report, since: int | None) -> Iterator[Report]:
-    """Yields the report. An "up" is preceded by a "down" at `since`, in case that earlier call was lost."""
+    """Yields the report. Before an "up", yields a "down" at `since`, in case the real "down" was lost."""
     # Grafana 12 can overwrite the start with the end.
     if report.state == "up" and since is not None and since != report.at:
         if report.at is not None and report.at < since:

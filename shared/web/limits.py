@@ -23,7 +23,7 @@ HEADERS_S = 10.0
 """How long the headers of a request may take, from when the connection was opened or became free again."""
 HEADERS_BYTES = 64 * 1024
 _MAX_CONNECTIONS = 6_000
-"""The connection limit. A monitor stays below it even when it reports the end of all its alerts at once."""
+"""The connection limit. It is high enough for an external monitor that resolves all its alerts at once."""
 
 MAX_BODY_BYTES = 2_000_000
 """The default body limit. It fits the longest text of a ticket, even with every character escaped."""
@@ -94,9 +94,8 @@ class HttpConnection(HttpToolsProtocol):
             self._timeout = None
 
     def _make_room(self) -> None:
-        """Closes the oldest tenth of the connections that wait for a request, even if a client has not read
-        its last response. So a client that sends its request promptly is served, however many others are
-        open."""
+        """Keeps idle or slow clients from locking others out: closes the oldest tenth of the connections that
+        are waiting for a request, even if their last response is still unread."""
         connections = cast("set[HttpConnection]", self.connections)
         waiting = [one for one in connections if one.waiting_since is not None]
         waiting.sort(key=lambda one: one.waiting_since or 0.0)
@@ -148,8 +147,8 @@ def limit_bodies(
             return message
 
         async def respond(message: Message) -> None:
-            """Sends a response. If the body has not arrived whole, the rest is read and dropped for a while:
-            a connection closed at once would be reset while the client still sends, and the response lost."""
+            """Sends a response. If the request's body is incomplete, reads and drops the rest for a while.
+            Closing at once would reset the connection while the client still sends, and lose the response."""
             if complete:
                 await send(message)
             elif message["type"] == "http.response.start":

@@ -16,7 +16,7 @@ _MOVED, _EMAIL = "assigned/", "mail/"
 
 
 def derive_ticket_values(old: OldDatabase) -> dict[str, Values]:
-    """Returns the new and the changed columns of each ticket."""
+    """Returns, by ticket id, the values of the columns that were added or changed since format 1."""
     rows = {row["ticket"]: row for row in old.rows("tickets", "ticket", "origin")}
     answered_at, asked_at = _read_last_emails(old)
     first_event: dict[str, int] = {}

@@ -33,7 +33,7 @@ def translate_body(route: Route, body: bytes) -> bytes:
 
 
 def translate_answer(route: Route, pages: Sequence[bytes]) -> bytes:
-    """Merges the pages of a JSON response into one body, and adds the old fields beside today's."""
+    """Adapts a JSON response for an old client: merges its pages, and adds fields under their old names."""
     answer, *following = map(json.loads, pages)
     for page in following:
         if isinstance(answer, list):

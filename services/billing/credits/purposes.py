@@ -1,7 +1,5 @@
-"""The purposes of settlements in the ledger, such as a payment or a write-off.
-
-An entry has its purpose in the field `purpose`. Its `note` is for people, and its key only prevents repeats.
-"""
+"""The purposes of settlements in the ledger, such as a payment or a write-off. Code should read an entry's
+`purpose` field: the `note` is only for people, and the idempotency key only detects repeated requests."""
 
 from __future__ import annotations
 
@@ -18,21 +16,21 @@ Purpose = Literal[
     "earlier-forfeit",
     "write-back",
 ]
-"""The purposes of settlements and write-offs:
+"""Why a credit was settled or written off:
 
-- payment: staff paid a credit out or waived a debt, or another billing system's document deducted it.
-- credit-note: one of Garant's own credit notes settled it.
-- offset: it was set against another credit of the same subscription.
+- payment: staff paid a credit out or waived a debt, or another billing system's document deducted the credit.
+- credit-note: one of Garant's own credit notes settled the credit.
+- offset: the credit was set against another credit of the same subscription.
 - not-owed: a price reduction is not refunded. Nothing was paid, so nothing is ever charged back.
 - decline: staff declined a credit, or the declined amount changed.
 - unpromised: staff wrote a credit off because the vendor never promised it.
 - forfeit: a credit lapsed because its subscription ended.
-- earlier-forfeit: the same, booked by a release up to 0.5.0. Those also wrote off credits that were owed.
+- earlier-forfeit: a forfeit booked by Garant 0.5.0 or earlier, which also wrote off credits that were owed.
 - write-back: a forfeit, or the write-off of an unpromised credit, was reversed.
 """
 RESTORED = "restored/"
-"""The prefix of the idempotency keys that a database restore generates when it recreates a settlement or a
-release whose original key is lost."""
+"""The prefix of substitute idempotency keys. A database restore generates such a key when it recreates a
+settlement, or the release of a held credit, and the original key is lost."""
 OFFSET_NOTE = "offset against other credits of the subscription"
 CREDIT_NOTE = "credit note "
 """The start of the `note` of an entry for one of Garant's own credit notes. The number follows."""

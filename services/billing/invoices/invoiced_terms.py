@@ -35,8 +35,8 @@ _FEES_OF_ONE = _FEES.where(invoices.c.subscription == bindparam("id"))
 
 class InvoicedTerm(Struct, frozen=True):
     """The fee and the VAT rates of a billing period, as its latest invoice charged them. `rates` is empty if
-    the invoice does not show the rates. For example, without the seller's details another system adds the
-    VAT."""
+    the invoice shows none. For example, an invoice that was issued without the seller's details leaves the
+    VAT to another system."""
 
     term: Term
     fee: Amount

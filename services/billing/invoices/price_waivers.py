@@ -25,13 +25,13 @@ def waive_price_rises(
     *,
     credits_only: bool = False,
 ) -> Amount:
-    """Waives a subscription's open price rises, so that it gets no final invoice. Returns the waived sum in
-    hundredths without VAT, or 0 if the rises were waived before.
+    """Waives the price rises that have not been invoiced yet, so that the subscription needs no final
+    invoice. Returns the waived sum in hundredths without VAT, or 0 if the rises were waived before.
 
     Raises NotFound for an unknown subscription, and Conflict if the sum differs from the amount that the
-    caller has `seen`. Raises InvalidRequest if there is nothing to waive, or if a regular invoice is still to
-    come. With `credits_only`, another system issues the invoices, so no regular invoice is to come from
-    Garant.
+    caller has `seen`. Raises InvalidRequest if there is nothing to waive, or if the subscription will still
+    get a regular invoice. Set `credits_only` if another system issues the invoices: that skips the check for
+    a regular invoice.
     """
     with write_transaction(engine) as connection:
         lock_name(connection, subscription)
@@ -66,7 +66,7 @@ def waive_price_rises(
 
 
 def list_waivers(connection: Connection, subscription: str) -> list[LedgerEntry]:
-    """Returns the ledger entries that waive charges for a subscription's price changes, oldest first. Raises
-    NotFound for an unknown subscription."""
+    """Returns the ledger entries of a subscription's waived price rises, oldest first. Raises NotFound for an
+    unknown subscription."""
     read_subscription(connection, subscription)
     return [entry for entry in read_entries(connection, subscription) if is_waiver(entry)]

@@ -75,7 +75,7 @@ async def gather_statement(
     engine: Engine, rules: InvoicingRules, sources: Sources, account: str, month: date, clock: Clock
 ) -> Statement:
     """Assembles the account's statement for the month that begins on `month`. Raises NotFound if the account
-    had no subscription then. Raises Unavailable while status is unreachable, or disagrees with billing."""
+    had no subscription then, and Unavailable while the status service is down or disagrees with billing."""
     await asyncio.to_thread(_check_in_service, engine, account, month, clock())
     reviews = await asyncio.to_thread(_read_reviews, engine, account, local_date(clock(), rules.zone))
     figures = await sources.fetch_figures(account, month, reviews)
@@ -176,9 +176,9 @@ def _check_same_revisions(known: AccountMonths, figures: AccountMonth, month: da
 def _check_same_totals(
     connection: Connection, signed_list: str, credits: list[statements.StatementCredit]
 ) -> None:
-    """Raises Unavailable if a credit's total in the ledger differs from the status service's signed list.
-    This can happen without a new revision of the month. Credits under review or in quarantine are exempt,
-    because waiting would not make their totals agree."""
+    """Raises Unavailable if a credit's total in the ledger differs from the status service's signed list. One
+    service may lag behind even if both have the same revision of the month, so the caller should retry.
+    Credits under review or in quarantine are exempt, because a retry would not make their totals agree."""
     signed = MonthlyList.model_validate_json(signed_list.partition("\n")[0])
     exempt = {one.credit for one in credits if one.is_under_review}
     exempt.update(connection.scalars(select(quarantine.c.credit).filter_by(account=signed.account)))

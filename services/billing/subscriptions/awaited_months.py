@@ -36,8 +36,8 @@ def find_awaited_months(
 
 
 def waits_for_its_end(subscription: Subscription, today: date, versions: TermsVersions) -> bool:
-    """Whether the final invoice must wait for the subscription's end date. It must if that date is in the
-    future and the last month has no uptime promise, because such a month is never closed."""
+    """Whether the final invoice must wait for the subscription's end date, which is still ahead. It normally
+    waits for the last month to close instead, but a month without an uptime promise never closes."""
     if subscription.ends_on is None or subscription.ends_on <= today:
         return False
     last = month_of(subscription.ends_on - timedelta(days=1))
@@ -61,9 +61,9 @@ def _last_month_before(subscription: Subscription, before: date, versions: Terms
 
 
 def _ends_longer_period(subscription: Subscription, month: date, versions: TermsVersions) -> bool:
-    """Whether the credit for a whole quarter or year is granted when `month` closes. That is so for the
-    subscription's last month in that period. After a backdated cancellation, the month may already have been
-    closed once without that credit."""
+    """Whether `month` is the subscription's last month with targets in a quarter or year that is judged as a
+    whole. An invoice must then wait for that period's credit too. A closed month is not proof enough: after a
+    backdated cancellation, the month may have been closed once without that credit."""
     months = period_of_month(subscription, month, versions).months
     return len(months) > 1 and not any(_has_targets(subscription, one) for one in months if one > month)
 

@@ -33,8 +33,8 @@ def read_sold_currencies(connection: Connection) -> set[str]:
 
 
 def choose_currency(of_subscriptions: Collection[str], of_accounts: Sequence[str]) -> str | None:
-    """Returns the one currency that the subscriptions and the bank accounts share, or None if there are
-    several or none. Once there are subscriptions, bank accounts after the first are ignored."""
+    """Returns the installation's only currency, or None if it has several or none. The subscriptions and the
+    first bank account count. The other bank accounts count only while there are no subscriptions."""
     candidates = {*of_subscriptions, *(of_accounts[:1] if of_subscriptions else of_accounts)}
     return candidates.pop() if len(candidates) == 1 else None
 

@@ -23,7 +23,8 @@ from shared.user_input.words import fold_text, spellings
 from shared.web.refusals import ignore_refusal
 
 Unknown = Literal["refuse", "ask", "accept"]
-"""How to treat a typed id that matches nothing. Even "accept" asks if there is a similar entry."""
+"""What a form does with a typed id that matches nothing: refuse it, ask the person to confirm it, or accept
+it. With "accept", the person must still confirm an id that resembles an existing entry."""
 
 
 class Option(Struct, frozen=True):
@@ -36,12 +37,12 @@ class Option(Struct, frozen=True):
 
 
 class Picker(ABC):
-    """Finds and names one kind of thing for a request. Handlers have them as `request.pickers[kind]`."""
+    """Looks up customers, subscriptions or targets by name or id. Handlers use `request.pickers[kind]`."""
 
     unknown_text = "pick_unknown"
     has_people = False
-    """Whether the search also matches customers' contacts. Only an email address then picks a customer
-    without a question."""
+    """Whether the search also finds customers by their contacts. A contact's email address can pick the
+    customer outright, but a contact's name only yields a suggestion."""
 
     def __init__(self, request: PageContext) -> None:
         self._request, self.is_away = request, False
@@ -49,7 +50,7 @@ class Picker(ABC):
         self._asked: set[str] = set()
         self._found: dict[str, dict[str, str] | None] = {}
         self.candidates: dict[str, list[Option]] = {}
-        """The suggested options for each field whose text `read` has refused."""
+        """By field name, the options to suggest because `read` refused the text typed in that field."""
 
     @abstractmethod
     def _search(self, text: str) -> dict[str, str] | None:
@@ -83,7 +84,7 @@ class Picker(ABC):
         return dict(ranked)
 
     def list_options(self, names: dict[str, str]) -> list[Option]:
-        """Turns `names`, which are by id, into options. Those that share a name show their ids."""
+        """Returns an option for each id in `names` (id to name). Options with equal names show their ids."""
         counts = Counter(map(fold_text, names.values()))
         return [
             Option(id, name, id != name and counts[fold_text(name)] > 1, self._is_unprobed(id))
@@ -97,7 +98,7 @@ class Picker(ABC):
         return "picked" if name == "targets" else f"{name}_picked"
 
     def read_one(self, name: str, *, required: bool = True, unknown: Unknown = "refuse") -> str | None:
-        """Returns the id typed or else picked in the field `name`, or None if it is empty or invalid."""
+        """Like `read`, for one id. Typed text overrides a picked id. None if empty or invalid."""
         ids = self.read(name, required=required, unknown=unknown, several=False)
         return ids[0] if ids and name not in self._request.form.errors else None
 
@@ -129,9 +130,9 @@ class Picker(ABC):
         return [part.strip() for part in re.split("[,;\n]", text) if part.strip()]
 
     def _find(self, typed: str) -> list[str]:
-        """Returns the ids that `typed` may mean. If the search has a single result, some whole words of its
-        name are enough. Parts of words are not: "Client 1" is not "Client 10". If `typed` is both the id and
-        the name of an entry, other entries with that name match too."""
+        """Returns the ids of the entries that have `typed` as their id or name. An id wins over other
+        entries' names, unless it is also its own entry's name. If the search finds only one entry, `typed`
+        may be a part of the name, but only in whole words: "Client 1" does not match "Client 10"."""
         keys = spellings(typed)
 
         def is_name(name: str) -> bool:

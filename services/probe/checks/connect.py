@@ -106,10 +106,9 @@ def attempt_delay_s(attempts: int, within_s: float) -> float:
 
 
 def fault_at_start(number: int | None, family: int) -> int:
-    """Returns the errno to report for a failure that occurred before any packet left this machine.
-
-    "Network unreachable" then comes from the local routing table, and says nothing about the target.
-    """
+    """Returns the errno to report for a failure before any packet left this machine. An error such as
+    "Network unreachable" becomes NO_ROUTE or NO_IPV6, because it comes from the local routing table and says
+    nothing about the target."""
     if family == socket.AF_INET6 and number in _WITHOUT_IPV6:
         return NO_IPV6
     if number in (errno.ENETUNREACH, errno.ENETDOWN):

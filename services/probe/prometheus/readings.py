@@ -33,7 +33,7 @@ def unknown(reason: str) -> Reading:
 
 
 def group_series(result: Iterable[Series], label: str) -> dict[str, list[Samples]]:
-    """Joins the parts of each series, and returns the series by the value of `label`."""
+    """Merges each series' value, time and duration into one `Samples`, and groups these by their `label`."""
     joined: dict[frozenset[tuple[str, str]], Samples] = {}
     grouped: dict[str, list[Samples]] = {}
     for series in result:

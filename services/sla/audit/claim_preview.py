@@ -1,4 +1,4 @@
-"""Asks billing whether it would grant the extra time to claim credits that a preview shows."""
+"""Checks a credit preview's claim deadlines with billing, which decides whether a deadline is renewed."""
 
 from __future__ import annotations
 

@@ -44,8 +44,8 @@ def recalculate(view: SubscriptionView, credit: str) -> Credit | None:
 
 
 def judge_period(view: SubscriptionView, period: str) -> tuple[str | None, date | None]:
-    """Returns (worst target, claim date) for a closed period. The target is set only under terms with
-    `targets: worst`. The date is when the time to claim begins, and is set only under `from: outage`."""
+    """Returns a closed period's worst target, and the date from which its claim deadline is counted. The
+    target is None unless the terms say `targets: worst`, and the date unless they say `from: outage`."""
     for month in view.subscription.months:
         if view.period(month).name == period and ends_period(view, month):
             target, _, shortfall = judge_month(view, month, view.subscription.evaluated_at)

@@ -1,9 +1,9 @@
-"""Brings the checkpoints of a journal partition up to date by replaying the journal.
+"""Writes a journal partition's checkpoints, from which credits are recalculated without a full replay.
 
-The writer resumes where it last stopped. After an upgrade or a restore, or if the existing checkpoints are
-unusable, it starts again from the first entry. It never takes the state from the service's snapshots.
+The writer replays the journal from where it last stopped. After an upgrade or a restore, or if the existing
+checkpoints are unusable, it starts again from the first entry. It never uses the service's snapshots.
 
-The journal is divided into intervals of `INTERVAL` entries and events. Only an interval with a credit gets a
+The journal is divided into intervals, whose length `INTERVAL` sets. Only an interval with a credit gets a
 checkpoint, at its beginning. Each checkpoint's state is stored as deltas from the previous checkpoint.
 """
 
@@ -57,7 +57,7 @@ from shared.topics import CREDITS, JOURNAL
 log = structlog.get_logger()
 
 _INTERVALS_A_ROUND = 100
-"""The writer saves a catalog after this many times `INTERVAL` entries, which limits what a restart loses."""
+"""Progress is saved every `_INTERVALS_A_ROUND * INTERVAL` entries, which limits what a restart loses."""
 _history = state_decoder(History)
 
 
@@ -109,7 +109,7 @@ class _Intervals:
         """The encoded history at the beginning of the current interval."""
         self._events: list[tuple[int, bytes]] = []
         self._needed = 0
-        """The number of `_events` up to and including the last credit."""
+        """How many of `_events` the checkpoint must store: all up to and including the last credit."""
 
     def apply(self, record: Record) -> None:
         for event, data in self._projection.apply(record.offset, record.value or b""):
@@ -122,7 +122,7 @@ class _Intervals:
             self._begin()
 
     def save(self) -> None:
-        """Stores the state at the interval's start as deltas. An interval with a credit gets a checkpoint."""
+        """Records the deltas since the last saved state. Also stores a checkpoint if there was a credit."""
         state = credit_state(_history.decode(self.history))
         before, self.values = self.values, name_values(state)
         for name, delta in find_deltas(self.position, before, self.values):
@@ -135,8 +135,8 @@ class _Intervals:
 def _write_round(
     reader: CheckpointReader, store: CheckpointStore, partition: int, rewrite: bool
 ) -> Catalog | None:
-    """Writes the next checkpoints and returns their catalog, or None if another writer was first. Raises
-    CheckpointUnusable, but never with `rewrite`."""
+    """Writes the next batch of checkpoints, and returns the new catalog, which lists all checkpoints. Returns
+    None if another writer replaced the catalog first. Raises CheckpointUnusable, but never with `rewrite`."""
     old = None
     with suppress(CheckpointUnusable) if rewrite else nullcontext():
         if (found := reader.find_catalog(partition)) is not None:

@@ -1,4 +1,4 @@
-"""Maps the period in a credit's id to its months and their figures."""
+"""Looks up the period that a credit is for: its uptime figures, and the month that the credit counts in."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from shared.terms.credit_periods import period_dates, period_length
 
 
 def period_figures(view: SubscriptionView, period: str) -> MonthFigures:
-    """Returns the figures of a month, quarter or year that has had a credit. If a quarter or year no longer
-    has a verdict, its closed months are summed."""
+    """Returns the uptime figures of a month, quarter or year that has had a credit. If a quarter or year is
+    no longer judged as a whole, returns the sums of its closed months, without a percentage."""
     length, closed = period_length(period), view.subscription.months
     months = [one.figures for month, one in closed.items() if period_containing(month, length).name == period]
     if length == "month":
@@ -47,7 +47,7 @@ def month_of_credit(credit: Credit, zone: str, ends_on: date | None = None) -> s
 
 
 def month_of_period(period: str, zone: str, ends_on: date | None = None) -> date:
-    """Like `month_of_credit`, but takes the period in the credit's id and returns the month's first day."""
+    """The first day of the month that a credit counts in (see `month_of_credit`). `period` is from its id."""
     if (dates := period_dates(period)) is None:
         return month_of(local_date(parse_instant(period), zone))
     return max(month_of(min(dates[1], ends_on or date.max) - timedelta(days=1)), dates[0])

@@ -48,13 +48,13 @@ def measurement_overdue_at(timeline: Timeline) -> int:
 
 
 def forecast_timeline(timeline: Timeline, now: int) -> Timeline:
-    """The timeline with which a period will close if nothing else happens: a target that is being measured
-    is up from `now` on, and any other target stays unmeasured."""
+    """Forecasts the timeline, assuming that there are no more outages. A target that is being measured is up
+    from `now` on, and any other target stays unmeasured."""
     return (staying_up if measurement_overdue_at(timeline) > now else lasting_until)(timeline, now)
 
 
 class PresentTimelines(Mapping[str, Timeline]):
-    """A mapping for `SubscriptionView` in which each timeline is extended to `now` by `lasting_until`."""
+    """A view of `timelines` that extends each target's last state to `now`, unless reports are overdue."""
 
     def __init__(self, timelines: Mapping[str, Timeline], now: int) -> None:
         self._timelines, self._now = timelines, now

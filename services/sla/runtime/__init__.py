@@ -1,1 +1,1 @@
-"""Runs both projections on Kafka: workers, the journal, ownership of partitions and snapshots."""
+"""Runs the uptime and SLA projections on Kafka: workers, the journal, snapshots and partition ownership."""

@@ -1,4 +1,4 @@
-"""Alerts about emails in support's quarantine that bear a contact's address."""
+"""Alerts staff when support quarantines an email that claims to come from a customer's contact."""
 
 from __future__ import annotations
 

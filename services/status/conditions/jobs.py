@@ -36,9 +36,9 @@ _FIRST_ROUND_S = 15.0
 
 
 class ConditionRounds:
-    """Checks conditions periodically. `ready` returns why this service is not ready. `watch` holds this
-    service's own conditions. It also passes on the conditions of processes that no other service polls, such
-    as agents."""
+    """Periodically collects the conditions (operational problems) of all services. `ready` is this service's
+    readiness check. `watch` holds this service's own conditions, and also those of processes that no other
+    service polls, such as agents."""
 
     def __init__(
         self,
@@ -59,7 +59,7 @@ class ConditionRounds:
         self.watch = ConditionWatch("status", metrics.REGISTRY, ready, self._find, clock)
 
     async def run(self, beat: Callable[[], None]) -> None:
-        """Repeats rounds until cancelled or the database fails. A round that fails sends no heartbeat."""
+        """Repeats `make_round` until cancelled or the database fails. A failed round sends no heartbeat."""
         every_s = self._settings.conditions_every_s
         await asyncio.sleep(min(every_s, _FIRST_ROUND_S))
         while True:

@@ -1,6 +1,6 @@
 """Records in the activity log what commands and other producers publish on `uptime.changes`.
 
-It reads the topic for itself, because the page's consumer must not wait for the database.
+It has its own Kafka consumer, because the status page's consumer must not wait for the database.
 """
 
 from __future__ import annotations

@@ -25,9 +25,9 @@ def planned_maintenance(
     terms: TermsVersions,
     texts: Mapping[str, MaintenanceText],
 ) -> dict[str, MaintenanceWindow]:
-    """Every maintenance of `components` at `now` (ms), newest first. The result and `texts` are keyed by the
-    id in the maintenance's events. A maintenance can have different times for each target. It then lasts from
-    the first start to the last end, and its latest announcement counts."""
+    """Every maintenance of `components`, newest first, with its phase at `now` (ms). The result and `texts`
+    are keyed by the maintenance id that the events use. If the times differ between targets, the entry shows
+    the first start, the last end, and the time of the latest announcement."""
     announced: dict[str, list[PlannedMaintenance]] = {}
     announced_at: dict[str, int] = {}
     concerned: dict[str, dict[str, None]] = {}

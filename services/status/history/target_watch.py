@@ -18,12 +18,12 @@ class TargetWatch:
         self._histories = histories
         self._doubtful = {*histories, *others}
         self._oldest_report = NEVER
-        """The oldest last report (ms) of the targets known to be up. It can be too early, never too late."""
+        """Every target that is known to be up was last reported at this time (ms) or later."""
         self._reported: set[str] = set()
         self._version = ""
 
     def note(self, target: str) -> None:
-        """Notes that a target is new, or may have another state."""
+        """Makes the next `list_doubtful` check a target that is new, or whose state may have changed."""
         self._doubtful.add(target)
 
     def list_doubtful(self, silent_before: int) -> set[str]:
@@ -48,7 +48,7 @@ class TargetWatch:
         return set(doubtful)
 
     def list_reported(self) -> tuple[str, set[str]]:
-        """Returns a hash and the set of targets that have ever had a state. Instances with the same set get
-        the same hash. The set is updated only when `list_doubtful` is called."""
+        """Returns (version, targets that have ever had a state). The version is a hash of the set, so that
+        clients of any service instance can detect a change. Only `list_doubtful` updates the set."""
         self._version = self._version or sha256(repr(sorted(self._reported)).encode()).hexdigest()[:32]
         return self._version, self._reported

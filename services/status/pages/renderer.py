@@ -74,7 +74,7 @@ class PageRenderer:
             return self._fragment(key, depends, lambda: parts.change_entry(change))
 
         def day_rows(days: Sequence[Day], has_gaps: bool, caller: Callable[[Day], Markup]) -> Markup:
-            """Renders a row per day, the newest first. Rows are cached, as components share most of them."""
+            """Renders a row per day, newest first. Rows are cached, as most components have equal figures."""
             shown = (day for day in reversed(days) if day.figure.window_ms > 0)
             rows = (self._fragment((day, language, has_gaps), formats, partial(caller, day)) for day in shown)
             return Markup("".join(rows))  # noqa: S704 - each row is markup
@@ -105,7 +105,7 @@ class PageRenderer:
 
 
 def _common_context(site: Site, language: Language, root: str, way: str) -> dict[str, Any]:
-    """The template variables that are the same for all pages of `site` with this language and depth."""
+    """The template variables shared by the pages of `site` with this language and these link prefixes."""
     locale, rendered = LOCALES[language], dict[tuple[str, ...], Markup]()
     product = locale.label(site.product, one_line(site.vendor))
 

@@ -142,9 +142,9 @@ class TargetViews:
         return [name for name in measured if name not in self._projection.ahead_since]
 
     async def watch_clock(self, on_change: Callable[[], None], clock: Clock) -> None:
-        """Watches for targets with results from the future, until cancelled, and updates `ahead_since` in the
-        projection and its gauge. This happens after the clock was set back. The SLA service then silently
-        ignores new results until the clock passes the last probe time that it has judged."""
+        """Tracks targets whose results are dated in the future, as after a clock was set back. The SLA
+        service silently ignores their new results until the clock passes the last probe time it has judged.
+        Updates the projection's `ahead_since` and a gauge, until cancelled."""
         ahead: dict[str, int] = {}
         while True:
             now = clock()
@@ -156,9 +156,9 @@ class TargetViews:
             await asyncio.sleep(2)
 
     def _is_probed(self, declared: TargetDeclared | None, results: Results, now_ms: int) -> bool:
-        """Guesses whether agents still probe a target. Agents never report that they have stopped. So a
-        target that they declared counts as probed until its locations have reported only other targets for a
-        while."""
+        """Guesses whether agents still probe a target, because agents never report that they have stopped. A
+        declared target counts as dropped once its locations have gone on reporting for a while without a
+        result for this target."""
         last = max((one.slot for one in results.values()), default=0)
         if declared is None:
             return last > now_ms - _PROBED_MS

@@ -28,7 +28,7 @@ def read_outcomes(connection: Connection, desk: str = "zammad") -> dict[str, int
 
 
 def warn_of_problems(seen: dict[str, int], advice: Iterable[tuple[str, str]], now: int) -> list[Diagnosis]:
-    """Returns a warning with advice for each recent problem. It is not an error: the cause may be gone."""
+    """Returns advice for each recent problem. These are only warnings, because the cause may be gone."""
     return [
         Diagnosis("warning", f"last at {format_instant(seen[problem])}, {text}")
         for problem, text in advice

@@ -37,7 +37,7 @@ def read_severity_texts(connection: Connection, now: int) -> SeverityTexts:
 
 
 def fixed_zone(connection: Connection) -> str | None:
-    """The terms' time zone, or None while it can still change because no terms or subscriptions exist."""
+    """The terms' time zone. None until terms or a subscription exist, as the zone can change until then."""
     terms = accepted_terms(connection)
     return (
         terms.zone
@@ -47,5 +47,5 @@ def fixed_zone(connection: Connection) -> str | None:
 
 
 def local_zone(connection: Connection, settings: SupportSettings) -> str:
-    """The installation's time zone: GARANT_SUPPORT_ZONE, or else the terms' zone, or else the profile's."""
+    """The time zone to use: GARANT_SUPPORT_ZONE, or else the terms' zone, or else the vendor profile's."""
     return settings.set_zone or fixed_zone(connection) or read_profile(connection).zone or BUILT_IN.zone

@@ -39,8 +39,8 @@ _MAX_SUGGESTIONS = 10
 def describe_sender(
     connection: Connection, settings: SupportSettings, ticket: Row[Any]
 ) -> TicketSender | None:
-    """Describe who asked in a ticket (a row of `tickets`). Returns None if a contact asked, if no email
-    opened the ticket, or if that email was erased or has moved to another ticket."""
+    """Describe the sender of the email that opened `ticket` (a row of `tickets`). Returns None if the ticket
+    has a contact, if no email opened it, or if that email was erased or has moved to another ticket."""
     emails = read_thread_emails(connection, settings, ticket.ticket) if ticket.contact is None else []
     email = next((email for email in emails if email_origin(email.message) == ticket.origin), None)
     if email is None:

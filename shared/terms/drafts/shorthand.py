@@ -20,13 +20,13 @@ PRICE_KEYS = ("chf_per_hour", "price_per_hour")
 _UNUSED_PRICE = str(BUILT_IN_QUOTA.chf_per_hour)
 """A placeholder for `chf_per_hour`, which the event requires even if `per_hour` replaces it."""
 _FOLLOWED = {"week": ("zone", "business_day_minutes"), "holidays": ()}
-"""The `support` fields that are shortened to `base`, each with the fields that are shortened only with it."""
+"""The `support` fields to shorten to `base`. A listed field like `zone` is shortened only if its key is."""
 FOLLOWABLE_KEYS = [one for key, others in _FOLLOWED.items() for one in (key, *others)]
 
 
 def expand_shorthand(terms: Any) -> tuple[Any, list[Finding]]:
-    """Returns a copy of `terms` with the shorthand expanded, and a finding for each `base` whose field the
-    base terms lack. Malformed values are left in place for later validation to refuse."""
+    """Returns a copy of `terms` with the shorthand expanded, and a finding wherever a plan says `base` but
+    there is no value to copy. Malformed values are left in place for later validation to refuse."""
     if not isinstance(terms, dict):
         return terms, []
     found: list[Finding] = []

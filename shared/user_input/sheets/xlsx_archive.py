@@ -1,4 +1,4 @@
-"""The zip archive of an Excel workbook, whose XML parts are streamed within a budget of work."""
+"""Streams the XML files in an Excel workbook's zip archive, and refuses a workbook that is too much work."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _PART_STEPS = 500
 _KEPT_ELEMENT_STEPS = 4
 _MAX_TAG_BYTES = 1_000_000
 _MAX_NAMES = 1_000
-"""Limits the XML parser's memory: the number of distinct names plus the current nesting depth."""
+"""Limits the XML parser's memory: the most distinct tag and attribute names plus open elements."""
 
 Attributes = dict[str, str]
 Handler = Callable[[str, Attributes, str], None]
@@ -63,8 +63,8 @@ def _read_chunks(archive: ZipFile, name: str) -> Iterator[bytes]:
 
 
 class XmlPart:
-    """An XML file in the archive. The constructor charges `budget` in advance for parsing it once, at `steps`
-    steps for each element."""
+    """An XML file in the archive. The constructor deducts the cost of parsing it once from `budget`, so that
+    a huge file is refused early. `steps` is the cost of one element."""
 
     def __init__(self, archive: ZipFile, name: str, budget: WorkBudget, steps: int = 1) -> None:
         self._archive, self._name = archive, name

@@ -77,7 +77,7 @@ def seller_routes(
 
     @routes.post("/preview", response_model=SellerPreviewResponse)
     def preview(body: Annotated[Seller, Body()]) -> SellerPreview:
-        """Checks a seller's details, and counts the invoices and emails that would follow. Saves nothing."""
+        """Checks a seller's details without saving. Counts the invoices and emails that saving triggers."""
         seller = check(body)
         with read_transaction(engine) as connection:
             return preview_seller(connection, with_chosen_issuer(connection, rules), seller, clock())
@@ -103,7 +103,7 @@ def seller_routes(
 def _check(seller: Seller, rules: InvoicingRules, stored: Seller | None, today: date) -> Seller:
     """Validates and returns `seller`. Raises Conflict if a settings file overrides it, and
     RequestValidationError for an invalid country or IBAN. A QR-IBAN for EUR is accepted only if the `stored`
-    seller already has it and an invoice of `today` may still use it."""
+    seller already has it, and an invoice issued `today` would be due before `EUR_QR_IBAN_ENDS`."""
     if rules.seller_file is not None:
         raise Conflict(f"the seller is in {rules.seller_file}; edit that file, or unset {SELLER_SETTING}")
     mistakes: list[dict[str, object]] = []

@@ -1,5 +1,6 @@
-"""Makes, settles and cancels batches. Each line freezes a credit's amount, and the ledger changes only when
-the line is settled. If the credit has changed by then, the difference is transferred like a revision."""
+"""Makes, settles and cancels batches of credit notes for another billing system. Each line is one credit note
+with a fixed amount, and reaches the ledger only when it is settled. If the credit has changed by then, the
+difference is transferred separately, as after any revision of a credit."""
 
 from __future__ import annotations
 
@@ -52,7 +53,7 @@ def list_open_batches(connection: Connection) -> dict[str, Instant]:
 
 
 def refuse_open_batches(connection: Connection, advice: str) -> None:
-    """Raises Conflict while a batch is open, because Garant's own invoices would deduct its credits again."""
+    """Raises Conflict if a batch is open. If Garant invoiced then, credits would be deducted twice."""
     if batches := list_open_batches(connection):
         raise Conflict(f"the other system may have the credit notes of batch {min(batches)}; {advice}")
 
@@ -106,8 +107,8 @@ def _choose_lines(connection: Connection, batch: str, numbers: Collection[str] |
 
 
 def cancel_batch(engine: Engine, batch: str, clock: Clock, numbers: Collection[str] | None = None) -> bool:
-    """Cancels the batch's open lines, or only the credit notes `numbers`, so that their credits are to be
-    deducted again. Returns whether anything changed. Raises NotFound, and Conflict for settled lines."""
+    """Cancels the batch's open lines, or only those in `numbers`. Their credits then wait to be deducted, as
+    before the batch. Returns whether anything changed. Raises NotFound, and Conflict for settled lines."""
     with write_transaction(engine) as connection:
         lock_names(connection, {one.subscription for one in read_lines(connection, batch)})
         lines = _choose_lines(connection, batch, numbers)
@@ -147,9 +148,9 @@ def reverse_batch(engine: Engine, batch: str, clock: Clock, numbers: Collection[
 
 
 def settle_batch(engine: Engine, batch: str, clock: Clock, rejected: Collection[str] = ()) -> bool:
-    """Books each open line as deducted by its credit note, and cancels the credit notes whose numbers are in
-    `rejected`. If interrupted, it can safely be repeated. Returns whether anything changed. Raises NotFound,
-    and Conflict for a cancelled batch."""
+    """Records in the ledger that the other system has deducted the batch's open lines. The lines whose
+    numbers are in `rejected` are cancelled instead. If interrupted, the call can safely be repeated. Returns
+    whether anything changed. Raises NotFound, and Conflict for a cancelled batch."""
     has_changed = cancel_batch(engine, batch, clock, rejected)
     # A person may have given the reference to a payout, which leaves the transfer open.
     keys = _entry.settlement_key.in_([_transfer.reference, UNDONE + _transfer.reference])

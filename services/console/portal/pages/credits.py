@@ -1,6 +1,6 @@
 """A customer's credits: why each was granted, how it was settled, and how to claim it if the terms require.
 
-A credit is explained only after billing has returned it, and billing refuses another account's credit.
+Access control is left to billing: fetch a credit there before explaining it, as billing checks the account.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ def show_list(request: CustomerRequest, after: After = 0) -> Response:
 
 @ROUTES.get("/{credit:path}/explanation")
 def show_explanation(request: CustomerRequest, credit: str, after: int = 0) -> Response:
-    """The credit's explanation, which grows in steps. Waits until it has more than `after` steps."""
+    """Renders the explanation, which is computed step by step. Waits briefly for a step beyond `after`."""
     record = request.billing.call(GET_OWN_CREDIT, *request.own_ids(credit))
     request.add_texts("credits")
     values = add_explanation(

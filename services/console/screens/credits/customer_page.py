@@ -22,7 +22,7 @@ _TIMEOUT_S = 10.0
 
 
 def link_address(console: Console, number: int) -> str:
-    """The address at which the customer sees the credit of link `number`."""
+    """The signed URL of the page that explains a credit to its customer. `number` identifies the link."""
     return f"{console.settings.customer_page_url}/credits/shared/{number}-{_sign(console, number)}"
 
 

@@ -58,8 +58,8 @@ def describe_vat(request: RequestContext, country: str, *, has_number: bool = Fa
 
 
 def _render_form(request: RequestContext, account: str, country: str | None, printed: str = "") -> Response:
-    """Renders the billing details form. `country` is the submitted country, if any. `printed` shows how PDFs
-    will print text in a script that they do not support."""
+    """Renders the billing details form. `country` is the submitted country, if any. If the details have
+    characters that PDFs cannot print, `printed` is the text that will be printed instead."""
     details, text = read_address(request, account), request.locale.text
     details = details or Customer.model_construct(name="", country=request.region.country or "CH")
     if country:

@@ -1,4 +1,4 @@
-"""Confirms outages that only a monitor has reported, by recording each as a correction to "down"."""
+"""Lets staff confirm outages that only an external monitor reported. Each is recorded as a correction."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from services.console.staff.request import StaffRequest
 
 @SCREEN.post("/{target}/confirm", Role.OPERATIONS)
 def confirm(request: StaffRequest, target: str) -> Response:
-    """Confirms the chosen outages, up to the end that the page showed. Time that a colleague has corrected
-    meanwhile is left alone, because this later correction would overrule theirs."""
+    """Records the chosen outages as downtime, but none beyond the end time that the page showed. Periods that
+    a colleague has corrected meanwhile are skipped, so that the colleague's correction stands."""
     values, count = request.form.values, 0
     for one in request.status.call(LIST_UNCONFIRMED_OUTAGES, target=target):
         if shown := values.get(one.starts_at):

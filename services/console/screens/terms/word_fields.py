@@ -1,6 +1,6 @@
 """The form fields for the terms' free texts, each named by its path, like "clauses.0.title.en".
 
-The texts are the same for every plan, so they stay as they were typed while the form shows a plan.
+All plans share these texts, so opening a plan in the form does not change them.
 """
 
 from __future__ import annotations

@@ -60,7 +60,7 @@ _EVENTS = {
     "severity": "SeverityChanged",
     "kind": "TicketClassified",
 }
-"""The event that each action records, by the last part of its path."""
+"""The type of event that each action records. An action is the last segment of a path in support's API."""
 
 
 @SCREEN.get("/{ticket}")
@@ -112,7 +112,7 @@ def show(request: StaffRequest, ticket: str, answered: str = "") -> Response:
 
 
 def _link_back(request: RequestContext, answered: str) -> dict[str, Any]:
-    """After a reply, the next ticket opens. Returns that page's notice, which links back to `answered`."""
+    """Returns the notice that ticket `answered` got its reply, with a link, for the next ticket's page."""
     if not is_id(answered):
         return {}
     link = Markup('<a href="{}">{}</a>').format(_address(answered), answered)
@@ -169,9 +169,9 @@ def report_presence(request: StaffRequest, ticket: str) -> Response:
 @SCREEN.post("/{ticket}/reply", Role.SUPPORT)
 def reply(request: StaffRequest, ticket: str) -> Response:
     """Emails a reply with attachments. The field `then` can close the ticket or keep it open. A new severity
-    is recorded after the reply, so that the reply is judged by the deadline that the customer had. The next
-    ticket that needs a reply then opens, unless this one is kept open, or a time entry or a note was typed
-    and not saved."""
+    is recorded after the reply, so that the reply is judged by the deadline that the customer had.
+    Afterwards, redirects to the next ticket that needs a reply. The person stays on this ticket if it is kept
+    open, or if the form has an unsaved time entry or note."""
     text, copies_to = request.form.text("text", 100_000), reply_form.read_copies(request)
     severity = request.form.values.get("next_severity") and request.form.choice("next_severity", SEVERITIES)
     details = request.support.call(GET_TICKET, ticket)
@@ -259,8 +259,8 @@ def assign(request: StaffRequest, ticket: str) -> Response:
 
 @SCREEN.post("/{ticket}/account", Role.SUPPORT)
 def move_to_account(request: StaffRequest, ticket: str) -> Response:
-    """Moves the ticket to the typed or suggested customer, where it gets a new number. Can also add the
-    sender as a contact of that customer, or add the sender's domain."""
+    """Moves the ticket to the customer that staff chose, where it gets a new number. If the form says so, the
+    sender also becomes a contact of that customer, and the sender's email domain one of its domains."""
     if request.is_restricted and request.form.values.keys() & {"add_contact", "add_domain"}:
         raise SignInNeeded  # a new contact could read invoices long after this session has ended
     if account := request.form.values.get("suggested") or read_customer(request):
@@ -275,7 +275,7 @@ def move_to_account(request: StaffRequest, ticket: str) -> Response:
 
 @SCREEN.post("/{ticket}/sender", Role.SUPPORT, is_routine=False)
 def add_sender(request: StaffRequest, ticket: str) -> Response:
-    """Adds the sender as a contact, or the sender's domain, to the customer that the ticket has already."""
+    """Gives the ticket's customer the sender as a contact, the sender's email domain, or both."""
     with request.form.sending():
         is_added = _add_ticked(request, request.support.call(GET_TICKET, ticket))
         return request.redirect(_address(ticket), request.locale.text("sender_added") if is_added else "")
@@ -283,7 +283,7 @@ def add_sender(request: StaffRequest, ticket: str) -> Response:
 
 
 def _add_ticked(request: RequestContext, ticket: Ticket) -> bool:
-    """Adds the contact and the domain whose boxes were ticked, and returns whether any box was ticked."""
+    """Adds the sender or their domain to the ticket's customer, as ticked. Returns whether any was ticked."""
     as_contact, domain = "add_contact" in request.form.values, request.form.values.get("add_domain")
     if as_contact:
         request.support.call(ADD_SENDER_AS_CONTACT, ticket.ticket)
@@ -351,8 +351,8 @@ def _address(ticket: str) -> str:
 
 
 def _act(request: RequestContext, ticket: str, path: str, body: dict[str, Any], done: str = "") -> Response:
-    """Posts a change of the ticket to `path` of support's API, and shows the translation `done`. If a
-    colleague has made the change already, the page says who and when."""
+    """Posts a change of the ticket to `path` of support's API. `done` is the translation key of the success
+    notice. If a colleague has made the change already, the page says who and when."""
     if not request.form.errors:
         with request.form.sending():
             response = request.support.request("POST", path, body, key=request.form.key)
@@ -403,7 +403,7 @@ def _read_work(request: RequestContext, least: int) -> dict[str, Any]:
 
 
 def _read_minutes(request: RequestContext, least: int) -> int | None:
-    """Reads minutes typed as "90", "1,5 h" or "1:30". Refuses a bare "1.5", which hardly means 90 seconds."""
+    """Reads a duration like "90", "1,5 h" or "1:30" as minutes. Refuses "1.5", which probably means hours."""
     worked_ms = request.form.duration("minutes", MINUTE)
     if worked_ms is None:
         return None

@@ -30,11 +30,11 @@ _CHAIN_FAULTS = (2, 10, 19, 20, 21)
 
 
 class Client:
-    """An HTTP client for one host. It connects only to `addresses`, and has until `deadline` (event loop
-    time).
+    """An HTTP client for one host. It connects only to `addresses`, until `deadline` (event loop time).
 
-    It collects values for the check's result: `local`, `certificate_ends` (ms) and a TLS `warning`.
-    `elapsed_ns` sums the time from each connect to the response headers, without attempts that were repeated.
+    It collects values for the check's result: `certificate_ends` (ms), a TLS `warning`, and `local`, which is
+    true if the server is on this machine. `elapsed_ns` sums each request's time from connecting to the
+    response headers. Failed attempts do not count.
     """
 
     def __init__(

@@ -29,7 +29,7 @@ from services.probe.checks.web.url import Url
 
 _STREAM = 1
 _WINDOW = 2**30
-"""The flow control window (bytes). It is larger than anything that is read, so it needs no updates."""
+"""The flow control window (bytes). No check reads this much, so the client never has to replenish it."""
 _FRAME_HEADER_BYTES, _GOAWAY = 9, 7
 _MAX_FRAME_BYTES = 16_384
 _CONFIGURATION = H2Configuration(

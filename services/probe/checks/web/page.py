@@ -77,7 +77,7 @@ def has_text_rules(config: Http) -> bool:
 
 
 def needs_no_body(response: Response) -> bool:
-    """Whether the body is optional. Browsers skip a redirect's body, and an event stream may be silent."""
+    """Whether a check can pass without a body: browsers skip it in a redirect, and event streams may idle."""
     return redirects.is_redirect(response) or response.media_type == "text/event-stream"
 
 

@@ -42,7 +42,7 @@ class _Change(Struct, frozen=True):
 
 
 class _Outage(Struct, frozen=True):
-    """A component's outage (ms). If its `end` is uncertain, `doubt` is the kind of note that says why."""
+    """A component's outage (times in ms). If `end` is a guess, `doubt` says why, as a key in MESSAGES."""
 
     component: str
     start: int
@@ -52,7 +52,8 @@ class _Outage(Struct, frozen=True):
 
 
 class _Ending(Struct, frozen=True):
-    """When an incident was resolved (ms, in order) and last active, and the states of its components now."""
+    """Clues to when an incident ended: its sorted resolution times and last activity (ms), and the current
+    state of each component."""
 
     resolutions: list[int]
     last_activity: int
@@ -66,9 +67,9 @@ def read_statuspage(
     known: KnownTargets,
     count_partial: bool | None,
 ) -> tuple[list[ObservedSpan], list[Problem], tuple[int, int]]:
-    """Returns the targets' states within `period`, the notes, and the downtime of all targets (ms) without
-    and with partial outages. The states include partial outages unless `count_partial` is false. Raises
-    ImportRefused."""
+    """Returns the targets' states within `period`, notes for the user, and a pair of downtime totals (ms)
+    over all targets. The first total leaves out partial outages, and the second includes them. The states
+    include partial outages unless `count_partial` is false. Raises ImportRefused."""
     incidents, cut = read_incidents(data)
     _check_years(incidents)
     notes = [_check_coverage(incidents, cut, period[0])]
@@ -150,9 +151,9 @@ def _check_coverage(incidents: Sequence[StatuspageIncident], cut: datetime | Non
 def _match_components(
     incidents: Sequence[StatuspageIncident], mapped: dict[str, str], known: KnownTargets
 ) -> tuple[dict[str, str], dict[str, str], list[str]]:
-    """Matches Statuspage's components to targets. Returns the latest name and the target, each by component
-    id, and a list of the matches that rest on an earlier or shortened name. A name that two components share
-    matches only if the user has mapped it."""
+    """Matches Statuspage's components to targets. Returns {component id: latest name}, {component id:
+    target}, and a list of the matches that were guessed from an earlier or shortened name. A name that two
+    components share matches only if the user has mapped it."""
     full, short = defaultdict[str, list[str]](list), defaultdict[str, list[str]](list)
     for incident in sorted(incidents, key=lambda one: one.created_at, reverse=True):
         for component in incident.components or ():
@@ -216,9 +217,9 @@ def _read_ending(incident: StatuspageIncident) -> _Ending:
 
 
 def _find_successors(history: Sequence[_Change]) -> list[_Change | None]:
-    """Returns, for each change of one component, the later change that ends it, or None. That is the next
-    change that belongs to the same incident, or that takes the component out of the state. A component has
-    only one state on the page, so an overlapping incident can end an outage too."""
+    """For each change in one component's `history`, finds the change that ends the state it set, or None.
+    That is the next change that belongs to the same incident, or that leaves this state. A component has only
+    one state on the page, so an overlapping incident can end an outage too."""
     next_own, next_leaving, successors, end = dict[str, int](), dict[str | None, int](), [], len(history)
     for index, change in reversed(list(enumerate(history))):
         following = min(next_own.get(change.incident.id, end), next_leaving.get(change.new, end))
@@ -232,7 +233,7 @@ def _find_successors(history: Sequence[_Change]) -> list[_Change | None]:
 def _find_end(
     code: str, change: _Change, following: _Change | None, ending: _Ending, until: int
 ) -> tuple[int, str]:
-    """Returns when the state set by `change` ends (ms), and the kind of note if that is a guess, or ""."""
+    """Returns the `end` and `doubt` of the `_Outage` that `change` begins. `doubt` is "" if `end` is sure."""
     index = bisect_left(ending.resolutions, change.at)
     resolved_at = ending.resolutions[index] if index < len(ending.resolutions) else None
     if resolved_at is None and change.incident.status in ("resolved", "postmortem"):
@@ -247,7 +248,7 @@ def _find_end(
 
 
 def _explain_skip(incident: StatuspageIncident) -> str:
-    """Returns the kind of note that explains why the incident has no outages."""
+    """Returns why the incident yields no outages, as a key in MESSAGES."""
     states = {
         one.new_status for update in incident.incident_updates for one in update.affected_components or ()
     }

@@ -158,9 +158,9 @@ def _month_closed(
 
 
 def _withdrawn_longer_credits(view: SubscriptionView, month: date) -> dict[CreditKey, CreditAmount]:
-    """Returns an amount of 0 for each credit of a quarter or year that ends with `month` or later.
+    """Returns a default of 0 for each existing credit of a quarter or year that ends with `month` or later.
 
-    The caller overwrites the amounts of the credits that are still earned, so the others are withdrawn.
+    The caller overrides the default for credits that are still earned. A credit left at 0 is withdrawn.
     """
     return {
         uptime_key(view, period): no_credit(view.terms_of(period.first).version)

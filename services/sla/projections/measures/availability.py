@@ -64,7 +64,7 @@ class Availability(IntEnum):
     downtime lowers the uptime, but is never part of an outage."""
     EXCLUDED_FAILING = 9
     EXCUSED_DOWN = 10
-    """A target was down under an exclusion. This is like EXCLUDED_DOWN, but no limit applies to it."""
+    """A target was down in an exclusion. Like EXCLUDED_DOWN, but exempt from the limit on maintenance."""
     EXCUSED_FAILING = 11
 
 
@@ -186,8 +186,8 @@ class SubscriptionView(Struct, frozen=True):
         """Returns the key under which the subscription's availability in [start, end) is cached.
 
         Two subscriptions get the same key only if they have the same targets and terms throughout that time.
-        The key ignores the limit on maintenance, so only availability without that limit may be cached under
-        it. The key's first item stands for the terms and plans alone.
+        The key ignores the terms' limit on maintenance, so cache only results from before that limit is
+        applied. `key[0]` identifies just the terms and plans.
         """
         start, end = max(start, self.window_start), min(end, self.window_end)
         # The terms of the first month, quarter and year depend on the subscription's first day.
@@ -215,7 +215,7 @@ class SubscriptionView(Struct, frozen=True):
         return version if plans is None else version.for_plan(plans.on(day))
 
     def terms_of(self, month: date) -> TermsVersion:
-        """The terms for a month: those in force on the first day of service in the month's uptime period."""
+        """The terms in force when the month's `period` began, or when the subscription began if later."""
         # Read the cache directly: this runs for every month of every subscription.
         has_longer = (self.cache.get(TermsUse) or self.uses).longer_periods
         return self.terms_on(self.first_day(self.period(month).first if has_longer else month))

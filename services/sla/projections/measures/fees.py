@@ -43,8 +43,8 @@ class FeePart(Struct, frozen=True):
 
 
 def fee_basis(subscription: SubscriptionHistory, basis: FeeBasis) -> FeeBasis:
-    """Returns the method for computing one day's fee. This normally is `basis`, the terms' `credits.fee`. If
-    `basis` is "twelfth" and the subscription is billed monthly, the result is "days"."""
+    """Resolves the terms' `credits.fee` for a subscription. "twelfth" is a hybrid: it means "days" if the
+    subscription is billed monthly, and otherwise works like "price". Other values are returned unchanged."""
     return "days" if basis == "twelfth" and subscription.term_months == 1 else basis
 
 
@@ -83,12 +83,11 @@ def by_share(
     *,
     is_monthly: bool = False,
 ) -> tuple[Fraction, dict[str, Any]]:
-    """Computes a credit that pays `share` of the fee once for each date in `days`.
+    """Computes a credit that is a `share` of the fee. The share is paid once for each date in `days`.
 
-    `share` is either a number of hours at that date's daily rate, or a percentage of the fee for the dates in
-    `period`. With `is_monthly`, the percentage refers to the period's average fee per month in service.
-    Returns the exact amount in hundredths, and the fields that explain the amount in the credit's
-    `calculation`.
+    A share in hours is priced at each date's daily rate. A share in percent refers to the fee for `period`,
+    or with `is_monthly` to the average monthly fee in that period. Returns the exact amount in hundredths,
+    and the fields that explain the amount in the credit's `calculation`.
     """
     if share.hours_of_fee is not None:
         return by_hours(view, days, share.hours_of_fee)
