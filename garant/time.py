@@ -117,8 +117,7 @@ def format_instant(ms: int) -> str:
 
 @lru_cache(maxsize=16_384)  # more than the thirteen months of a status page
 def _hour_text(number: int) -> str:
-    """Formats the hour with this `number` since the epoch as the start of an instant, such as
-    "2026-11-01T08:"."""
+    """Returns a timestamp's date and hour, like "2026-11-01T08:", for `number` hours after the epoch."""
     days, hour = divmod(number, DAY // HOUR)
     day = datetime.fromordinal(_EPOCH_ORDINAL + days)
     return f"{day.year:04d}-{day.month:02d}-{day.day:02d}T{hour:02d}:"

@@ -54,8 +54,8 @@ _BUFFER_BYTES = 256 * 1024
 _EXAMPLE = '{"recorded_at": "2026-11-01T00:00:00.000Z", "event": {"type": ...}}'
 
 _Entry = tuple[bytes, DecodedEntry | None, bool | None]
-"""A journal entry: its bytes, its decoded form if known, and whether it gives a target's state that does not
-come from the probes (None if that is not known)."""
+"""A journal entry as (bytes, decoded form if known, `stated`). `stated` is True if the entry reports a
+target's state from a source other than the probes, and None if the source is not known."""
 
 
 class InvalidLine(ValueError):
@@ -207,8 +207,8 @@ def _note_facts(entries: Iterable[_Entry], facts: Facts) -> Iterator[_Entry]:
 
 
 def _read_entries(lines: Iterable[bytes]) -> Iterator[_Entry]:
-    """Yields the journal entries of a replay file. If the file has a target's probe results, that target's
-    states in other lines are marked as not coming from the probes, unless the line's `stated` is false."""
+    """Yields the journal entries of a replay file. Once the file has declared a target as probed, a line that
+    sets its state directly counts as not measured by the probes. The line's `stated` field overrides this."""
     targets: dict[str, TargetState] = {}
     last_recorded_at, after_probe_event = 0, False
     for number, text in enumerate(lines, 1):

@@ -13,12 +13,12 @@ from garant.events import TermsPublished
 def find_repeated(
     draft: TermsPublished, listed: list[TermsResponse], states_built_in: bool
 ) -> TermsResponse | None:
-    """Returns the published version that `draft` repeats, or None. That is the newest version with the
-    draft's date, if it has the draft's content. Its name may differ.
+    """Returns the newest version with the draft's date if it has the same content, whatever its name.
+    Otherwise returns None. `listed` is newest first. `states_built_in` says whether the user gave
+    `built_in_applied`.
 
-    `listed` has the newest version first. `states_built_in` says whether the user gave `built_in_applied`.
-    Raises OperatorError if the draft's name is already published with other content. It also raises if a
-    different version has replaced the draft: reverting a file in git must not seem to revert the terms.
+    Raises OperatorError if the draft's name is published with other content, or was published and then
+    replaced by different terms. Reverting a file in git must not seem to revert the terms.
     """
     versions = [version for version in listed if version.effective_on and version.verdict != "rejected"]
     if any(version.built_in_applied is None for version in versions):

@@ -124,7 +124,7 @@ def _format_table(draft: TermsPublished, preview: Preview) -> Iterator[str]:
 
 
 def _format_words(rows: Iterable[Row]) -> Iterator[str]:
-    """Yields a line diff of each of the vendor's texts that changes. These are too long for the table."""
+    """Yields a line-by-line diff of each changed text in the terms. Such texts do not fit in the table."""
     for row in rows:
         if row.path.startswith(WORD_KEYS) and row.is_changed:
             yield f"* {format_path([int(one) if one.isdigit() else one for one in row.path.split('.')])}"

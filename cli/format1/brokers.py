@@ -27,7 +27,7 @@ def is_kafka_named() -> bool:
 
 @contextmanager
 def open_old_kafka(home: Path, new_home: Path) -> Iterator[OldKafka]:
-    """Yields the old topics. A local broker runs on a copy of its data, because even reading changes it."""
+    """Yields a reader of the format 1 topics. A local broker runs on a copy, so the old data is untouched."""
     if is_kafka_named():
         yield OldKafka(connect_kafka())
         return

@@ -45,8 +45,7 @@ class ReadWith(NamedTuple):
 
 
 class IfMissing:
-    """A marker for `Annotated` that gives the value which a client uses if an older service omits a required
-    field."""
+    """An `Annotated` marker for a required field: clients use `value` if an older service omits the field."""
 
     def __init__(self, value: object) -> None:
         self.value = value

@@ -39,8 +39,8 @@ def make_id(name: str) -> str:
 
 
 def drop_guessed_accounts(rows: list[SheetRow], names: Mapping[str, str]) -> list[SheetRow]:
-    """Removes a row's guessed account ID if it is unknown and the customer's name already belongs to another
-    account. This keeps a wrongly guessed column from duplicating a customer."""
+    """Avoids duplicate customers if the sheet's account column was wrongly guessed from its header. Removes a
+    row's account ID if the ID is unknown and the customer's name belongs to another account."""
     listed = {row.values.get("account") for row in rows}
     others = {make_id(name or account) for account, name in names.items() if account not in listed}
     return [

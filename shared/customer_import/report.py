@@ -68,8 +68,8 @@ class RowResult(Struct):
 
 
 class PlannedInvoice(Struct, frozen=True):
-    """An invoice or credit note that the import would cause. Unless its `state` is "due" or "later", it
-    represents `count` invoices from `term_start` to `term_end` (exclusive), and `total` is their sum."""
+    """An invoice or credit note that the import would cause. In state "waiting", "approval" or "blocked", it
+    stands for `count` invoices from `term_start` to `term_end` (exclusive), which add up to `total`."""
 
     subscription: str
     account: str
@@ -89,8 +89,8 @@ class PlannedInvoice(Struct, frozen=True):
 
 
 class PlannedEmail(Struct, frozen=True):
-    """An email that the import would trigger automatically. The kinds "terms" and "quota" are notifications
-    that were waiting for the account's first contact. "quota" can also be a new support hours warning."""
+    """An email that the import would trigger. Giving an account its first contact releases any waiting
+    "terms" and "quota" emails. The import can also cause a new "quota" warning about support hours."""
 
     kind: EmailKind
     account: str

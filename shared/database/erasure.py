@@ -20,10 +20,10 @@ _LOCAL = r"[\w!#$%&'*+/=?^`{|}~.-]"
 
 def address_pattern(addresses: Iterable[str], *, is_strict: bool = False) -> str:
     """A case-insensitive regular expression, for Python and PostgreSQL, that finds the addresses in a text.
-    eva@example.com is not found in geneva@example.com, d'eva@example.com or eva@example.com.au.
 
-    With `is_strict`, it is not found in 'eva@example.com or to=eva@example.com either. These may be other
-    people's addresses, so code that changes a text must set `is_strict`.
+    eva@example.com is not found in geneva@example.com, d'eva@example.com or eva@example.com.au. With
+    `is_strict`, it is not found after a character such as ' or = either. Those characters are legal in an
+    address, so the match could be part of somebody else's. Code that changes a text must set `is_strict`.
     """
     choices, before = "|".join(map(re.escape, addresses)), _LOCAL if is_strict else r"[\w.+-]"
     return rf"(?i)(?:(?<=\\n)|(?<!{before})(?<!\w'))(?:{choices})(?!\.?[\w-])"  # JSON has \n for a new line

@@ -26,7 +26,7 @@ SYNCING_STRIPE = 9
 POLLING_HELP_DESKS = 10
 LOGGING_CHANGES = 11  # taken by the triggers of billing's `change_log`
 TELLING_CUSTOMERS = 12
-"""The keys of the database-wide locks, one for each purpose. See `try_lock`."""
+"""The `try_lock` key for sending status posts to customers. The numbers above are the other keys."""
 LOCK_NAMESPACE = 0x6761_7261
 """The namespace of our locks in PostgreSQL."""
 _LOCK_KEYS = text("SELECT pg_advisory_xact_lock(key) FROM unnest(CAST(:keys AS bigint[])) AS key")

@@ -21,8 +21,9 @@ _RETRY_S = 2.0
 
 
 class HeardLocations:
-    """Each location's last call and each monitor's alerts, ignoring earlier locations that had the same name.
-    `is_read` says whether the topic has been read to its end, and `problem` why it cannot be read."""
+    """Each location's last request to the HTTPS receiver, and each external monitor's alerts. A location that
+    reuses a name starts afresh. `is_read`: the topic has been read to its end. `problem`: why reading
+    fails."""
 
     def __init__(self, kafka: KafkaSettings, client_id: str) -> None:
         self._kafka, self._client_id = kafka, client_id
@@ -36,7 +37,7 @@ class HeardLocations:
         return self._reconnector.problem
 
     def last_call(self, location: LocationConfigured) -> LocationHeard | None:
-        """When the location called last; None if it never has."""
+        """The location's last request to the HTTPS receiver; None if it has made none since it was added."""
         heard = self._calls.get(location.location)
         return heard if heard and _time_of(heard) >= location.added_at else None
 
@@ -46,13 +47,13 @@ class HeardLocations:
         return {id: one for id, one in known if one.changes[0].received_at >= added or _time_of(one) >= added}
 
     def known_alerts(self, name: str) -> Mapping[str, MonitorReported]:
-        """A monitor's alerts by id, not copied. Some can belong to an earlier location of this name."""
+        """A monitor's alerts by id, even those of a removed monitor of this name. Treat as read-only."""
         return self._alerts.get(name, {})
 
     def apply(self, event: LocationEvent) -> None:
-        """Stores an event, unless a later one is known. Events can come out of order, because the receiver
-        applies its own events before it reads them back from Kafka. But a stored call that is a minute or
-        more later than the new call is replaced, because the clock must have been set back."""
+        """Stores a location's latest request or alert, and ignores an older event. Events can come out of
+        order, because the receiver applies its own events before it reads them back from Kafka. A request
+        that is older by a minute or more is stored anyway, because the clock must have been set back."""
         if isinstance(event, LocationHeard):
             if not 0 < _time_of(self._calls.get(event.location, event)) - _time_of(event) < MINUTE:
                 self._calls[event.location] = event

@@ -1,4 +1,4 @@
-"""Serves the routes of format 1 by passing each request on to its successor, which checks the token."""
+"""Serves the first release's API (format 1) by forwarding requests to today's routes, which check tokens."""
 
 from __future__ import annotations
 

@@ -34,9 +34,9 @@ _DOWN_MS = 40 * MINUTE
 
 
 def plan_claimed_outage(now_ms: int) -> Outage:
-    """Returns an outage of up to 40 minutes that lies within today, the first day on which new terms can take
-    effect. Just after midnight, the outage is shorter. In the last seconds of a day, the terms might be
-    recorded too late, so the next day is used. Around midnight, the outage can thus end after `now_ms`."""
+    """Returns a demo outage of up to 40 minutes that lies within today, since new terms cannot apply earlier.
+    In the last seconds of a day it lies in the next day, as the terms might be recorded after midnight.
+    Around midnight, the outage is shorter and can end after `now_ms`."""
     midnight = day_start(local_date(now_ms + _MARGIN_MS, BUILT_IN.zone), BUILT_IN.zone)
     starts_at = max(midnight, now_ms // MINUTE * MINUTE - 2 * HOUR)
     return Outage(starts_at, max(starts_at + _MARGIN_MS, min(starts_at + _DOWN_MS, now_ms)))

@@ -46,8 +46,8 @@ def read_given_together(connection: Connection, name: str) -> Sequence[Row[Any]]
 
 
 def sum_recent(connection: Connection, at: int | None, now: int) -> Counter[str]:
-    """Sums each subscription's goodwill of the last 30 days. An earlier `at` (ms) extends that period back to
-    `at`. Staff see the sums in a preview, so that two colleagues do not both pay for one outage."""
+    """Sums each subscription's goodwill of the last 30 days, or since `at` (ms) if that is longer ago. Staff
+    see the sums in a preview, so that two colleagues do not both pay for one outage."""
     since, sums = format_instant(min(at or now, now - 30 * DAY)), Counter[str]()
     query = select(_entry.subscription, _entry.amount).where(text(IS_GOODWILL), _entry.kind == "credit")
     for subscription, amount in connection.execute(query.where(_entry.period >= since)):
@@ -118,8 +118,8 @@ def plan_withdrawal(connection: Connection, credit: str, decision: CreditDecisio
 
 
 def restore_goodwill(engine: Engine, event: CreditApproved, by: CreditDecision, limits: CreditLimits) -> None:
-    """Books the goodwill revision in a recovered `event`, unless the ledger has it. If the event approved
-    nothing, the credit was on hold. It is then held again, even if the limits have been raised since."""
+    """After a database restore, books the goodwill or withdrawal in `event` again if the ledger lacks it.
+    Goodwill with an approved amount of 0 was on hold. It is held again, even if the limits are higher now."""
     with write_transaction(engine) as connection:
         lock_bookings(connection, [event.subscription])
         if by.amount:

@@ -335,8 +335,8 @@ def _reopen_credits(connection: Connection, subscription: str, number: str, now:
 
 
 def reopen_restored_credits(connection: Connection, subscription: str, number: str, now: Instant) -> None:
-    """Reopens the credits of a voided invoice that the database once lost. The deductions of such an invoice
-    were booked again as settlements, by a restore or by staff. This function reverses those settlements."""
+    """Reopens the credits deducted on a voided invoice, if that invoice was lost in a database restore. The
+    restore or staff booked its deductions again as settlements, so those settlements are reversed."""
     entries = [one for one in read_entries(connection, subscription) if one.document == number]
     for credit, entry in {one.credit: one for one in entries}.items():
         if used := sum(one.amount for one in entries if one.credit == credit):

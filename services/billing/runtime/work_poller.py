@@ -35,9 +35,9 @@ class WorkPoller:
     def watch(
         self, key: ColumnElement[Any], *conditions: ColumnElement[bool]
     ) -> Callable[[], Awaitable[None]]:
-        """Returns a function that waits until a row meets the `conditions`, or this process writes anything.
-        The function may also return early. Each poll selects `min(key)` of the matching rows, so an index
-        must cover that query. Call `watch` before `run`."""
+        """Returns a function that waits for work: a row that meets the `conditions`. The wait also ends when
+        this process writes to the database, and may end early. Each poll selects `min(key)` of the matching
+        rows, so an index must cover that query. Call `watch` before `run`."""
         # For EXISTS PostgreSQL would read the whole table, in the hope of an early match.
         self._questions.append(select(func.min(key)).where(*conditions).scalar_subquery().is_not(None))
         self._watches.append(WriteWatch(self._engine))

@@ -47,8 +47,8 @@ log = structlog.get_logger()
 OVERLAP_MS = 2 * MINUTE
 """How far each read of events overlaps the previous read, because Stripe may list an event late."""
 _WAIT_PER_PAGE_MS = 30 * MINUTE
-"""The wait before the next full comparison with Stripe, for each page that the last one read. This limits
-comparisons to 1,440 pages in 30 days, however large the account is."""
+"""Each page read in a full comparison with Stripe adds this much to the wait before the next comparison. This
+limits comparisons to 1,440 pages in 30 days, however large the account is."""
 _LOOK_EVERY_S = 2.0
 
 
@@ -156,8 +156,8 @@ def fetch_histories(
     *,
     every_one: bool,
 ) -> Iterator[list[History]]:
-    """Yields pages of up-to-date histories for the subscriptions that `events` concern, or for all
-    subscriptions if `every_one` is set. Stores nothing."""
+    """Yields updated copies (`History`) of Stripe's subscriptions, a page at a time, without storing them. It
+    covers the subscriptions that `events` concern, or all subscriptions if `every_one` is set."""
     c, own = stripe_subscriptions.c, subscriptions.c.subscription
     with read_transaction(engine) as connection:
         rows = connection.execute(select(c.subscription, c.account).where(~c.has_ended, ~IS_MISSING))

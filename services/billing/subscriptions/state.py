@@ -78,7 +78,6 @@ class Subscription(Struct, frozen=True):
 
     @property
     def has_plans(self) -> bool:
-        """Whether any of the subscription's events names a plan."""
         return self.started.plan is not None or bool(self.plan_days)
 
     def _changes_by(self, day: date) -> list[SubscriptionChanged]:
@@ -97,7 +96,7 @@ class Subscription(Struct, frozen=True):
     @property
     def successor_days(self) -> tuple[date, ...]:
         """The dates on which a successor subscription may start: the last day of service, and the day after
-        it. A customer may understand either as the end date."""
+        it. Both count, because customers differ on which of the two is the "end date"."""
         if self.ends_on is None or self.ends_on == self.started.starts_on:
             return ()
         return self.ends_on - timedelta(days=1), self.ends_on

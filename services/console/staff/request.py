@@ -106,7 +106,7 @@ class RequestContext(PageContext):
 
     @property
     def warns_programmers(self) -> bool:
-        """Whether pages warn that the vendor's own programs must be ready before a feature is first used."""
+        """Whether to warn, before a feature's first use, that the vendor's own programs must support it."""
         return self.console.settings.other_programs
 
     @cached_property
@@ -125,7 +125,7 @@ class RequestContext(PageContext):
 
     @cached_property
     def colleagues(self) -> dict[str, str]:
-        """The names of staff, by the ids that services answer with. Templates have `colleague(id)`."""
+        """Maps staff ids to display names. In templates, use `colleague(id)`."""
         is_local = not self.console.settings.oidc_issuer
         return read_colleagues(self.support, self.person, is_local=is_local, list_staff=lambda: self.staff)
 
@@ -136,7 +136,7 @@ class RequestContext(PageContext):
 
     @cached_property
     def customers(self) -> Customers:
-        """The names of customers. Templates have `customer_name(account)` and `ui.customer(account)`."""
+        """Looks up customers' names. In templates, use `customer_name(account)` or `ui.customer(account)`."""
         return Customers(self.billing, self.support, self.locale.text("without_customer"))
 
     @cached_property
@@ -160,7 +160,7 @@ class RequestContext(PageContext):
 
     @property
     def is_restricted(self) -> bool:
-        """Whether the person must sign in again before sending a form that is not routine."""
+        """Whether the sign-in is over 12 hours old, so that only forms marked `is_routine` may be sent."""
         return self.session is not None and self.session.is_restricted(self.now)
 
     @property
@@ -198,7 +198,7 @@ class RequestContext(PageContext):
         }
 
     def on_screen(self, screen: MenuEntry) -> RequestContext:
-        """Returns a copy of this context with another screen's texts, and its own list of `away` services."""
+        """A copy that uses `screen`'s translations, and tracks unreachable services (`away`) separately."""
         other = copy.copy(self)
         other.screen, other.locale = screen.name, read_locale(self.locale.language, screen.name)
         other.customers, other.away = self.customers, []
@@ -234,9 +234,9 @@ class RequestContext(PageContext):
         self.request.app.state.live.announce_from_thread(subject, *ids)
 
     def links(self) -> Iterator[dict[str, str]]:
-        """Yields a link for each screen and each of its tabs, in this person's language. A link's `entry`
-        names the menu entry that it belongs to. `entry` is "" for the screen of an unused feature, unless the
-        person is on that screen."""
+        """Yields a navigation link for each screen and each of its tabs, in this person's language. A link's
+        `entry` names the menu item that it belongs to. To hide an unused feature from the menu, `entry` is
+        "", unless the person is on that screen."""
         for screen in read_menu():
             text, entry = read_locale(self.locale.language, screen.name).text, screen.parent or screen.name
             link = {"id": screen.name, "url": f"/{screen.name}", "name": text("screen"), "entry": entry}

@@ -161,7 +161,7 @@ class Pinger:
 
 
 def _plan_requests(addresses: list[Address], timeout_s: float) -> list[tuple[float, Address]]:
-    """Returns (delay in seconds, address) for each ping. Addresses are staggered as for TCP."""
+    """Returns (delay in seconds, address) for each ping. Each address starts a little after the previous."""
     delay_s = attempt_delay_s(len(addresses), timeout_s)
     plan = [
         (number * delay_s + (timeout_s - number * delay_s) * request / (_REQUESTS + 1), address)

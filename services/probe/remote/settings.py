@@ -1,4 +1,4 @@
-"""The settings of an agent over HTTPS."""
+"""The settings of a probe agent that reports over HTTPS instead of publishing to Kafka."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from shared.settings import Settings
 
 
 class AgentSettings(Settings):
-    """The variables of an agent over HTTPS. Only its installer reads `url` and `service`."""
+    """The `GARANT_AGENT_...` environment variables. Only the agent's installer reads `url` and `service`."""
 
     model_config = SettingsConfigDict(env_prefix="GARANT_AGENT_", extra="ignore", env_ignore_empty=True)
 

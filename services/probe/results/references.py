@@ -17,10 +17,10 @@ T = TypeVar("T")
 
 
 class Round(NamedTuple):
-    """One try of every reference, from `started` to `ended` (monotonic seconds).
+    """One test of the agent's own network: a probe of each external reference endpoint.
 
-    `network_gone`: more than half of them did not answer. `names_gone`: there are references with a name, and
-    none of these names could be looked up.
+    Times are monotonic seconds. `network_gone`: more than half of the endpoints did not answer. `names_gone`:
+    DNS failed for every endpoint that is given by host name, and there is at least one.
     """
 
     started: float
@@ -61,7 +61,7 @@ class FailureReview(Generic[T]):
             self._held.append(_Held(item, result, started, ended))
 
     def round_ended(self, ended: Round) -> None:
-        """Releases the results that can be judged now that a round of references has ended."""
+        """Records a finished test of the agent's network, and releases the results that waited for it."""
         self._rounds.append(ended)
         while self._held:
             held = self._held[0]

@@ -35,8 +35,8 @@ def load_account_facts(reader: CheckpointReader, partition: int, catalog: Catalo
 
 
 def load_unfiled_facts(reader: CheckpointReader, partition: int, catalog: Catalog) -> Facts:
-    """Like `load_facts`, but does not load the events themselves, so `Facts.filed` is empty. The result is
-    sufficient for a caller that only adds new journal records."""
+    """Like `load_facts`, but skips the bulk of the data, the stored events (`Facts.filed`). Use it if you
+    only add new journal records, and do not read earlier events."""
     if catalog.facts is None:
         raise CheckpointUnusable("the catalog of checkpoints is damaged")
     data = reader.load(partition, catalog.facts, bytes)
@@ -45,7 +45,7 @@ def load_unfiled_facts(reader: CheckpointReader, partition: int, catalog: Catalo
 
 
 def read_saved_facts(settings: KafkaSettings) -> dict[int, Facts]:
-    """The facts of each partition that has usable checkpoints. Raises like `read_topic`."""
+    """The saved events (`Facts`) of each partition that has usable checkpoints. Raises like `read_topic`."""
     saved = {}
     with open_range_reader(settings) as connection:
         reader = CheckpointReader(connection)

@@ -232,8 +232,8 @@ def _notable_corrections(
     view: SubscriptionView, corrections: list[CorrectedTime], outages: list[Outage], start: int, end: int
 ) -> Iterator[CorrectedTime]:
     """Yields the corrections that are worth showing. A "down" correction is left out if it only repeats one
-    of the `outages`. "Up" time is left out if only an import states it and it contradicts no downtime,
-    whether measured or imported."""
+    of the `outages`. An imported "up" correction is shown only where it overlaps measured downtime, imported
+    downtime, or a correction by staff."""
     repeated = {("down", max(one.starts_at, start), min(one.ends_at, end)) for one in outages}
     disputed = {}  # by target, a timeline that is down wherever an "up" correction must be shown
     for name in {one.target for one in corrections}:

@@ -1,14 +1,14 @@
-"""Defines which events are late facts.
+"""Defines late facts: events that changed a result, such as a credit, after the fact.
 
-An event is late if it changes a result, and either was recorded over 15 minutes after a time that it states,
-or states an uptime that does not come from the probes. Some timely events also count, because they let the
-vendor undo a promise unilaterally: an exclusion, a request count that overrules measured downtime, the
-lowering of a severity or of a usage fee, and the closing of an unanswered ticket. Any other usage fee is
-never late, because it is known only after its month.
+An event is a *candidate* if it was recorded over 15 minutes after a time that it states, or if it states an
+uptime that does not come from the probes. Some timely events are candidates too, because they let the vendor
+undo a promise unilaterally: an exclusion, a request count that overrules measured downtime, the lowering of a
+severity or of a usage fee, and the closing of an unanswered ticket. Any other usage fee is never a candidate,
+because it is known only after its month.
 
-An event that would be late if it changed a result is a *candidate*. The history is first computed as if no
-candidate were backdated, and then again with one more candidate each time. This finds effects that show only
-when the month closes, keeps two events from hiding each other, and makes the effects add up.
+A candidate is a late fact if it changes a result. To find out, the history is computed as if no candidate
+were backdated. The candidates are then restored step by step, and the results compared. This finds effects
+that show only when the month closes, keeps two events from hiding each other, and makes the effects add up.
 """
 
 from __future__ import annotations
@@ -43,18 +43,18 @@ _TICKET_KINDS: dict[type, LateKind] = {
 
 
 class Candidate(NamedTuple):
-    """An event that is a late fact if it turns out to change a result."""
+    """An event that may have changed a result after the fact, such as a backdated correction."""
 
     kind: LateKind
     stated_at: int
     fact: Fact
     detail: str = ""
-    """A more specific description than `kind`, such as "lowering". See `LateFact.detail`."""
+    """Refines `kind`: for example, "lowering" if a ticket's severity was lowered. See `LateFact.detail`."""
     is_outside: bool = False
-    """True for a report of observed time, and for a state dated when the subscription lacked the target."""
+    """True for `TargetsObserved`, and for a state change while the subscription lacked the target."""
     cause: str = ""
     not_before: int = 0
-    """A journal offset that postpones the candidate: it is judged no earlier than an event at this offset."""
+    """A journal offset that replaces the event's own, if higher, when events are sorted for judging."""
 
     @property
     def delay_ms(self) -> int:
@@ -69,21 +69,21 @@ def _counted_at(count: events.RequestsCounted) -> int:
 
 
 Step = list[Candidate]
-"""Candidates that are applied together and shown as one late fact."""
+"""Events whose effect on the results is measured together, and shown as one late fact."""
 
 
 def offsets_of(candidates: Iterable[Candidate]) -> frozenset[int]:
-    """Returns the candidates' journal offsets, which is the form in which events are withheld."""
+    """Returns the events' journal offsets, for the `withheld` argument of the functions in `rebuild.py`."""
     return frozenset(one.fact.offset for one in candidates)
 
 
 def find_candidates(
     facts: Iterable[Fact], zone: str, outages: list[DownSpan] | None = None
 ) -> list[Candidate]:
-    """Returns the possible late facts among the events of one target, subscription or ticket, or of the
-    terms. For a target, `outages` are its reported outages in order.
+    """Returns the events in `facts` that may be late facts. `facts` must all be about one subject: a target,
+    a subscription, a ticket or the terms. For a target, `outages` are its reported outages in order.
 
-    The probes' own states are never candidates, however long an agent has kept its results on disk.
+    States that the probes measured are never returned, even if an agent delivered its results late.
     """
     stating, starts_on, ends_on = [], date.min, date.max
     for fact, detail in find_details(facts, outages):
@@ -106,7 +106,7 @@ def find_candidates(
 
 
 def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -> Iterator[tuple[Fact, str]]:
-    """Yields each fact with its `LateFact.detail`. The arguments are those of `find_candidates`."""
+    """Yields each event with a label like "unanswered" (`LateFact.detail`), or "". See `find_candidates`."""
     severity: events.Severity = "limited"
     is_answered, recent = False, list[events.RequestsCounted]()
     usage: dict[str, events.UsageCharged] = {}
@@ -191,12 +191,12 @@ def _statement(fact: Fact, zone: str) -> tuple[LateKind, int] | None:
 
 
 def group_steps(candidates: Iterable[Candidate]) -> list[Step]:
-    """Groups candidates into steps, each of which is judged as a whole. A step has candidates of one kind
-    that were recorded together, such as an import, or has the ongoing reports of an external monitor.
+    """Groups candidates into steps. A step's effect on the results is measured as a whole. A step is either
+    events of one kind that were recorded together, such as an import, or an external monitor's reports.
 
-    A candidate that revises an earlier one of its step starts a new step, so that the two cannot cancel out
-    unseen. The subscription's start is the first step and the external monitor's states are the next, because
-    no other event has an effect without them.
+    If a candidate revises another in the same step, it starts a new step. Otherwise their effects could
+    cancel out and neither would be reported. The subscription's start comes first and the monitor's reports
+    next, because no other event has an effect without them.
     """
     steps: list[Step] = []
     latest: dict[object, tuple[Step, dict[str | None, list[DownSpan]]]] = {}
@@ -230,10 +230,11 @@ def _continues(one: Candidate, last: Candidate) -> bool:
 
 
 def _goes_back(one: Candidate, stated: list[DownSpan]) -> bool:
-    """Whether a candidate revises what its step has already `stated` about the same target or ticket. For
-    request counts, which can arrive in any order, `stated` has their intervals. For other events it has the
-    last stated time. An imported outage is no revision: an import states its whole period first, and then the
-    outages within it."""
+    """Whether `one` revises an earlier event of its group about the same target or ticket.
+
+    `stated` has the group's last stated time or, for request counts (which arrive in any order), all their
+    intervals. An imported outage is no revision: an import states its whole period first, then its outages.
+    """
     match event := one.fact.event:
         case events.RequestsCounted():
             return bool(_overlaps(stated, event.since, event.until))

@@ -30,7 +30,7 @@ def extend_times(
     times: Times, recorded_at: int, subscriptions: Iterable[SubscriptionHistory], terms: TermsVersions
 ) -> Times:
     """Returns `times`, updated after an event. `subscriptions` must already reflect the event. If the event
-    removed a target, even from an earlier date, the target keeps its time up to `recorded_at`."""
+    backdates a target's removal, the target's span still lasts until `recorded_at`."""
     times = {target: clip(spans, -NEVER, recorded_at) for target, spans in times.items()}
     for target, span in (one for subscription in subscriptions for one in _periods(subscription, terms)):
         times[target] = merge_overlaps([*times.get(target, ()), span])
@@ -48,10 +48,10 @@ def _periods(
 def hide_other_times(
     times: Times, rebuilt: SubscriptionHistory, true: SubscriptionHistory, terms: TermsVersions
 ) -> frozenset[events.DowntimeCorrected]:
-    """Returns corrections that mask a target's data wherever `rebuilt` has the target outside its `times`.
+    """Returns corrections that hide a target's data outside its `times`, as an evidence file does.
 
-    This happens when a target's removal is withheld: the target then stays until the next midnight. But the
-    customer's evidence file has no data on the target after the removal was recorded.
+    `rebuilt` is the `true` subscription recomputed without backdating. It keeps a removed target until the
+    next midnight, but the evidence file has no data on the target after the removal was recorded.
     """
     hidden = set()
     for target, span in _periods(rebuilt, terms):
@@ -68,8 +68,8 @@ def hide_other_times(
 
 
 def cut_to_times(candidates: Iterable[Candidate], spans: list[tuple[int, int]]) -> Iterator[Candidate]:
-    """Restricts a target's candidates to the `spans` in which the subscription had the target. Corrections
-    and counts outside the spans are dropped. States outside them, and all observations, get `is_outside`."""
+    """Restricts a target's possible late facts to the `spans` in which the subscription had it. Corrections
+    and request counts outside are dropped. `Candidate.is_outside` says which events are only flagged."""
     for one in candidates:
         match event := one.fact.event:
             case (
@@ -87,8 +87,8 @@ def cut_to_times(candidates: Iterable[Candidate], spans: list[tuple[int, int]]) 
 
 
 def counts_requests(subscription: SubscriptionHistory, terms: TermsVersions) -> bool:
-    """Whether any of the subscription's terms measure uptime by requests. If none do, request counts must not
-    affect the order of late facts, because the customer's evidence file may lack the counts."""
+    """Whether any of the subscription's terms measure uptime by requests. If none do, the customer's evidence
+    file may lack request counts. The counts must then not affect the order in which late facts are judged."""
     changes = subscription.plans.days if subscription.plans else []
     return any(
         uptime.measure == "requests"
@@ -104,9 +104,9 @@ def sift_exclusions(
     subscription: SubscriptionHistory,
     by_requests: bool,
 ) -> Iterator[Candidate]:
-    """Yields a target's candidates, with the exclusions as they apply to one subscription. Exclusions for
-    other subscriptions are dropped. An exclusion that is changed to no longer cover this one counts as
-    withdrawn."""
+    """Adapts a target's possible late facts to one subscription. Exclusions that do not cover the
+    subscription are dropped. If an edit removes the subscription from an exclusion, the edit counts as a
+    withdrawal."""
     own: dict[str, Candidate] = {}
     measured = [one for one in candidates if by_requests or one.kind != "requests"]
     for one in candidates:

@@ -34,9 +34,9 @@ _EARLIER_RULES = (None, "2", "3", "4", "5", "6")
 _END_OF_DAY = re.compile(rb'"(\d{4}-\d\d-\d\d)T24:00:00(?:\.000|\.00Z)?Z"')
 """Matches an instant with the time 24:00:00, which only Python 3.14 accepts."""
 _OFFSET = re.compile(rb'T\d\d:\d\d:\d\d\.[+-]\d\dZ"')
-"""Matches an instant with an offset in place of its milliseconds, which only Python 3.14 refuses."""
+"""Matches a timestamp like "…T08:00:00.+01Z", with a UTC offset as decimals. Only Python 3.14 refuses it."""
 _ESCAPED = re.compile(rb"\\u00(2[bde]|3[0-9a]|5[4a])", re.IGNORECASE)
-"""Matches a JSON escape of a character that can occur in an instant."""
+"""Matches a JSON-escaped timestamp character, which must be unescaped for the patterns above to match."""
 
 _ASTRAL = re.compile(rb"[\xf0-\xf4]|\\ud[89ab]", re.IGNORECASE)
 """Matches a character beyond U+FFFF. All digits that were added after Unicode 14 are in that range."""
@@ -45,8 +45,8 @@ _Emitted = list[tuple[EmittedEvent, bytes]]
 
 
 class Divergence(NamedTuple):
-    """Two replays of one journal that differ from the entry at `offset` on. `theirs` has the earlier
-    release's events from that entry on, and `ours` has the events under the current rules."""
+    """Where two replays of one journal begin to differ (`offset`), and the events that each emits from there.
+    `theirs` follows the earlier release's rules, and `ours` the current rules."""
 
     offset: int
     theirs: _Emitted
@@ -102,9 +102,9 @@ def find_divergence(journal: Journal, partition: int, rejections: Iterable[Recor
     """Replays an earlier release's entries twice: as a newer Python read them, and under the current rules.
     Returns where the two replays differ, or None if they agree.
 
-    An installation may have changed its Python at any time. So the `rejections` from sla.rejected are used to
-    tell which entries Python refused. No other published event is trusted, so a forged event is in neither
-    replay.
+    The `rejections` from sla.rejected show which entries Python refused. The Python version cannot show that,
+    since an installation may have changed it at any time. Other published events are not read, so a forged
+    event cannot enter either replay.
     """
     reasons = {
         one.journal.offset: one.reason

@@ -1,8 +1,8 @@
 """Alerts about error budgets that are 50 % or 90 % used. One alert covers all affected subscriptions.
 
 Only a freshly measured outage, or recently failed requests, can cause an alert. The budget must have been
-below the threshold before that outage. Once all budgets have counted an outage, that outage causes no more
-alerts, even if customers or downtime are imported later.
+below the threshold before that outage. Shortly after an outage has ended and its alerts are out, it is marked
+as counted. It then causes no more alerts, even if customers or downtime are imported later.
 """
 
 from __future__ import annotations
@@ -31,8 +31,8 @@ from services.status.alerts.recent_outages import MeasuredOutage, TargetOutages
 
 THRESHOLDS = (90, 50)
 _COUNTED_AFTER_MS = MINUTE
-"""This long after the replica saw an outage end, all budgets are assumed to include that outage. Budgets
-follow the replica within seconds."""
+"""How long to wait, after an outage's end reaches the journal replica, before assuming that all error budgets
+include the outage. They normally do within seconds."""
 _REQUESTS_RECENT_MS = 2 * DAY
 """How long failed requests count as recent. A day's request count may be published only on the next day."""
 _NEVER_ALERTED = BudgetAlerted("", 0, 0)
@@ -41,7 +41,7 @@ Affected = list[tuple[BudgetGroup, Payer]]
 
 
 class BudgetWatch:
-    """Finds budget alerts. It remembers when the replica learnt of each outage's end."""
+    """Finds error budgets that have crossed a threshold, and marks ended outages so they alert no more."""
 
     def __init__(self, replica: JournalReplica, budgets: BudgetBook) -> None:
         self._replica, self._budgets = replica, budgets

@@ -43,9 +43,9 @@ class EvidenceBuilder:
         replica.listen(self._note_change)
 
     def get(self, account: str, waited_s: float = 0) -> Evidence | None:
-        """Returns the account's unsigned file, or None while it is being built. The caller first asked
-        `waited_s` ago, and the file has everything recorded until then. Raises Conflict if there can be no
-        file, and Unavailable."""
+        """Returns the account's unsigned evidence file, or None while it is being built. A caller that polls
+        passes the seconds since its first request as `waited_s`. The file has everything recorded before that
+        request. Raises Conflict if there can be no file, and Unavailable if the build fails."""
         asked_at = monotonic() - waited_s
         request = partial(self._builds.request, account, _Build, partial(self._build, account))
         build = request(wait_s=_WAIT_S)

@@ -86,7 +86,7 @@ def maintenance_routes(
         return found
 
     async def announce(maintenance: str, targets: Collection[str], plan: MaintenancePlan, at: int) -> None:
-        """Publishes the maintenance's times for each target. Its texts must already have reached the page."""
+        """Publishes the maintenance's times for each target. Call it only once `written` has the texts."""
         times = Instant(plan.starts_at), Instant(plan.ends_at)
         for target in targets:
             await events.publish(MaintenanceAnnounced(target, maintenance, *times, Instant(at)))
@@ -106,7 +106,7 @@ def maintenance_routes(
     async def plan(
         new: NewMaintenance, response: Response, key: IdempotencyKey = None
     ) -> MaintenanceResponse:
-        """Announces maintenance on the page, in its feeds and to those whom the request names."""
+        """Announces maintenance on the status page and in its feeds, and notifies the chosen audience."""
         components = {one.id: one.targets for one in projection.config.components}
         check_components(new.components, components)
         if not new.components:
@@ -127,9 +127,9 @@ def maintenance_routes(
     @routes.put("/maintenance/{maintenance}", dependencies=events.in_turn(UPTIME_CHANGES))
     async def change(maintenance: AnyId, new: MaintenancePlan) -> MaintenanceResponse:
         """Changes a maintenance's texts and times. New times are announced to the audience in the request,
-        and restart any notice period in the terms. New texts alone notify nobody. The same people as before
-        are told of the start and end, unless the request sets an audience or changes the times. To change
-        components, cancel the maintenance and plan another."""
+        and restart any notice period in the terms. New texts alone notify nobody. A request that changes the
+        times or sets an audience also decides who is told of the start and end. To change components, cancel
+        the maintenance and plan another."""
         find_current(maintenance)
         known = times_by_target(maintenance)
         # An earlier change may have reached Kafka for only some of the targets.

@@ -29,8 +29,8 @@ from shared.locales.locale import LANGUAGES, Language
 CUSTOMERS = "customers"
 """The `recipient` of customer posts in `notifications`, and the prefix of their keys in `announced`."""
 _NEVER_DUE = 2**62
-"""Customer posts get a `due_at` above this value, which only orders them and never comes. An instance of an
-earlier release would take a due post for an email to an unknown subscriber, and delete it."""
+"""Customer posts get a `due_at` above this value, so they are ordered but never due. If one were due, an
+instance of an earlier release would mistake it for an email to an unknown subscriber, and delete it."""
 
 
 class AffectedPart(Struct, frozen=True):
@@ -43,8 +43,8 @@ class AffectedPart(Struct, frozen=True):
 
 
 class CustomerPost(Struct, frozen=True):
-    """A queued post for customers. It goes to those who use one of `parts` (None: anything) between `start`
-    and `end` (ms). Accounts go to support in order of id, and `handed_until` is the last id that was sent."""
+    """A queued post for the customers who use one of the affected `parts` (None: anything) between `start`
+    and `end` (ms). It is sent to support in order of account id, and `handed_until` is the last id done."""
 
     post: str
     is_private: bool
@@ -88,8 +88,8 @@ def find_customers(
 
 
 def name_own_parts(post: CustomerPost, targets: set[str]) -> dict[Language, tuple[str, ...]]:
-    """Returns, by language, the names of the affected parts for the email to a customer who uses `targets`. A
-    customer who uses none of the parts gets the names of the public components."""
+    """Returns, by language, the affected services to name in the email to a customer who uses `targets`. If
+    the customer uses none of `post.parts`, the email names the post's public components instead."""
     own = [part.name for part in post.parts or () if not part.targets.isdisjoint(targets)]
     if not own:
         return {language: text["about"]["components"] for language, text in post.texts.items()}
@@ -99,8 +99,8 @@ def name_own_parts(post: CustomerPost, targets: set[str]) -> dict[Language, tupl
 def find_customer_posts(
     site: Site, private: Sequence[Incident], found: Sequence[Announcement]
 ) -> dict[str, Announcement]:
-    """Returns the posts that may have to go to customers, by their keys in `announced`. `found` is the news
-    for subscribers, which omits old updates. Customers get those too, as staff asked for it."""
+    """Returns the posts that may be due to customers, keyed as in the table `announced`. Maintenance posts
+    come from `found`, the subscribers' news. Incident updates with `notify_customers` count however old."""
     posts = {
         f"{CUSTOMERS}/{news.key}": news
         for news, update in announce_updates((*site.incidents, *private))

@@ -26,7 +26,7 @@ from shared.database import insert_missing
 from shared.requests.status.page import Post
 
 WITHDRAWAL = "withdrawal/"
-"""The id prefix of a queued order to cancel an incident's emails. The order's `recipient` is the incident."""
+"""The id prefix of queued requests to cancel an incident's emails. `recipient` holds the incident's id."""
 
 
 def read_audience(connection: Connection, post: str) -> Post:

@@ -1,4 +1,4 @@
-"""What a webhook gets, and in which form."""
+"""A webhook's options: which announcements and alerts it receives, and their format and language."""
 
 from __future__ import annotations
 

@@ -101,8 +101,8 @@ def target_routes(
     @routes.get("/probing")
     async def probing() -> ProbingResponse:
         """Returns the locations that publish directly to Kafka, the status page's groups, and the number of
-        targets by state. Locations that staff added are left out, so that they are never a target's
-        default."""
+        targets by state. A new target's default locations come from this list, which is why locations that
+        staff added are left out."""
         states, listed = dict.fromkeys(Condition, 0), views.list_targets(clock())
         for view in listed:
             states[view.condition] += 1

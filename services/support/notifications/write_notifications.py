@@ -51,7 +51,7 @@ _RETRY_TERMS_MS = 2 * SECOND
 
 Values = Callable[[Language], dict[str, Any]]
 IsReleased = Callable[[str], bool]
-"""Whether the notice of new terms with this id may be written; see `NoticeGate`."""
+"""Takes the id of a notification about new terms, and says if its email may be queued. See `NoticeGate`."""
 
 
 async def write_notifications(
@@ -61,8 +61,8 @@ async def write_notifications(
     progress: Callable[[], None],
     is_released: IsReleased = lambda _: True,
 ) -> None:
-    """Write the emails of pending notifications and about new tickets and replies, until cancelled. Database
-    errors are raised."""
+    """Queue emails until cancelled: the pending notifications, and the emails that tell staff of new tickets
+    and replies. Database errors are raised."""
 
     def write() -> int:
         announce_tickets(engine, settings, clock)
@@ -170,7 +170,8 @@ def _find_content(
 
 
 def _check_warning(row: Row[Any], ticket: Row[Any], is_resolution: bool) -> None:
-    """Raises ObsoleteNotification if staff have already acted: the SLA service may not know it yet."""
+    """Raises ObsoleteNotification if a warning about a ticket's deadline is no longer needed. For example,
+    staff may have answered, and the SLA service may not know that yet."""
     if not is_resolution and ticket.responded_at is not None:
         raise ObsoleteNotification("the ticket was answered")
     if not is_resolution and ticket.without_support:

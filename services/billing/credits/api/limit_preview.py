@@ -27,8 +27,8 @@ def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> 
 
     @routes.post("/credit-limits/preview")
     def preview(body: ProposedRevisions) -> LimitPreviewResponse:
-        """Shows which of the proposed credits a daily limit or a decline would hold if they were granted
-        now. Nothing is booked."""
+        """Shows which of the proposed credits would be put on hold if they were granted now, because they
+        exceed a daily limit or raise a credit that staff have declined. Nothing is booked."""
         with read_transaction(engine) as connection:
             today = local_date(clock(), limits.zone)
             held = find_held(connection, body.revisions, today, limits) if body.revisions else []
@@ -56,8 +56,8 @@ def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> 
 def _apply_conditions(
     connection: Connection, conditions: Mapping[str, NewConditions]
 ) -> Iterator[tuple[CreditBalance, CreditBalance]]:
-    """Returns two balances for each booked credit in `conditions`: its current balance, and its balance after
-    one more revision with the new total and conditions."""
+    """Returns (current balance, balance after the change) for each booked credit in `conditions`. The change
+    is a simulated revision that sets the credit's total and its claim and forfeit rules."""
     entries = read_entries(connection, *{credit_subscription(one) for one in conditions})
     entries = [one for one in entries if one.credit in conditions]
     balances, added = compute_balances(entries), []

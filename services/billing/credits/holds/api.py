@@ -20,8 +20,8 @@ def decline_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.post("/declines")
     def decline(body: DeclineCredits) -> DeclinedResponse:
-        """Declines the unpaid part of each credit, and returns the ids of the changed credits. A request
-        without a `reason` declines only the credits that are on hold as never promised by the vendor."""
+        """Declines the unpaid part of each credit, and returns the ids of the changed credits. Without a
+        `reason`, it declines only credits that are on hold because the vendor never offered their terms."""
         if body.reason is None:
             return DeclinedResponse(credits=decline_credits(engine, body.credits, body.author, clock))
         seen = {one: parse_amount(body.amounts[one]) if one in body.amounts else None for one in body.credits}

@@ -44,8 +44,8 @@ class RollForwardRow(NamedTuple):
 
 
 class CreditHistory(Struct):
-    """Everything that billing has recorded about one credit, with local dates. The `entries` show their holds
-    as if staff had released none."""
+    """Everything that billing has recorded about one credit, with local dates. An entry that was held stays
+    marked as held in `entries`. Apply `releases` to find out whether it was still held on a given day."""
 
     entries: list[LedgerEntry] = []
     booked_on: list[date] = []
@@ -60,9 +60,9 @@ class CreditHistory(Struct):
     times, but may be out of order."""
 
     def count_days(self) -> list[date]:
-        """Returns the day on which each entry counts, normally its booking date. If a clock was ahead, a
-        preceding entry may have a later date, and that date is then used. `rebuilt` entries neither cause nor
-        get such a delay."""
+        """Returns the day on which each entry counts: its booking date, but no earlier than the entry before
+        it. This keeps the days in order if a clock was ahead. `rebuilt` entries may be out of order, so they
+        are exempt from this rule and do not delay later entries."""
         days, latest = [], self.booked_on[0]
         for entry, booked_on in zip(self.entries, self.booked_on, strict=True):
             is_rebuilt = entry.sequence in self.rebuilt
@@ -99,13 +99,11 @@ def list_rows(history: CreditHistory, first: date, last: date) -> Iterator[RollF
 
 
 def reconcile_documents(history: CreditHistory, first: date, last: date) -> Iterator[RollForwardRow]:
-    """Yields the rows that reconcile a credit's deductions by booking date with its deductions by document
-    date.
+    """Yields the rows that explain why a credit's deductions differ by booking date and by document date.
 
-    The rows list the deductions on documents dated from `first` through `last`. They also list deductions for
-    which only one of the two dates is in that range, and adjust the closing balance to
-    `closing_by_documents`. A document whose date is unknown counts on the day of its booking. An offset
-    between credits is on no document, but the offsets of one day add up to 0.
+    A deduction gets rows if either date is from `first` through `last`. If only one date is after `last`, a
+    `closing_by_documents` row adjusts the closing balance. If the document's date is unknown, the booking
+    date is used. Offsets (one credit netted against another) have no document, but add up to 0 each day.
     """
     for row, booked_on in _list_movements(history):
         if row.figure != "deducted" or row.day is None:
@@ -141,7 +139,7 @@ def _list_movements(history: CreditHistory) -> Iterator[tuple[RollForwardRow, da
 
 
 def _split_balance(history: CreditHistory, day: date) -> tuple[dict[RollForwardFigure, int], int]:
-    """Returns the vendor's debt at the end of `day`, split by figure, and the amount that had expired."""
+    """Returns (the debt by status, such as "held" or "unclaimed", the expired amount) at the end of `day`."""
     if (balance := _compute_balance(history, day)) is None:
         return {}, 0
     expired = balance.claimable if balance.is_late(day) else 0

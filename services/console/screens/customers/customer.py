@@ -62,7 +62,7 @@ _HISTORY_MOST = 20
 _NAMED_MOST = 20
 """The most target ids that fit into the URL of a request."""
 _MISSING = (404,)
-"""The status with which a service answers for an unknown customer, or for a route that it is too old for."""
+"""The HTTP status that means "no data": the customer is unknown, or an older service lacks the route."""
 
 
 class Month(Struct, frozen=True):
@@ -245,8 +245,8 @@ def _or_empty(wait: Callable[[], list[T] | None]) -> Callable[[], list[T]]:
 def _find_common_promise(
     request: RequestContext, sold: list[SubscriptionResponse], budgets: list[Budget]
 ) -> str | None:
-    """Returns the promised uptime to show if an older billing service does not report it. It comes from the
-    error budgets or, as a last resort, from the list of targets, which is slow with thousands of them."""
+    """Returns the promised uptime to show if an older billing service does not report it. The error budgets
+    are tried first, because the fallback, listing the targets, is slow with thousands of targets."""
     without = {one.subscription for one in sold if "promised_percent" not in one.model_fields_set}
     promised = next((one.target_percent for one in budgets if one.subscription in without), None)
     if promised is None and without:

@@ -172,9 +172,9 @@ def _never_had_targets(request: RequestContext, subscription: str) -> bool:
 
 @SCREEN.post("/subscriptions/{subscription}/change", Role.BILLING)
 def change(request: StaffRequest, subscription: str) -> Response:
-    """Applies the fields that the person edited, from the chosen date on. If only the date was edited, the
-    values that the form showed apply from that date. The `preview` button saves nothing, and shows the
-    credits that would follow."""
+    """Saves the fields that the person edited, effective from the chosen date. The person can also change
+    just the date, to make the displayed values apply from then. The `preview` button saves nothing, and shows
+    the resulting credits."""
     form, before = request.form, _read_shown(request, subscription)
     effective_on = _day_after_start(request, "effective_on", before)
     picker, price = TargetPicker(request, before.targets), read_price(request, before.currency)
@@ -231,7 +231,7 @@ def _question_credits(request: RequestContext, credits: CreditPreview, currency:
 
 
 def _preview(request: RequestContext, subscription: str, body: dict[str, Any]) -> dict[str, Any]:
-    """Returns template values for the credits that a change would cause. Empty if billing refuses it."""
+    """Returns template values that preview a change's credits, or {} if billing refuses the change."""
     with request.form.sending():
         try:
             event = request.billing.call(CHECK_CHANGE, subscription, body=body)
@@ -381,8 +381,8 @@ def _question_quota(request: RequestContext, subscription: dict[str, Any], day: 
 
 
 def _question_gap(request: RequestContext, account: str, starts_on: date) -> None:
-    """Asks for confirmation if the subscription starts shortly after an earlier one ended, so that unused
-    credit lapses. The form proposes today, so entering a successor late would leave such a gap by mistake."""
+    """Asks for confirmation if a short gap after an earlier subscription would make unused credit lapse. Such
+    a gap is often a mistake: the form proposes today as the start, even if staff enter a successor late."""
     for one in request.billing.read_all(LIST_SUBSCRIPTIONS, account=account):
         if one.ends_on and 0 < (starts_on - one.ends_on).days <= _LONGEST_GAP_DAYS:
             with suppress(RequestRefused):  # an older billing has no such route
@@ -394,7 +394,7 @@ def _question_gap(request: RequestContext, account: str, starts_on: date) -> Non
 
 
 def _day_after_start(request: RequestContext, name: str, subscription: SubscriptionResponse) -> str:
-    """Reads the field `name` as an ISO date, and refuses a date before the subscription's first day."""
+    """Returns the form field `name` as an ISO date, or "". A date before `starts_on` adds a form error."""
     day, first = request.form.day(name), subscription.starts_on
     if day is not None and day < first:
         request.form.refuse(name, "before_start", day=request.locale.short_day(first))

@@ -109,8 +109,8 @@ def _check_is_new(request: RequestContext, name: str) -> None:
 def _read_settings(
     request: RequestContext, before: TargetDetailsResponse | None, monitors: set[str]
 ) -> dict[str, Any]:
-    """Reads the target's settings from the form. A field that was not sent keeps its value from `before`. If
-    only `monitors` report on the target and no host is typed, the target gets no checks."""
+    """Reads the target's settings from the form. A field that was not sent keeps its value from `before`. The
+    target gets no checks if its host is blank and all its locations are external `monitors`."""
     form = request.form
     locations = [one.removeprefix(_LOCATION) for one in form.values if one.startswith(_LOCATION)]
     has_checks = not (locations and monitors.issuperset(locations)) or form.values.get("host", "").strip()

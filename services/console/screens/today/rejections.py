@@ -1,4 +1,4 @@
-"""The rejected events that Today lists, with who can correct each and on which screen."""
+"""Lists rejected events for the Today screen, and says who can correct each event and where."""
 
 from __future__ import annotations
 
@@ -55,8 +55,8 @@ def read_rejections(request: RequestContext, limit: int) -> list[RejectionWithRe
 def ask_for_rejections(
     request: RequestContext, support: Batch, limit: int
 ) -> Callable[[], list[RejectionWithRemedy]]:
-    """Queues the calls of `read_rejections` in a batch, and returns a function that waits for the result. An
-    older support service has no rejections."""
+    """Like `read_rejections`, but adds the requests to the batch `support`, and returns a function that waits
+    for the result. The result is empty if an older support service lacks the route."""
     topics: list[str | None] = [topic for topic, one in _REMEDIES.items() if request.person.has(one.role)]
     if request.person.has(Role.OPERATIONS):
         topics = [None]

@@ -27,8 +27,6 @@ Server = tuple[str, int]
 
 
 class ResolverConfiguration(NamedTuple):
-    """The name servers, search domains and `ndots` option of /etc/resolv.conf."""
-
     servers: tuple[Server, ...]
     search: tuple[str, ...] = ()
     ndots: int = 1

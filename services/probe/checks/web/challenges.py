@@ -34,7 +34,7 @@ _STATUSES = frozenset(status for _, statuses, _ in _PAGES for status in statuses
 
 
 def challenge_in_headers(response: Response) -> str | None:
-    """Returns the check's stable reason if the headers mark a bot challenge, and otherwise None."""
+    """Returns the reason "bot challenge: FIREWALL" if the headers mark a bot challenge, else None."""
     for firewall, name, values in _HEADERS:
         if response.header(name).lower() in values:
             return f"bot challenge: {firewall}"
@@ -47,7 +47,7 @@ def may_be_challenge_page(status: int) -> bool:
 
 
 def challenge_in_page(status: int, page: bytes | None) -> str | None:
-    """Returns the check's stable reason if the body `page` is a bot challenge, and otherwise None."""
+    """Returns the reason "bot challenge: FIREWALL" if the body `page` is a bot challenge, else None."""
     if page and len(page) < MAX_PAGE_BYTES:
         page = page.replace(b"\r", b"")
         for firewall, statuses, marks in _PAGES:

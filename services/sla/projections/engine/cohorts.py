@@ -16,8 +16,8 @@ from services.sla.projections.measures.timeline import NEVER
 class Cohort:
     """A group of subscriptions that have had the same targets at all times.
 
-    The members also have the same last closed month and the same last credited outage, and their next month
-    closes, or their service ends, at the same instant (`uptime_due`).
+    The members also share their last closed month, their last credited outage, and `uptime_due`: the instant
+    at which the next month closes or the service ends.
     """
 
     __slots__ = ("ended_at", "key", "members", "targets")

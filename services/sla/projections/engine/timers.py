@@ -13,7 +13,7 @@ from typing import NamedTuple
 from services.sla.projections.measures.timeline import NEVER
 
 UPTIME, DEADLINE, QUOTA, RESOLUTION = 0, 1, 2, 3
-"""The kinds of timers."""
+"""The kinds of timers: for months and credits, a first response, the support quota, and a resolution."""
 
 
 class Timer(NamedTuple):

@@ -91,9 +91,9 @@ def apply_results(
     results: Sequence[CheckOutcome | ProbeResult],
     now: int,
 ) -> tuple[Sequence[Cause], Sequence[str]]:
-    """Applies one location's results for one slot (ms), recorded at `now` (ms), as if one by one.
+    """Updates `states` with one location's results for one slot (ms), recorded at `now` (ms).
 
-    Returns a `Cause` for each result that has effects, in order, and the names of the undeclared targets.
+    Returns the effects to publish (a `Cause` for each result that has any), and the targets not in `states`.
     """
     if slot > now + MAX_CLOCK_AHEAD:
         return (), [result.target for result in results if result.target not in states]
@@ -110,7 +110,7 @@ def apply_results(
 
 
 def events_of(causes: Sequence[Cause]) -> Sequence[UptimeEvent]:
-    """Builds the events for the `causes` of one record: first state changes, then `TargetsObserved`."""
+    """Turns one record's effects on targets into events. State changes come before `TargetsObserved`."""
     changes = [
         TargetStateChanged(cause.first.target, change.at, change.state, change.confirmed_at, change.because)
         for cause in causes

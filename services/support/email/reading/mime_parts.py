@@ -56,7 +56,6 @@ class Part(Struct, frozen=True):
 
     @property
     def attached(self) -> bool:
-        """Whether the part is an attachment and not body text."""
         return self.kind not in ("text/plain", "text/html") or self.is_marked_as_attachment
 
     @property

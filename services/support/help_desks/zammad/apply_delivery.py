@@ -133,8 +133,8 @@ def _received_at(ticket: ZammadTicket, article: ZammadArticle | None) -> int | N
 def _list_responses(ticket: ZammadTicket, article: ZammadArticle | None) -> list[int]:
     """The times of the agents' responses that the delivery mentions, oldest first.
 
-    If an agent opened the ticket, Zammad reports that opening as the first response, although the customer
-    had not asked yet. The agent's last contact is then the best available time.
+    The agent's last contact is included because Zammad's own first response can be too early: if an agent
+    opened the ticket, Zammad reports that opening, although the customer had not asked yet.
     """
     known = [at for at in (ticket.first_response_at, ticket.last_contact_agent_at) if at is not None]
     if article is not None and article.sender == "Agent" and not article.internal:
@@ -158,7 +158,7 @@ def _is_closed(settings: SupportSettings, ticket: ZammadTicket) -> bool:
 
 def _is_closed_unnoticed(settings: SupportSettings, ticket: ZammadTicket) -> bool:
     """Whether Zammad has just closed the ticket with a custom state that the settings do not list as closed.
-    The payload does not say whether a state is open or closed."""
+    The payload does not say which states are closed, so this is inferred from `last_close_at`."""
     if ticket.last_close_at is None or ticket.state == "open" or _is_closed(settings, ticket):
         return False
     return abs(ticket.updated_at - ticket.last_close_at) <= _SAME_CHANGE_MS

@@ -16,7 +16,7 @@ from shared.database import insert_missing, lock_name, read_transaction, upsert,
 
 
 class LastRecord(NamedTuple):
-    """The last record of a topic that was stored."""
+    """How far a topic has been read: the offset and hash of the last record that was processed."""
 
     offset: int
     digest: str

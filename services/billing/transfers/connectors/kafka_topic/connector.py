@@ -1,4 +1,4 @@
-"""Publishes the lines of credits on billing.deductions."""
+"""Publishes each credit's invoice line on the topic billing.deductions, for an external billing system."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _ADVICE = "an administrator runs `garant platform topics apply` and `garant plat
 
 
 class KafkaConnector:
-    """The `Connector` that publishes credits on Kafka. It only sends, so it is wrapped in `Upserting`."""
+    """Publishes credits on Kafka. It cannot look up what it has sent, so `Upserting` tracks that for it."""
 
     name = "kafka"
 
@@ -39,7 +39,7 @@ class KafkaConnector:
         self._publish(credit)
 
     def close(self) -> None:
-        """Drops the connection and any unsent record, which must not arrive after a newer one."""
+        """Closes the connection. Unsent records are dropped, so that they cannot arrive after newer ones."""
         if self._producer is not None:
             self._producer.close(timeout=0)
         self._producer = None

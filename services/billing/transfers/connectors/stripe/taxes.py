@@ -26,8 +26,8 @@ log = structlog.get_logger()
 
 
 class Tax(Struct, frozen=True):
-    """A credit's tax: the ids of tax `rates`, or the tax `code` for Stripe Tax. A net amount is multiplied by
-    `gross_up` to include the inclusive rates."""
+    """A credit's tax: the ids of tax `rates`, or the tax `code` for Stripe Tax. If Stripe treats rates as
+    included in the price, multiply the net amount by `gross_up` to add them."""
 
     rates: tuple[str, ...] = ()
     code: str | None = None
@@ -69,7 +69,7 @@ def read_tax(
 
 
 def gross_up(rates: Iterable[Json]) -> Fraction:
-    """Returns the factor from a net amount to one with the inclusive `rates`, such as 1.081 for 8.1 %."""
+    """Returns the factor that adds the tax-inclusive `rates` to a net amount, such as 1.081 for 8.1 %."""
     return 1 + sum((Fraction(str(one["percentage"])) / 100 for one in rates if one["inclusive"]), Fraction(0))
 
 

@@ -1,7 +1,7 @@
 """Finds the invoice line with which Tryton charged a subscription.
 
-A credit takes back a part of that charge, so it gets the same company, revenue account and taxes. Tryton has
-applied the party's tax rule to them already.
+A credit takes back a part of that charge, so it gets the same company, revenue account and taxes. The line's
+taxes already reflect the customer's tax rule in Tryton.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _NEARBY = timedelta(days=400)
 
 
 class Charge(Struct, frozen=True):
-    """The Tryton ids and tax date that a credit copies from the line that charged its subscription."""
+    """Where and how Tryton charged a subscription, as Tryton ids and a tax date. A credit reuses these."""
 
     invoice: int
     company: int
@@ -102,7 +102,7 @@ def _sort_nearest(invoices: Sequence[Record], day: date) -> list[Record]:
 def _recognise(
     lines: list[Record], credit: CreditLine, invoices: dict[int, Record], products: Collection[str]
 ) -> tuple[list[Record], bool]:
-    """Returns the lines that may be the subscription's fee, and True if its id or price identified them."""
+    """Returns (lines that may be the subscription's fee, whether they clearly match by its id or price)."""
     if noted := _list_named(lines, "note", credit.subscription):
         return _add_alike(noted, lines), True
     if products:
@@ -118,7 +118,7 @@ def _recognise(
 
 
 def _has_price(line: Record, credit: CreditLine) -> bool:
-    """Whether the line has the subscription's price. 0 never matches: a free line may be taxed otherwise."""
+    """Whether the line has the subscription's price. False for a price of 0: a free line's tax may differ."""
     return bool(credit.price) and credit.price in (line_amount(line), decode_amount(line["unit_price"]))
 
 
