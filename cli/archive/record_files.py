@@ -241,7 +241,7 @@ def _result_table(records: Sequence[ArchivedRecord]) -> pa.Table:
 
 
 def _decode_results(value: bytes | None) -> ProbeResults | ProbeResult | None:
-    """Returns a record's probe results, or None if it has none or if columns cannot reproduce its bytes."""
+    """Decodes a record's probe results. None if it has none, or storing them as columns would be lossy."""
     try:
         event = decode_probe_event(value or b"")
     except Undecodable:

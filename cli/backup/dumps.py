@@ -67,7 +67,7 @@ def read_index(storage: Storage, name: str) -> Dump:
 
 
 def write_dump(storage: Storage, dump: Dump, folder: Path, passphrase: str) -> None:
-    """Stores the files in `folder`, and completes the dump once each piece has been read back."""
+    """Copies the files of `folder` to `storage`, verifies each copy, and then writes the dump's index."""
     key = dump.derive_key(passphrase)
     for source in sorted(folder.rglob("*")):
         file = source.relative_to(folder).as_posix()

@@ -125,8 +125,8 @@ def start_subscription(**subscription: Any) -> None:
 
 
 def _choose_currency(*, may_be_swiss: bool = True) -> str:
-    """Returns the installation's currency, or else asks for one. A script cannot be asked. It gets CHF, as
-    scripts always have, or a usage error if CHF is evidently wrong."""
+    """Returns the installation's currency, or else prompts for it. Without a terminal, defaults to CHF so
+    that old scripts keep working, or raises UsageError if CHF is evidently wrong."""
     found = BILLING.call(GET_CURRENCIES)
     if found.currency:
         return found.currency
@@ -207,7 +207,7 @@ def import_subscriptions(
     country, vat_number, reference, email, contacts, product, and plan if your terms have plans. Map other
     headers with --column. The price is that of a billing period; amounts such as MRR and ARR are a
     monthly_price or yearly_price. Without subscription IDs, each account has one subscription per product,
-    and without accounts, IDs are made from the names. What differs from a known subscription changes today.
+    and without accounts, IDs are made from the names. Changes to an existing subscription take effect today.
     Columns that the file does not have change nothing. FILE may be - for standard input.
 
     Billing periods that began before the import are not invoiced until you decide (`garant invoice waiting`),
@@ -366,8 +366,8 @@ def cancel_subscription(
 ) -> None:
     """End a subscription on a date, or undo its cancellation.
 
-    It ends at 00:00 of that date. If your terms forfeit unused credit, that credit stays owed only if another
-    subscription of the account with a common target starts on that date.
+    It ends at 00:00 of that date. Your terms may say that unused credit is then forfeited. The credit still
+    stays owed if another subscription of the account starts on that date and shares a target with this one.
     """
     if withdraw == (ends_on is not None):
         raise click.UsageError("Give the date on which it ends, or --withdraw.")

@@ -101,7 +101,7 @@ def probing_options(command: Command) -> Command:
 
 
 def name_check(typed: str) -> str:
-    """Returns the canonical name of a check as typed. Raises OperatorError if it is invalid."""
+    """Converts a check that the user typed to its canonical name. Raises OperatorError if it is invalid."""
     from shared.targets.checks import parse_check
 
     try:

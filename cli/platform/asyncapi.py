@@ -187,7 +187,7 @@ def _kept(topic: Topic) -> str:
 
 
 def _messages(topic: Topic) -> dict[str, dict[str, Any]]:
-    """The messages of a topic by name: one for each type, or a single one for bytes without a type."""
+    """Returns a topic's AsyncAPI messages by name, one per record type. An untyped topic has just one."""
     if topic.records:
         return {record.__name__: _message(topic, record) for record in topic.records}
     if topic is DEAD_LETTERS:
@@ -306,7 +306,7 @@ def _for_generators(schema: dict[str, Any], name: str, named: dict[str, Any]) ->
 
 
 def _fields_for_generators(schema: dict[str, Any], named: dict[str, Any]) -> dict[str, Any]:
-    """Returns the keywords that describe an object's fields and say which of them are required."""
+    """Returns the `properties` and `required` rules of an object's schema, rewritten for code generators."""
     fields = {
         field: _for_generators(value, schema["title"] + field.title().replace("_", ""), named)
         for field, value in schema["properties"].items()

@@ -1,5 +1,5 @@
 """Tests the configured outside systems, other than Kafka and PostgreSQL. The code that tests a system is
-imported only when needed. That saves memory, which the check may share with a service's pod."""
+imported only when needed, because the check may run in a service's pod and share its memory limit."""
 
 from __future__ import annotations
 

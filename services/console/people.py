@@ -18,7 +18,6 @@ class Person(Struct, frozen=True):
     email: str | None = None
 
     def has(self, *roles: Role) -> bool:
-        """Whether the person has one of these roles."""
         return not set(roles).isdisjoint(self.roles)
 
 

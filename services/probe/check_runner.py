@@ -26,7 +26,7 @@ log = structlog.get_logger()
 class Probe(NamedTuple):
     """One check of one target, ready for an agent to run. `timeout_s` covers the whole run, with the lookup.
 
-    `address` is set for a TCP check of a numeric address, whose socket can be opened before its slot.
+    `address` is set for a TCP check of an IP address, so that the agent can create the socket ahead of time.
     `prometheus` is set if the result is read from Prometheus instead of being probed.
     """
 
@@ -102,9 +102,9 @@ def probes_of(configuration: Configuration, location: str) -> list[Probe]:
 
 async def check_once(configuration: Configuration, location: str | None) -> list[tuple[Probe, CheckResult]]:
     """Runs each check of `location` once, 200 at a time. A `location` of None means all locations. The
-    reference endpoints are probed too, unless every location reads from Prometheus.
+    agent's own network is tested too (`reference_probes`), unless every location reads from Prometheus.
 
-    A check that several locations share is probed only once, but is read from each location's Prometheus.
+    A check that several locations share runs only once, except that Prometheus is queried for each location.
     """
     locations = configuration.locations if location is None else (location,)
     probes = {
@@ -147,7 +147,7 @@ def _prometheus_probe(target: Target, config: CheckConfig, source: PrometheusLoc
 
 
 def reference_probes(configuration: Configuration) -> list[tuple[bool, Probe]]:
-    """Returns (is_name, probe) for each reference endpoint. `is_name` is False for a numeric address."""
+    """Returns the probes that test the agent's own network, as (whether the host is a DNS name, probe)."""
     timeout_s = configuration.references.timeout_s
     probes = []
     for endpoint in configuration.references.endpoints:

@@ -68,13 +68,13 @@ class StatusSettings(ServiceSettings):
     signing_key_file: Path | None = None
     """The private key that signs evidence. None: the service creates one, and keeps it in its database."""
     condition_alerts: Literal["all", "without-rule", "none"] = "all"
-    """Which conditions go to email and chat. `without-rule` sends those without a Prometheus rule."""
+    """Which system problems go to email and chat. `without-rule`: those that no Prometheus rule covers."""
     conditions_every_s: float = Field(default=60.0, gt=0, le=100)
     """How often the services are asked for their conditions, and the heartbeat is sent."""
     also_watch: str = Field(default="", pattern=r"^([a-z-]+=https?://[^\s,]+,?)*$")
-    """More processes to ask for conditions, separated by commas, such as `probe=http://host:28091`."""
+    """More processes to poll for system problems, separated by commas, like `probe=http://host:28091`."""
     heartbeat_url: SecretStr = SecretStr("")
-    """The URL of an outside monitor, which is called while probes, projections and email work."""
+    """An outside monitor's URL. It is called regularly, unless probes, projections or emails are failing."""
 
     _check_addresses = field_validator("public_url", "url", "support_url", "console_url", "receiver_url")(
         check_web_address

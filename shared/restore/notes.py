@@ -1,4 +1,4 @@
-"""The note in a database that says it was restored. The note stays until support has opened a review."""
+"""Remembers that a database was restored, until the support service has asked staff to review the restore."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ _NOTICED_AT, _INTACT_UNTIL = "restore.noticed_at", "restore.intact_until"
 
 
 def note_restored(connection: Connection, tables: MetaData, service: str, now: int) -> RestoreReport:
-    """Records that the database was found restored at `now` (ms), in its `counters` and `activity` tables,
-    and returns the report for support. If a restore is already recorded, returns its report unchanged."""
+    """Records in the tables `counters` and `activity` that a restore was detected at `now` (ms). Returns the
+    report for the support service. If a restore is already recorded, returns its report unchanged."""
     if noted := read_unreported(connection, tables, service):
         return noted
     counters, activity = tables.tables["counters"], tables.tables["activity"]

@@ -26,8 +26,8 @@ _VALUE = re.compile(
 )
 _APOSTROPHE = "'\"'\"'"  # how shells write an apostrophe inside single quotes
 _NAME = re.compile(r"(GARANT_|AWS_|OTEL_|PG|SSL_CERT_)[A-Z0-9_]+|(?i:(https?|no)_proxy)|FORWARDED_ALLOW_IPS")
-"""The variable names that the file may set. By default the file is found below the current folder, which may
-be somebody else's. So it must not be able to set PATH or LD_PRELOAD."""
+"""The variable names that the file may set. PATH and LD_PRELOAD, for example, would be unsafe: by default the
+file is looked for under the current folder, so somebody else may have written it."""
 
 
 class SettingsFileInvalid(OperatorError):

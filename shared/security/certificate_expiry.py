@@ -23,8 +23,8 @@ perhaps with the vendor's own added."""
 
 
 def parse_certificates(pem: bytes) -> list[x509.Certificate]:
-    """Returns the readable certificates in a PEM file. Public authorities are left out of a large bundle,
-    because some of them expire every year and nobody has to act."""
+    """Returns the readable certificates in a PEM file. From a large bundle, the well-known public root CAs
+    are left out: some of them expire every year, and a warning about that would be a false alarm."""
     bodies = _find_bodies(pem)
     if len(bodies) > _MOST_HANDPICKED:
         for path in (certifi.where(), *_SYSTEM_BUNDLES):
@@ -40,11 +40,11 @@ def parse_certificates(pem: bytes) -> list[x509.Certificate]:
 def select_authorities(
     bundle: Sequence[x509.Certificate], servers: Sequence[x509.Certificate], now: int
 ) -> list[x509.Certificate]:
-    """Returns the authorities in `bundle` whose expiry would break a connection.
+    """Returns the CA certificates in `bundle` whose expiry would break a connection.
 
-    A certificate is ignored if `bundle` has a renewal with the same name and key. If `bundle` has the issuers
-    of all `servers`, returns their chains up to the roots. Otherwise any authority may be in use, so returns
-    all unexpired ones. If all have expired, returns the one that expired last.
+    If `bundle` has the issuers of all `servers`, these are the issuers and their parents up to the roots.
+    Otherwise any CA may be in use, so these are all unexpired CAs or, failing that, the last to expire. A
+    certificate is ignored if `bundle` has a renewal with the same name and key.
     """
     current = [one for one in bundle if not any(_renews(other, one) for other in bundle)]
     if servers and all(any(_has_issued(one, server) for one in current) for server in servers):

@@ -6,6 +6,6 @@ from collections.abc import Collection, Iterable
 
 
 def implied_targets(components: Iterable[Collection[str]], named: Collection[str]) -> set[str]:
-    """Returns the targets that an incident affects through its components, each given as a collection of
-    targets. All targets of a component are returned, unless the incident has `named` one of them itself."""
+    """Returns the targets that an incident affects indirectly. `components` has each affected component's
+    targets. A component is skipped if any of its targets is in `named`, the incident's explicit targets."""
     return {target for targets in components if set(named).isdisjoint(targets) for target in targets}

@@ -22,15 +22,15 @@ class SupportAway(Exception):
 
 
 class Refusal(NamedTuple):
-    """An answer with a status in REFUSED. `fields` has the path to each wrong field, without its value."""
+    """A rejected request (HTTP 413 or 422). `fields` locates each invalid field, like ["body", "address"]."""
 
     status: int
     fields: list[list[str]]
 
 
 class SupportClient:
-    """Calls the support service at `url`, or another service that `service` names. `token` returns the bearer
-    token. `settings` prefixes the settings that errors name, like "GARANT_STATUS_SUPPORT"."""
+    """Calls the support service, or another `service`, at `url`. `token` returns the bearer token. With a
+    `settings` of "GARANT_STATUS_SUPPORT", errors point to GARANT_STATUS_SUPPORT_URL or ..._TOKEN."""
 
     def __init__(self, url: str, token: Callable[[], str], settings: str, service: str = "support") -> None:
         self._url, self._token, self._settings, self._service = url, token, settings, service

@@ -1,4 +1,4 @@
-"""Adds the events and entries that billing records today, but format 1 did not, to a converted ledger."""
+"""Completes a ledger converted from format 1 with the events and entries that format 1 did not record."""
 
 from __future__ import annotations
 
@@ -48,8 +48,8 @@ def publish_ledger(connection: Connection) -> None:
 
 
 def close_price_changes(connection: Connection) -> None:
-    """Marks price changes within already invoiced billing periods as settled. In format 1 a new price applied
-    from the next period, but today's next invoice would charge or refund each change pro rata."""
+    """Marks price changes within already invoiced billing periods as settled. Otherwise the next invoice
+    would charge or refund them pro rata, although format 1 applied a new price only from the next period."""
     now = wall_clock()
     for page in read_subscription_pages(connection, list_subscription_ids(connection)):
         for id, changes in read_changes_of_all(connection, page).items():

@@ -1,1 +1,1 @@
-"""The demonstration: an application to break, 90 days of history, and a customer who writes to support."""
+"""The demo: a monitored application that you can break, 90 days of history, and emails from a customer."""

@@ -57,12 +57,11 @@ class Brand:
         return Brand(*(getattr(self, name) for name in Brand.__match_args__))
 
     def name_product(self, product: str, company: str) -> str:
-        """Returns the product name to show. The arguments are the names that are configured in environment
-        variables or files.
+        """Returns the product name to show: the name in the profile, or else `product`. The arguments are the
+        names that are configured in environment variables or files.
 
-        A product name in the profile takes precedence over `product`. If the profile has only a company name
-        and `product` equals `company`, the profile's company name is returned. Renaming the company thus also
-        renames a product that is named after it.
+        A product that is named after its company is renamed with the company. So if `product` equals
+        `company`, and the profile has only a company name, that name is returned.
         """
         return self.product or (self.company if product == company else "") or product
 

@@ -75,8 +75,8 @@ REPLACED_BY = (
 """A subquery for the number of the invoice that replaces a voided invoice. The outer query must join
 `invoices` with `voids`.
 
-`edition` numbers a subscription's invoices that have the same start date. A final invoice can share its start
-date with a regular invoice, so the replacement is not always the next edition.
+The replacement is the next invoice with the same start and end dates. It need not have the next `edition`:
+editions are numbered per start date, and a final invoice can share that date with a regular invoice.
 """
 _LINES = (
     select(invoice_lines.c.number, *(invoice_lines.c[name] for name in InvoiceLine.__struct_fields__))

@@ -46,11 +46,10 @@ class Unsettled(Struct, frozen=True):
 def list_unsettled(
     connection: Connection, after: str = "", *, credits_only: bool = False, among: Among = None
 ) -> Iterator[Unsettled]:
-    """Yields the unsettled credits and invoices of each subscription that has any, in the order of the ids,
-    starting after the id `after`.
+    """Yields the unsettled credits and invoices of each subscription, in order of id, after the id `after`.
 
-    Subscriptions that have credits but were never started are included. `credits_only` means that another
-    system issues the invoices.
+    Subscriptions with nothing unsettled are skipped. Subscriptions that have credits but were never started
+    are included. Set `credits_only` if Garant handles only credits, and another system issues the invoices.
     """
     open_credits = list_open_credits(connection, among)
     with_credit = {one.subscription for one in open_credits}

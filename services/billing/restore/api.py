@@ -67,7 +67,7 @@ def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
     @routes.post("/invoice-hold/release", status_code=204, response_class=Response)
     def resume(body: ResumeInvoicing) -> None:
         """Resumes invoicing after a restore, or confirms the clock after it has jumped. After a restore,
-        first check `GET /drafts`, and enter the invoices that customers already have as lost invoices."""
+        first check `GET /drafts`. If a customer already has such an invoice, use `POST /lost-invoices`."""
         with write_transaction(engine) as connection:
             resume_invoicing(connection, body.last_number, rules, clock())
 

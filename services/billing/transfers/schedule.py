@@ -1,7 +1,7 @@
-"""Schedules when billing next checks a credit in another billing system.
+"""Schedules when billing next checks a transfer, that is, a credit sent to another billing system.
 
-Checks run every 15 minutes, unless the system limits its reads. A change in billing, such as a correction or
-the end of the subscription, makes a transfer due at once, though it may then wait for a quiet period.
+Checks run every 15 minutes, unless that system limits its reads. A correction, the subscription's end or
+another change in billing makes a check due at once. It may still wait for a `quiet_period` to end.
 """
 
 from __future__ import annotations
@@ -27,15 +27,15 @@ from shared.database.queues import back_off
 CHECK_EVERY_MS = 15 * MINUTE
 """How long after a transfer the other system is asked whether its invoice was issued."""
 ASKED_FOR = Instant(1)
-"""The `next_attempt_at` of a transfer that a person has asked for: it comes first, even in a quiet period."""
+"""The `next_attempt_at` of a manual retry. It sorts first, and skips the wait of `quiet_period.py`."""
 _LONGEST_WAIT_MS = 7 * DAY
-"""The longest wait between checks, because an invoice may come early, for example after an upgrade."""
+"""Limits the wait for another system's invoice, which may be issued early, for example after an upgrade."""
 
 
 def wait_for_invoice(due_at: Instant | None, now: Instant) -> int:
-    """Returns how long to wait (ms) for an invoice that is due at `due_at`: until then, if that is ahead. If
-    the invoice is two hours late, the wait is two more hours, so each wait doubles. A wait lasts at least an
-    hour, and at most seven days."""
+    """Returns the wait (ms) before checking again for an invoice that the other system should issue at
+    `due_at`. Waits until `due_at`, or one day if it is None. For a late invoice, the wait equals the delay so
+    far, which gives exponential backoff. A wait lasts at least an hour, and at most seven days."""
     return DAY if due_at is None else min(max(abs(due_at - now), HOUR), _LONGEST_WAIT_MS)
 
 
@@ -47,8 +47,8 @@ def wait_after_problem(transfer: Row[Any], now: Instant) -> int:
 
 
 def wake_transfers(engine: Engine, connector: Connector, now: Instant) -> None:
-    """Makes waiting transfers due now if their subscription has changed since the last check, their customer
-    has a new invoice, or their long wait was scheduled for a different billing system."""
+    """Ends the wait of a transfer early if its subscription has changed since the last check, or its customer
+    has a new invoice. Also ends long waits left over from an earlier connector that limited its reads."""
     c, event = credit_transfers.c, subscription_events.c
     changed = select(event.sequence).where(
         event.subscription == c.subscription, event.recorded_at >= c.checked_at, IS_NOT_USAGE
@@ -72,7 +72,7 @@ def wake_transfers(engine: Engine, connector: Connector, now: Instant) -> None:
 
 
 def retry_transfers(engine: Engine, now: Instant, credit: str | None = None) -> int:
-    """Makes `credit`'s open transfer due, or by default all transfers with a problem. Returns how many."""
+    """Schedules a retry of `credit`'s open transfer, or of all failing ones if None. Returns how many."""
     c = credit_transfers.c
     chosen = c.problem.is_not(None) if credit is None else c.credit == credit
     return update_transfers(engine, chosen, next_attempt_at=now)

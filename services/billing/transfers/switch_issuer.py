@@ -1,4 +1,4 @@
-"""Switches between Garant's own invoices and another system's."""
+"""Changes who issues the invoices: Garant, or another billing system."""
 
 from __future__ import annotations
 

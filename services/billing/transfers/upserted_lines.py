@@ -1,4 +1,4 @@
-"""The transfers to a system that upserts its lines (see `connectors/upserting.py`)."""
+"""Transfers credits to a billing system that can overwrite invoice lines (see `connectors/upserting.py`)."""
 
 from __future__ import annotations
 
@@ -15,17 +15,17 @@ from services.billing.transfers.schedule import CHECK_EVERY_MS
 from shared.database import read_transaction
 
 _REMOVE_WITHIN_MS = 31 * DAY
-"""Billing removes a line only if its transfer was closed within this time. Otherwise, a webhook that is
-switched to upserting would get a call for every line of past years."""
+"""How long after closing a transfer billing still tries to remove its invoice line from the other system.
+Without a limit, turning on upserts for a webhook would cause a call for every line of past years."""
 _transfer = credit_transfers.c
 
 
 def open_line(connection: Connection, balance: CreditBalance, now: Instant, **values: object) -> None:
-    """Makes the credit's single unsettled transfer due, and sets the columns in `values`.
+    """Schedules sending the credit's invoice line now, and sets `values` in the row of its transfer.
 
-    It reuses the latest transfer whose reference has no settlement. If there is none, it creates one with the
-    first unused reference of `CREDIT#1`, `CREDIT#1.2` and so on. This way a credit never gets a second line
-    after a hold, a drop to zero or a restore.
+    The other system identifies a line by its reference. So the latest unsettled reference is reused, and the
+    credit never gets a second line after a hold, a drop to zero or a restore. If no reference is unsettled, a
+    new transfer gets the first unused reference of `CREDIT#1`, `CREDIT#1.2` and so on.
     """
     of_credit = {name: getattr(balance, name) for name in ("account", "subscription", "credit", "currency")}
     stored = connection.execute(select(credit_transfers).filter_by(**of_credit).order_by("number")).all()
@@ -47,8 +47,8 @@ def open_line(connection: Connection, balance: CreditBalance, now: Instant, **va
 
 
 def list_to_remove(engine: Engine, system: str | None, now: Instant) -> Sequence[Row[Any]]:
-    """Returns the closed transfers whose lines `system` may still have. After a failed removal, a transfer is
-    left out for a while."""
+    """Returns the closed transfers whose invoice lines may still have to be removed from the billing system
+    `system`. After a failed removal, a transfer is left out for a while."""
     c = _transfer
     is_there = (c.written > 0) | c.unanswered.is_not(None)
     is_due = c.checked_at.is_(None) | (c.checked_at <= c.changed_at) | (c.checked_at <= now - CHECK_EVERY_MS)

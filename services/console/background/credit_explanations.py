@@ -19,7 +19,7 @@ _FRESH_S = 15.0
 
 
 class ExplanationTask(BackgroundTask):
-    """A credit that is being explained. `found` becomes more complete with each `step`."""
+    """The job that explains one credit. `found` is the explanation so far, and `step` counts its updates."""
 
     def __init__(self) -> None:
         super().__init__()

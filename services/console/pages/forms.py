@@ -229,7 +229,7 @@ class Form:
             self.refuse(name, message, **values)
 
     def fits_date_field(self, name: str, type: str) -> bool:
-        """Whether a date input of this `type` can show the submitted text. Browsers drop any other text."""
+        """Whether the submitted text suits a date `<input>` of this `type`. Invalid text would vanish."""
         if not (typed := self.values.get(name)):
             return True
         with suppress(ValueError):

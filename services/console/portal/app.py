@@ -88,7 +88,7 @@ def _find_pages() -> Iterator[APIRouter]:
 
 
 def _protect_browsers(app: ASGIApp, secure: bool) -> ASGIApp:
-    """Adds the console's security headers to every response, and refuses forms of other sites."""
+    """Adds the console's security headers to every response, and refuses cross-site form posts (CSRF)."""
 
     async def protected(scope: Scope, receive: Receive, send: Send) -> None:
         async def respond(message: Message) -> None:

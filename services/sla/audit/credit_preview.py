@@ -53,14 +53,14 @@ class CreditChange(Struct, frozen=True):
     """A credit's total `before` and `after` the previewed events, and its `highest` in between (hundredths).
 
     - `month` is like "2026-11". For a longer period, it is the last month.
-    - `is_due_to_gaps`: the credit would be smaller if its period's unmeasured time had been up.
-    - `held`: billing would hold the credit, because of such gaps, a daily limit or unpromised terms.
+    - `is_due_to_gaps`: the credit would be smaller if gaps in monitoring counted as uptime.
+    - `held`: billing would hold the credit back, because of such gaps, a daily limit or `is_promised`.
     - `has_ended`: the subscription has ended, so no invoice will deduct the credit.
     - `needs_claim`: the customer has to ask for the credit, by the local date `claim_until` if that is set.
     - `is_expired`: that date has passed without a claim.
     - `forfeits`: what is left of the credit is written off when the subscription ends.
-    - `payable`: the amount that becomes payable because these conditions change. A negative amount was
-      payable, and now needs a claim again.
+    - `payable`: the amount that becomes payable because these conditions change. It is negative if an amount
+      that was payable needs a claim again.
     """
 
     account: str
@@ -84,7 +84,7 @@ class CreditChange(Struct, frozen=True):
     forfeits: bool = False
     payable: int = 0
     is_promised: bool = True
-    """False if the credit comes from built-in terms that the vendor never promised. Billing holds it."""
+    """False if the credit rests only on Garant's built-in terms. Billing holds such a credit back."""
     limited_by: str | None = None
     """The rule, "cap" or "minimum", that makes `after` less than the earned amount. None if neither does."""
     deducted: int = 0
@@ -97,7 +97,7 @@ class CreditChange(Struct, frozen=True):
 
     @property
     def pays_more(self) -> bool:
-        """Whether the customer gets more money without a claim, even after the subscription ends."""
+        """Whether the customer gets more money that needs no claim and cannot be forfeited."""
         return self.is_promised and self.is_automatic and max(self.difference, self.payable) > 0
 
     @property
@@ -125,8 +125,9 @@ class TerminationChange(Struct, frozen=True, order=True):
 
 
 class CurrencyTotal(Struct):
-    """The sum of the previewed changes in one currency (hundredths). `difference` includes `held` and
-    `on_claim`, but not the amount `expected` for open periods."""
+    """The sum of the previewed changes in one currency (hundredths). `difference` is the net change. Of that,
+    billing would hold back `held`, and `on_claim` needs a claim. `expected` is a separate forecast for
+    periods that are still open."""
 
     currency: str
     difference: int = 0
@@ -134,7 +135,7 @@ class CurrencyTotal(Struct):
     expected: int = 0
     on_claim: int = 0
     payable: int = 0
-    """The amount that becomes payable from credits that needed a claim or were written off."""
+    """Existing credit that becomes payable, as it no longer needs a claim or is no longer written off."""
     unclaimed_again: int = 0
     overpaid: int = 0
     """The part of the decreases that was already deducted or paid out."""
@@ -148,7 +149,7 @@ class CreditPreview(Struct, frozen=True):
     - `unrecorded` counts the published events that are not in the journal yet. The preview includes them.
     - `knows_holds` says whether billing was asked which credits it would hold.
     - `quota_warnings` would be emailed to customers, one for each subscription.
-    - `renewals` are the new claim deadlines that billing would be offered, by each revision's position.
+    - `renewals` maps a revision's journal position to a new claim deadline, which billing may refuse.
     """
 
     changes: list[CreditChange] = []
@@ -162,8 +163,8 @@ class CreditPreview(Struct, frozen=True):
 
     @property
     def credited(self) -> set[str]:
-        """The subscriptions that would get more credit without a claim. This includes credit that is written
-        off when the subscription ends, since billing refunds what an earlier invoice could have deducted."""
+        """The subscriptions that would get more credit without a claim. Credit that is forfeited at the end
+        counts too: if an earlier invoice could have deducted that credit, billing refunds it."""
         return {change.subscription for change in self.changes if replace(change, forfeits=False).pays_more}
 
     @property
@@ -279,7 +280,8 @@ def _renew(change: CreditChange, until: date | None) -> CreditChange:
 
 
 def _is_expired(change: CreditChange, today: date) -> bool:
-    """Whether a new credit's claim deadline has passed. Only billing knows if an existing one was claimed."""
+    """Whether a new credit is past its claim deadline. Always False for an existing credit, because only
+    billing knows whether it was claimed."""
     return not change.before and date.fromisoformat(change.claim_until or "9999-12-31") < today
 
 
@@ -297,8 +299,8 @@ def _emailed_warnings(history: History, emitted: Iterable[EmittedEvent], now: in
 
 
 def _granted_change(history: History, revisions: Sequence[CreditGranted]) -> CreditChange | None:
-    """Sums up the revisions of one credit. Returns None if the total ends where it began, was never higher,
-    and no condition changed. A changed condition, such as a claim deadline, shows as a revision of 0."""
+    """Combines the revisions of one credit into one change. Returns None if they have no net effect and never
+    raised the total. A revision of 0 counts as an effect: it changes a condition such as a claim deadline."""
     last = revisions[-1]
     before, highest = revisions[0].total - revisions[0].amount, max(each.total for each in revisions)
     kind: ChangeKind = "new" if not before else "changed" if last.total else "withdrawn"

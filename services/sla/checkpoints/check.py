@@ -48,8 +48,8 @@ class CheckedCheckpoints(Struct):
 
 
 class CheckpointCheck:
-    """Compares the checkpoints with a running replay, and collects its findings in `result`. To build `facts`
-    only once, a replay can share them. It must then add each record before it calls `applied`."""
+    """Compares the checkpoints with a running replay, and collects its findings in `result`. To save work, a
+    replay may use `facts` as its own, if it adds each record to `facts` before calling `applied`."""
 
     def __init__(self, reader: CheckpointReader, history: History) -> None:
         """Loads the checkpoints. `history` is the empty history that the replay will fill."""
@@ -77,7 +77,7 @@ class CheckpointCheck:
         self._compare_state()
 
     def _load(self, catalog: Catalog) -> None:
-        """Loads at once what a newer catalog would replace. One may be written during a long replay."""
+        """Loads the data of `catalog` up front, since a newer catalog may replace it during a long replay."""
         reader, partition = self._reader, self._history.partition
         for listed in catalog.checkpoints:
             self._waiting.setdefault(listed.position, []).append(listed.stored)
@@ -147,8 +147,8 @@ class CheckpointCheck:
 
 @contextmanager
 def check_checkpoints(settings: KafkaSettings, history: History) -> Iterator[CheckpointCheck]:
-    """Opens a check for the replay that is about to begin with the empty `history`. Raises like
-    `read_topic`."""
+    """Yields a `CheckpointCheck` that compares the saved checkpoints with a replay. `history` is the empty
+    history that the replay will fill. Raises the errors of `read_topic`."""
     with open_range_reader(settings) as connection:
         check = CheckpointCheck(CheckpointReader(connection), history)
         yield check

@@ -13,9 +13,9 @@ _MAX_NAMED = 5
 
 
 def group_by_cause(groups: Iterable[BudgetGroup]) -> list[list[BudgetGroup]]:
-    """Bundles the groups by their `cause`, the target that is using up their budget. Targets that are down
-    come first. Then come targets with a budget that can still be met, the most used first, and then targets
-    whose budgets are all missed. Unused budgets come last."""
+    """Returns one list of budget groups for each `cause`, the target that is using up their error budget.
+    Targets that are down come first. Next come targets with a budget that can still be met, by descending
+    share used. Then come targets whose budgets are all missed. Unused budgets come last."""
     by_cause: dict[str | None, list[BudgetGroup]] = defaultdict(list)
     for group in groups:
         by_cause[group.cause].append(group)
@@ -29,8 +29,8 @@ def sum_up(groups: Sequence[BudgetGroup]) -> BudgetCause:
 
 @lru_cache(maxsize=2)
 def _sum_up_unused(groups: tuple[BudgetGroup, ...]) -> BudgetCause:
-    """Sums up unused budgets. The result is cached: if each customer has a server of their own, there are
-    thousands of these groups, and they seldom change."""
+    """Sums up the error budgets that no downtime has touched. The result is cached: if each customer has a
+    server of their own, there are thousands of such `groups`, and they seldom change."""
     return _sum_up(groups)
 
 

@@ -42,7 +42,7 @@ class StoredAccount(NamedTuple):
         return _decoder.decode(self.encoded)
 
     def urgency(self, start: int, end: int) -> int:
-        """How much the months numbered [start, end) need attention; 0 if they have no figures."""
+        """Sums the problem scores (`_urgency`) of the `month_number`s in [start, end). 0 means no figures."""
         _, first, sums = self
         start, end = start - first, end - first
         if end <= 0 or start >= len(sums):
@@ -51,7 +51,7 @@ class StoredAccount(NamedTuple):
 
 
 class StoredReport(NamedTuple):
-    """A snapshot of the `ReportStore`. Each month in `totals` keeps only its lowest uptime in `percents`."""
+    """A snapshot of the `ReportStore`. In `totals`, a month's `percents` is cut down to its lowest uptime."""
 
     accounts: dict[str, StoredAccount]
     totals: Months
@@ -160,9 +160,9 @@ def _store_account(months: Months) -> StoredAccount:
 
 
 def _urgency(tally: Tally) -> int:
-    """Returns a number, never 0, that ranks a month by its problems. Rights to terminate weigh most, then
-    missed periods, late tickets, exceeded quotas and downtime. This order also holds for sums over months, so
-    10,000 customers are ranked for any period within milliseconds."""
+    """Returns a month's problem score, which is never 0. Rights to terminate weigh most, then missed periods,
+    late tickets, exceeded quotas and downtime. Scores can be added up without upsetting these priorities.
+    That makes it possible to rank 10,000 customers for any period within milliseconds."""
     late = tally.count_responses("late") + tally.count_responses("missed")
     late += tally.resolutions.get("late", 0) + tally.resolutions.get("missed", 0)
     urgency = 0

@@ -22,8 +22,8 @@ _MOVE_MS = 5 * MINUTE
 
 
 class _Ticket(Struct, eq=False):
-    """A ticket's journal events, beginning with its `opening`. `opened` and `withdrawn` are the times of
-    recording (ms). `is_void` means that the withdrawal is dated at the ticket's receipt."""
+    """A ticket's journal events. `opened` and `withdrawn` are when those events were recorded (ms). `is_void`
+    means that the withdrawal is backdated to the ticket's receipt, as if the ticket had never existed."""
 
     history: History
     opening: TicketOpened
@@ -35,7 +35,7 @@ class _Ticket(Struct, eq=False):
 
 
 class _Account(Struct):
-    """An account's tickets: `named` by id, `received` by time of receipt (ms) and in order of opening."""
+    """An account's tickets. `named` is keyed by id, and `received` by time of receipt (ms), oldest first."""
 
     named: dict[str, _Ticket] = {}
     received: dict[int, list[_Ticket]] = {}
@@ -75,11 +75,11 @@ class TicketJournal:
         return TicketChanges(first_deadlines=first, severities=changes) if first or changes else None
 
     def _is_replaced(self, old: _Ticket) -> bool:
-        """Infers whether the ticket `old` was moved, because no event says so.
+        """Infers whether the ticket `old` was moved. No event records a move as such.
 
-        A move opens a new ticket with the same times of receipt and response, and withdraws the old ticket.
-        The withdrawal is dated at the receipt; releases up to 0.3.0 often dated it at the move. A withdrawal
-        alone, or a move to no customer, does not count as a move: it must not hide a missed deadline.
+        A move shows as two events: `old` is withdrawn, and a new ticket opens with the same times of receipt
+        and response. The withdrawal is backdated to the receipt (up to version 0.3.0, often not). A
+        withdrawal alone, or a move to no customer, does not count: it must not hide a missed deadline.
         """
         received_at = old.opening.received_at
         return any(

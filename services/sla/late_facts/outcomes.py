@@ -1,7 +1,7 @@
-"""Computes the results of a rebuilt subscription or a replayed ticket with the projection's own functions.
+"""Computes the SLA results (downtime, verdicts, credits) that are compared before and after a late fact.
 
-Every field of every event that these functions emit is a result, unless `_NO_RESULTS` names it. So when a new
-kind of promise is added, its results are checked for late changes without any edit to this module.
+It runs the projection's own functions on a rebuilt subscription or ticket. Each field of each event that they
+emit is a result, unless `_NO_RESULTS` names it. So a new kind of promise needs no edit to this module.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ _ABSENT = (("within_days", UNSET), ("runs_from", "period"), ("claim_until", ""))
 """The (field, value) pairs which mean that a claim does not use that field."""
 
 Fields = frozenset[tuple[str, str, FieldValue]]
-"""A set of results, each as (credit id or "", field name, value)."""
+"""The values of emitted events that a late fact can change, each as (credit id or "", field name, value)."""
 
 
 class Outcome(NamedTuple):
@@ -65,17 +65,17 @@ class Outcome(NamedTuple):
     is_missed: bool = False
     down_ms: int = 0
     counted_ms: int = 0
-    """The downtime after the terms' minimum and step, once the month is closed."""
+    """A closed month's downtime, after applying the terms' `min_outage_minutes` and `step_minutes`."""
     credits: frozenset[tuple[str, int]] = frozenset()
     """The credits, as (id, total) pairs."""
     is_resolution_missed: bool = False
     fields: Fields = frozenset()
-    """All other results, such as rights and conditions of payment."""
+    """The other compared values, such as a right to terminate, or whether a credit needs a claim."""
 
 
 def find_changes(old: Outcome, new: Outcome) -> tuple[FieldChange, ...]:
-    """Returns the `fields` that differ between two outcomes. If a whole credit appears or disappears, its
-    fields are not listed as changes of their own."""
+    """Returns the differences between `old.fields` and `new.fields`. The fields of a credit that is in only
+    one of the two outcomes are left out."""
     before, after = ({(credit, name): value for credit, name, value in one.fields} for one in (old, new))
     lasting = {"", *dict(old.credits).keys() & dict(new.credits).keys()}
     return tuple(
@@ -86,7 +86,7 @@ def find_changes(old: Outcome, new: Outcome) -> tuple[FieldChange, ...]:
 
 
 def _last_fields(structs: Iterable[Struct], credit: str = "") -> Fields:
-    """Returns the last value of each result field in `structs`, omitting False and None."""
+    """Merges the comparable fields of `structs`. The last value wins, and False and None are dropped."""
     last = {name: value for one in structs for name, value in _flatten(one)}
     return frozenset(
         (credit, name, value) for name, value in last.items() if value is not None and value is not False
@@ -120,8 +120,8 @@ def quota_fields(
     terms: TermsVersions,
     now: int,
 ) -> dict[date, Fields]:
-    """Returns the results of the quota `years` as of `now` (ms), keyed by each year's first month. Modifies
-    `subscription`: these years are reset, and the work on `tickets` is counted again."""
+    """Recomputes the support quota of each of `years` as of `now` (ms). Returns the `Fields` by each year's
+    first month. Modifies `subscription`: resets these years, and recounts the work on `tickets`."""
     subscription.quota_years = {day: QuotaYear(-1, "") for day in years}
     subscription.worked_tickets = dict.fromkeys(subscription.quota_years, dict.fromkeys(tickets))
     emitted = update_quota(subscription, tickets, terms, date.min, now)
@@ -166,8 +166,8 @@ def month_outcomes(view: SubscriptionView, now: int) -> dict[date, Outcome]:
 
 
 def _downtime_of_targets(view: SubscriptionView, month: date, now: int) -> Iterator[int]:
-    """If targets are judged alone, yields the downtime (ms) of each target that may have determined the
-    month's figures. While the month is open, that is every target."""
+    """Under `uptime.targets: worst`, yields the downtime (ms) of each target that may be the month's worst.
+    While the month is open, that is every target. Under other terms, yields nothing."""
     closed = view.subscription.months.get(month)
     for own in target_views(view, month).values():
         counted = closed and findings_since(own, own.window_start, now)[2].of_month(own, month)[0].down_ms
@@ -176,7 +176,7 @@ def _downtime_of_targets(view: SubscriptionView, month: date, now: int) -> Itera
 
 
 def _downtime_by_month(view: SubscriptionView, now: int) -> tuple[dict[date, int], list[date]]:
-    """The downtime of each month so far, and which of them are closed."""
+    """Returns (the downtime in ms of each month up to `now`, the months that are closed)."""
     key = "downtime by month", view.coverage
     found: tuple[dict[date, int], list[date]] | None = view.cache.get(key)
     if found is not None:
@@ -194,8 +194,8 @@ def _downtime_by_month(view: SubscriptionView, now: int) -> tuple[dict[date, int
 
 
 def _month_of(view: SubscriptionView, period: str) -> date:
-    """Returns the month of the credit with this `period`. That is the month in which the outage began or the
-    response was due, or else the uptime period's last month in service."""
+    """Returns the month to which a credit with this `period` belongs. For an outage or a response, `period`
+    is an instant in that month. For an uptime period, the result is its `last_month_served`."""
     if (judged := read_period(period)) is None:
         return calendar.month_of(calendar.local_date(parse_instant(period), view.zone))
     return next((month for month in judged.months if ends_period(view, month)), judged.first)

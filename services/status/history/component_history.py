@@ -66,8 +66,8 @@ from shared.terms.versions import TermsVersions
 
 
 class PageTime(Struct, frozen=True):
-    """The instant `at` that the page is made for, and the times derived from it. `shown_from` is the start of
-    `first_month`. Figures are counted up to `counted_until`, a whole minute, so they change once a minute."""
+    """The time `at` for which the page is built, and times derived from it. `shown_from` is the start of
+    `first_month`. Figures end at `counted_until`, rounded to the minute so that they change once a minute."""
 
     at: int
     zone: str
@@ -93,9 +93,9 @@ def page_time(at: int, zone: str, silent_after_ms: int, consumed_until: int | No
 
 
 class ComponentHistory(Struct):
-    """A component's cached figures. `changed_since` is the earliest instant that events have changed since
-    the last refresh. Figures also change with the clock, so `refresh_at` is the next full minute. Every
-    target had reported up to `settled_until`."""
+    """A component's cached figures. Those from `changed_since` on are outdated, because new events affect
+    them. Figures also change with the clock, so `refresh_at` is the next full minute. Every target had
+    reported up to `settled_until`."""
 
     config: ComponentConfig
     targets: tuple[TargetHistory, ...]
@@ -221,7 +221,7 @@ def refresh_month(history: ComponentHistory, terms: TermsVersions, now: PageTime
 
 
 def _corrections(history: ComponentHistory, now: PageTime) -> tuple[Correction, ...]:
-    """Staff's corrections in the time shown. The same correction of several targets counts once."""
+    """Staff's corrections in the page's months. A correction of several targets is listed only once."""
     shown = index_staff_corrections(history.targets).between(now.shown_from, now.at)
     return tuple(sorted({Correction(one.at, history.config.id, one.starts_at, one.ends_at) for one in shown}))
 
@@ -236,8 +236,8 @@ def _lasting(timeline: Timeline, until: int, fresh_since: int) -> Timeline:
 def _view(
     config: ComponentConfig, timelines: Sequence[Timeline], starts_on: date, terms: TermsVersions
 ) -> SubscriptionView:
-    """Presents the component as a subscription without a price, for the SLA service's functions. Only the
-    exclusions for all customers apply, even if a real subscription has the component's id."""
+    """Presents the component as a subscription without a price, for the SLA service's functions. Exclusions
+    for particular customers are dropped, since the component's id could equal a real subscription's id."""
     timelines = [
         replace(line, exclusions={id: one for id, one in line.exclusions.items() if one.applies_to("")})
         for line in timelines
@@ -266,10 +266,10 @@ def _first_instant(view: SubscriptionView, timelines: Iterable[Timeline], now: P
 
 
 def _counted_until(timelines: Iterable[Timeline], fresh_since: int, now: PageTime) -> int:
-    """The instant up to which days and months are counted.
+    """Returns the instant up to which the daily and monthly uptime is computed, at most the end of today.
 
-    Normally this is as far as every target has reported, ignoring targets that have fallen silent. A past day
-    is counted in full once its last reports are overdue. The result is never after the end of today.
+    Normally this is the oldest of the targets' latest reports. Targets with no report since `fresh_since` are
+    ignored. A day that ended at least `now.silent_after_ms` ago always counts in full.
     """
     zone = now.zone
     midnight = calendar.day_start(calendar.local_date(now.at - now.silent_after_ms, zone), zone)
@@ -290,8 +290,8 @@ def _count(
     settled: int,
     now: PageTime,
 ) -> None:
-    """Recounts days and months up to `until`, starting with the first that may have changed. Days and months
-    that ended by `settled` are marked as over."""
+    """Recomputes the uptime in `history.days` and `history.months` up to `until`. It starts at the earliest
+    day or month that may have changed. Days and months that ended by `settled` are marked as over."""
     changed = max(min(history.changed_since, history.settled_until, settled), now.shown_from)
     changed_on = max(calendar.local_date(changed, view.zone), view.subscription.starts_on)
     changed_month = first_month_changed(view, changed_on)

@@ -50,7 +50,7 @@ def public_id(*parts: object) -> str:
 
 def conditions_between(view: SubscriptionView, start: int, end: int) -> list[ConditionSpan]:
     """A component's conditions from `start` to `end`. The condition is "silent" until the first data arrives.
-    The timelines in `view` must have no maintenance, so that downtime is shown even if it does not count."""
+    Remove maintenance from the timelines in `view` first, or else it would hide downtime from the page."""
     spans: list[ConditionSpan] = []
     for begins, ends, availability in availability_between(view, start, end):
         condition = _CONDITION[availability]
@@ -86,8 +86,8 @@ def without_short_gaps(
 def condition_changes(
     component: str, spans: Sequence[ConditionSpan], since: int, targets: Sequence[TargetHistory]
 ) -> list[ConditionChange]:
-    """The changes at `since` or later, the oldest first. The first condition ever is a change from
-    "silent"."""
+    """Returns the component's changes of condition from `since` on, oldest first. Before the first of the
+    `spans`, the condition is taken to be "silent"."""
     by_age = sorted(index_staff_corrections(targets).all, key=lambda one: one.at)
     corrected_at = {int(edge): int(one.at) for one in by_age for edge in (one.starts_at, one.ends_at)}
     imports = [(target, CorrectionIndex(target.imported)) for target in targets if target.imported]

@@ -51,7 +51,7 @@ from shared.web.support_client import Refusal, SupportAway, SupportClient
 log = structlog.get_logger()
 
 PREFIXES = FORM_PREFIXES
-"""The path prefixes that the forms handle. They also handle a POST to `/{language}/subscribe/`."""
+"""The path prefixes of the forms. The forms also handle a POST to `/{language}/subscribe/`."""
 
 _SOURCES_MOST = 10_000
 

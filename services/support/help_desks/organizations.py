@@ -1,4 +1,4 @@
-"""Matches the organizations of help desks to accounts. Unmatched organizations use the unknown account."""
+"""Matches help desks' organizations to customers' accounts. The fallback is UNKNOWN_ACCOUNT, with no SLA."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _WAITING = (
 
 
 def store_organization(connection: Connection, organization: DeskOrganization) -> str | None:
-    """Stores an organization and returns its account, if any. The match is locked until the commit."""
+    """Stores an organization and returns its account, if any. Its row stays locked until the commit."""
     texts = {"name": organization.name, "external_id": organization.external_id}
     row = {name: text.replace("\0", "")[:300] for name, text in texts.items()}
     upsert(connection, organizations, row | {"organization": organization.id, "preset": organization.preset})
@@ -65,7 +65,7 @@ def list_organizations(connection: Connection, after: str, limit: int) -> list[O
 
 
 def count_unmatched(connection: Connection) -> int:
-    """How many organizations have tickets that wait for a match."""
+    """Counts the organizations whose tickets have no customer until staff choose an account for them."""
     return connection.scalar(select(func.count()).select_from(organizations).where(_WAITING > 0)) or 0
 
 
@@ -116,8 +116,8 @@ def move_to_account(
 
 
 def find_ticket_id(connection: Connection, name: str, origin: str | None = None) -> str:
-    """Returns the first of the ids `name`, `name.2`, `name.3`... that is unused or belongs to a ticket with
-    this `origin`. A ticket of the same help desk that was restored from Kafka also matches."""
+    """Chooses a ticket's id: the first of `name`, `name.2`... that is free or already has this `origin`, like
+    "zammad/17". The origin "zammad/", which a ticket restored from Kafka has, matches too."""
     wanted = (None, origin, origin and origin[: origin.index("/") + 1])
     ids, origins = chain([name], (f"{name}.{number}" for number in count(2))), select(tickets.c.origin)
     return next(one for one in ids if connection.scalar(origins.filter_by(ticket=one)) in wanted)

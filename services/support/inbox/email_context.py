@@ -37,14 +37,13 @@ _TO_CUSTOMER = re.compile(r"<(?:acknowledgement|uncovered|reply|copy)\.(T-\d+)[.
 
 
 class ReferencedTicket(Struct, frozen=True):
-    """A ticket that a received email refers to.
+    """A ticket that a received email refers to. For `members` and `insiders`, see `Participants`.
 
-    `requester` is the address of the person who asked, if known. `customers` are the lower-case addresses of
-    the ticket's writers on the customer's side and of the account's contacts. `closed_at` (ms) is the last
-    closing. For `members` and `insiders`, see `Participants`. `in_internal_thread` is true if the email
-    refers to a note or a warning to staff, and `answers_note` if it answers one directly.
-    `answers_unknown_email` is true if it answers an email outside the ticket. `answered_subject` is the
-    subject of the customer's email that it answers.
+    - `requester`: the address of the person who asked, if known. `closed_at`: the last closing (ms).
+    - `customers`: the lower-case addresses of the account's contacts and the ticket's customer-side writers.
+    - `in_internal_thread`: the email refers to a note or a staff warning. `answers_note`: as a direct reply.
+    - `answers_unknown_email`: the email is a reply to a message outside the ticket.
+    - `answered_subject`: the subject of the customer's message to which the email replies.
     """
 
     ticket: str
@@ -61,7 +60,7 @@ class ReferencedTicket(Struct, frozen=True):
     answers_unknown_email: bool = False
     answered_subject: str = ""
     predates_outage: bool = False
-    """Whether the email came during an outage of the subscription that began after the ticket's closing."""
+    """Whether the ticket was closed before an outage began, and the email arrived during that outage."""
 
 
 class EmailContext(Struct, frozen=True):
@@ -169,7 +168,7 @@ def _find_received_email(connection: Connection, ticket: str, message_id: str) -
 
 
 def _find_internal_emails(connection: Connection, message_ids: tuple[str, ...]) -> dict[str, str]:
-    """Map each Message-ID that belongs to a note or to a warning to staff to its ticket."""
+    """Return {Message-ID: ticket} for those `message_ids` that are internal notes or warnings to staff."""
     if not message_ids:
         return {}
     c = messages.c

@@ -26,11 +26,12 @@ _LARGE = 4_000_000
 class ReceivedEmail(Struct, frozen=True):
     """A received email, with everything that is known from its bytes alone.
 
-    `received_at` (ms) is when our own server received it, never what the sender says. `authenticated_domain`
-    is the sender's domain if our server verified it. `addressed_to_us` means that our address is in To, not
-    only in Cc. `raw_digest` covers all bytes, including our server's headers, while `content_digest` is equal
-    for two copies. `compressed` is the raw email (zlib). `unreadable` says why the email cannot be parsed.
-    `names_severity` is false if `severity` is only the default.
+    - `received_at` (ms) is when our own server received the email, never what the sender says.
+    - `authenticated_domain` is the sender's domain, if our server verified the sender.
+    - `addressed_to_us` means that our address is in To, not only in Cc.
+    - `raw_digest` covers all bytes, even our server's headers. `content_digest` detects duplicate emails.
+    - `compressed` is the raw email (zlib). `unreadable` says why the email cannot be parsed.
+    - `names_severity` is false if `severity` is only the default.
     """
 
     fetched: FetchedEmail
@@ -52,7 +53,7 @@ class ReceivedEmail(Struct, frozen=True):
 
 
 def parse_received_email(fetched: FetchedEmail, settings: SupportSettings, clock: Clock) -> ReceivedEmail:
-    """Parse an email from the mailbox or the SMTP server; any bytes will do."""
+    """Parse an email from the mailbox or the SMTP server. For unparsable bytes, `unreadable` is set."""
     raw = fetched.raw
     headers, _ = parse_headers(raw)
     parsed = parse_email(

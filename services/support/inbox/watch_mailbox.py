@@ -61,8 +61,8 @@ async def watch_mailbox(
 def mailbox_problems(settings: SupportSettings, state: MailboxState, *, watched: bool) -> list[str]:
     """List the problems that keep emails from being ingested or authenticated, for /ready and the log.
 
-    `watched` says that this instance should be reading the mailbox by now. It is no problem if another
-    instance reads it instead, because a new instance has to be ready before the old one is stopped.
+    Set `watched` once this instance should be reading the mailbox. Nothing is reported about the mailbox
+    while another instance reads it, because a new instance must be ready before the old one is stopped.
     """
     problems = []
     if settings.imap_host and watched and not (state.connected or state.elsewhere):

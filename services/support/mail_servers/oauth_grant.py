@@ -30,8 +30,8 @@ class OAuthSettings(Protocol):
 
 
 def login_kind(settings: OAuthSettings, password: SecretStr) -> Login:
-    """Chooses how to log in to a mail server. The server's own password takes precedence over OAuth, because
-    the relay and the mailbox may have different providers."""
+    """Chooses how to log in to a mail server. A `password` takes precedence over OAuth: the relay and the
+    mailbox share the OAuth settings, but one of the two may be with another provider."""
     if password.get_secret_value():
         return "password"
     if settings.oauth_service_account_key.get_secret_value():

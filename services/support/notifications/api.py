@@ -86,7 +86,7 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.post("/notifications/customers")
     def queue_for_customers(body: CustomerNotifications) -> QueuedEmails:
-        """Email some accounts' contacts a post about an incident or maintenance. Nobody gets it twice."""
+        """Email an incident or maintenance post to the given accounts' contacts. Nobody gets it twice."""
         with write_transaction(engine) as connection:
             return queue_customer_emails(connection, settings, body, clock())
 
@@ -123,7 +123,7 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.post("/paused-addresses/resume", status_code=204, response_class=Response)
     def resume(body: ResumeAddress) -> None:
-        """Email a paused address again, from the next post on."""
+        """Resume emails to an address that was paused after bounces. Missed posts are not sent."""
         with write_transaction(engine) as connection:
             if not resume_address(connection, body.address, clock()):
                 raise NotFound("this address is not paused; `garant subscriber paused` lists those that are")
@@ -175,8 +175,8 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
 
     @routes.get("/invoice-emails", responses=PAGED)
     def deliveries(page: Annotated[DeliveryQuery, Query()], cut: CutPage) -> Sequence[InvoiceEmailDelivery]:
-        """Emails with invoices and credit notes that were refused, bounced or cancelled, by their id. With
-        `number`, the emails with that document in any state."""
+        """List the invoice and credit note emails that were refused, bounced or cancelled, in order of id. If
+        `number` is given, list all emails of that document instead."""
         with read_transaction(engine) as connection:
             found = list_deliveries(connection, page.number, page.after, page.limit + 1)
         return cut(found, page, lambda one: one.id)
@@ -199,9 +199,8 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
     def erase(
         subscriber: Annotated[str, Path(pattern=r"^[0-9a-z]{1,100}$")], opted_out: bool = False
     ) -> ErasedEmails:
-        """Erase the address and text of every email to a subscriber of the status page, and cancel the
-        waiting ones. With `opted_out`, a contact who has that address gets no more emails about incidents
-        either."""
+        """Erase a status page subscriber's emails: remove their address and text, and cancel unsent emails.
+        With `opted_out`, also stop incident emails to any customer contact who has the same address."""
         contact = f"status-{subscriber}"
         with write_transaction(engine) as connection:
             if opted_out:

@@ -47,8 +47,8 @@ def list_tickets(connection: Connection, wanted: TicketFilter, now: int) -> list
 
 
 def count_tickets(connection: Connection, person: str | None, now: int) -> TicketCounts:
-    """Count the tickets that are open at `now` (ms), and those that are `person`'s (a staff id), overdue, or
-    waiting for the customer. Tickets that a reminder hides are not in `open`, `unassigned` or `mine`."""
+    """Count the tickets that are open at `now` (ms), by category. `mine` are those assigned to the staff id
+    `person`. Tickets that are snoozed until a reminder are left out of `open`, `unassigned` and `mine`."""
     aside = is_set_aside(now)
     open_tickets = select(
         func.count().filter(~aside).label("open"),

@@ -55,9 +55,9 @@ class CreditNoteQuery(PageById):
 
 class IssueInvoices(RequestBody):
     """Issues the invoices of all billing periods that begin by the local date `through`, up to two years
-    ahead. A subscription with more than two periods due needs approval, and is invoiced only if you name it.
-    With a `subscription`, only its invoices are issued. A final invoice is issued if the time to waive it is
-    over by `through`."""
+    ahead. With a `subscription`, only its invoices are issued. A subscription with more than two periods due
+    needs approval, and is invoiced only if you name it. A final invoice has a waiting period, in which staff
+    can waive it, and is issued only if that period ends by `through`."""
 
     through: Day
     subscription: Id | None = None
@@ -71,9 +71,9 @@ class VoidInvoice(RequestBody):
 
 
 class WaiveRise(RequestBody):
-    """Waives the price rises that a final invoice would charge, recording who decided that (`author`) and
-    why. Nothing is waived if a given `amount` is not the rises' current total (without VAT, before
-    credits)."""
+    """Waives the price rises that a final invoice would charge, and records the `author` and `reason`. If you
+    give an `amount`, it must equal the current total of the rises (without VAT, before credits), or nothing
+    is waived."""
 
     author: Line
     reason: Reason
@@ -99,7 +99,7 @@ class EnterLostInvoice(RequestBody):
 
 
 class EnterLostVoid(RequestBody):
-    """Re-enters the voiding of an invoice that happened after the restored database dump was made."""
+    """Voids an invoice again, because a restore of the database has lost the original void."""
 
     number: Number
     voided_at: AwareDatetime

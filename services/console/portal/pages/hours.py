@@ -1,5 +1,5 @@
-"""The time entries behind a subscription's support quota. The status service returns the entries and the
-quota together, so the two agree. Support adds the descriptions and subjects, which no event contains."""
+"""The page of time entries that count against a support quota. The status service returns the entries and the
+quota together, so the two agree. Descriptions and subjects are in no event: the support service has them."""
 
 from __future__ import annotations
 

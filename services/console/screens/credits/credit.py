@@ -46,7 +46,7 @@ _EVIDENCE_WAIT_S = 5.0
 
 @SCREEN.get("/{credit:path}/explanation")
 def show_explanation(request: StaffRequest, credit: str, after: int = 0) -> Response:
-    """The credit's explanation, which grows in steps. Waits until it has more than `after` steps."""
+    """Shows the credit's explanation so far. Long-polls until it has been updated more than `after` times."""
     record = request.billing.call(GET_CREDIT, credit)
     read_month = partial(_read_month, request, record.account)
     values = add_explanation(request, record, after, may_wait=True, read_month=read_month)
@@ -85,7 +85,7 @@ def show_gaps(request: StaffRequest, credit: str) -> Response:
 
 @SCREEN.get("/{credit:path}/outages")
 def show_outages(request: StaffRequest, credit: str) -> Response:
-    """The outages in the credit's time that only a monitor has reported, and how to confirm them."""
+    """Lists the unconfirmed outages (reported only by a monitor) that overlap the credit's period."""
     record = request.billing.call(GET_CREDIT, credit)
     outages = request.status.call(LIST_UNCONFIRMED_OUTAGES, subscription=record.subscription)
     if dates := period_dates(record.period):
@@ -135,7 +135,7 @@ class CreditStep(NamedTuple):
 
 
 def _history(record: CreditRecordResponse) -> list[CreditStep]:
-    """What happened to a credit, in order: its ledger entries, its releases and its claim."""
+    """A credit's timeline, oldest first: ledger entries, releases from a hold, and accepted claims."""
     lines = []
     for one in record.entries:
         # Hide the notes of forfeits and offsets, which exist only in English.
@@ -233,7 +233,7 @@ def decline(request: StaffRequest, credit: str) -> Response:
 
 @SCREEN.post("/{credit:path}/reinstate", Role.BILLING)
 def reinstate(request: StaffRequest, credit: str) -> Response:
-    """Reinstates a declined credit."""
+    """Undoes the decision to decline a credit."""
     request.billing.call(WITHDRAW_DECLINES, body={"credits": [credit], "author": request.person.id})
     request.announce("credits")
     return request.redirect(address_of(credit))

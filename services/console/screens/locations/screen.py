@@ -1,4 +1,4 @@
-"""The Locations screen, to which this package's modules add their pages, and their shared helpers."""
+"""Defines the Locations screen, and helpers for the modules that add pages to it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reports: how well the promises were kept, by month and by customer, and the roll-forward of credits."""
+"""Reports: how well the promises were kept, by month and by customer, and how the credit balance changed."""
 
 from services.console.screens.reports import roll_forward
 from services.console.screens.reports.report import SCREEN

@@ -1,4 +1,4 @@
-"""The part of each form that counts a post's recipients before it is sent, and lets staff choose them."""
+"""The form section in which staff choose a post's recipients, and see their number before sending."""
 
 from __future__ import annotations
 
@@ -32,8 +32,8 @@ def read_audience(
     targets: Sequence[str] = (),
     incident: IncidentResponse | None = None,
 ) -> Reach | None:
-    """Counts the recipients of a post about `components` and `targets`. If the form was submitted, its ticks
-    are used instead. Returns None for an older status service, which notifies only subscribers."""
+    """Counts the recipients of a post about `components` and `targets`, or about those selected in the form
+    if it was submitted. Returns None for an older status service, which notifies only subscribers."""
     values = request.form.values
     if "asks_audience" in values:
         components, targets = read_components(request.form), read_targets(request.form)

@@ -60,8 +60,8 @@ def read_copies(request: RequestContext) -> list[str]:
 
 
 def list_ticked_copies(request: RequestContext, details: TicketDetails) -> set[str]:
-    """Returns the addresses to tick for a copy. After a form error the person's choices are kept, and anybody
-    whom a new email has added in Cc is ticked too."""
+    """Returns the addresses whose Cc checkbox is shown as checked. After a form error the person's choices
+    are kept, and anybody whom a new email has added in Cc is checked too."""
     return (
         set(details.copies_to)
         .difference(_read_boxes(request, "ticked-"))
@@ -70,8 +70,8 @@ def list_ticked_copies(request: RequestContext, details: TicketDetails) -> set[s
 
 
 def remember_copies(request: RequestContext, ticket: str, copies_to: list[str]) -> None:
-    """Saves who was added to or removed from the copies, for later replies. Participants who joined while the
-    page was open had no checkbox, so they do not count as removed."""
+    """Saves who was added to or removed from Cc, for later replies. Participants who joined while the page
+    was open had no checkbox, so they do not count as removed."""
     changed = set(_read_boxes(request, "ticked-")).symmetric_difference(copies_to)
     # An older support service keeps no choices.
     if changed and "copies_to" in dict(details := request.support.call(GET_TICKET, ticket)):

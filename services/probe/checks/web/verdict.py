@@ -10,7 +10,7 @@ from services.probe.checks.web.text import BodyText
 
 
 def judge_page(config: Http, page: Page) -> str | None:
-    """Judges `page` by the check's rules. Returns a warning or None if up; otherwise raises CheckFailed."""
+    """Raises CheckFailed unless `page` passes the check's rules. Returns a warning, if there is one."""
     status, ending = page.response.status, page.body.ending
     is_accepted = accepts_status(config, status)
     if page.challenge:

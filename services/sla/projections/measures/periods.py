@@ -53,14 +53,13 @@ def has_window(view: SubscriptionView, month: date) -> bool:
 
 
 def last_month_served(view: SubscriptionView, month: date) -> date:
-    """Returns the last month of `month`'s period in which the subscription is in service with a target, or
-    `date.min` if there is none."""
+    """Returns the last month of service in the uptime period that contains `month`, or `date.min` if there is
+    none. A month counts only if the subscription has a target in it."""
     return next((each for each in view.period(month).months[::-1] if has_window(view, each)), date.min)
 
 
 def ends_period(view: SubscriptionView, month: date) -> bool:
-    """Whether `month` is the last month of its period in which the subscription is in service with a
-    target."""
+    """Whether `month` is the last month of service in its uptime period (see `last_month_served`)."""
     return last_month_served(view, month) == month
 
 

@@ -1,4 +1,4 @@
-"""The rule `uptime.targets: worst`: each target is judged alone, and one of them decides the period."""
+"""The rule `uptime.targets: worst`: uptime is computed per target, and the period's worst target counts."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ class Verdict(NamedTuple):
 
 
 def target_views(view: SubscriptionView, month: date) -> dict[str, SubscriptionView]:
-    """Returns, for each target in the period that contains `month`, the subscription as if it had only that
-    target. The result is sorted by name.
+    """Splits the subscription into single-target views, so that each target can be judged alone. There is one
+    view for each target of the uptime period that contains `month`, sorted by the target's name.
 
-    The result is empty if the period's terms judge the targets together, or if there never were several.
+    The result is empty if the terms judge the targets together, or if the subscription never had two targets.
     """
     uptime = view.terms_of(month).terms.uptime if view.uses.worst_target else None
     if uptime is None or uptime.targets != "worst" or len(all_targets(view.subscription)) < 2:
@@ -69,7 +69,7 @@ def rank(
 
 
 def choose_worst(view: SubscriptionView, month: date, verdicts: list[Verdict]) -> Verdict:
-    """Returns the verdict of the worst target at the subscription's prices; among equals, the first."""
+    """Returns the verdict that earns the highest credit. `rank` breaks ties, and then the list's order."""
     uptime = view.terms_of(month).terms.uptime
 
     def rank_verdict(one: Verdict) -> tuple[Fraction | int, ...]:

@@ -20,7 +20,7 @@ from services.sla.projections.states.target_state import Report, TargetState, ap
 _MAX_COMPARED_SLOTS: Final = 16
 """A state with more undecided slots than this is not merged with equal states: comparing is too slow."""
 _MAX_COMPARED_VOTERS: Final = 64
-"""A state with more voters is not merged with equal states: a msgpack integer holds only 64 votes."""
+"""A state with more voters (checks at locations) is not shared: a msgpack integer holds only 64 votes."""
 
 _END: Final = CheckOutcome("", "", "up", None, None)
 """A sentinel after the last result. Its empty target name makes the loop finish the last real target."""
@@ -29,17 +29,14 @@ _EffectsByOffset: TypeAlias = Sequence[tuple[int, Effects]]
 
 
 class Cause(Struct, gc=False):
-    """The state changes and observed hours (`effects`) to publish for a target, and the input that caused
-    them.
+    """The `effects` to publish for a target, such as state changes, and the input that caused them.
 
-    If a declaration caused the effects, `first` is that declaration. Otherwise `first` is the first of the
-    target's consecutive probe results, and `offset` identifies the result that caused the effects.
+    `first` is either the TargetDeclared event that caused them, or the start of a run of the target's probe
+    results. `offset` is the index in that run of the result that caused them: 0 means `first` itself.
     """
 
     first: CheckOutcome | ProbeResult | TargetDeclared
     offset: int
-    """Which of the target's consecutive probe results caused the effects: 0 means `first`, 1 the next result,
-    and so on."""
     effects: Effects
 
 
@@ -55,8 +52,8 @@ class _Reports(Struct, gc=False):
     """A cache from a target's state before these reports to its state after them. A transition that publishes
     an event is not cached here."""
     branches: dict[str | Report, _Reports]
-    """The nodes whose sequence is one report longer. The key is the added report, or just the name of its
-    check if the outcome is "up"."""
+    """This node's children in the prefix tree, each of which adds one report. The key is that report, or just
+    the name of its check if the outcome is "up"."""
     usual: _Reports | None = None
     """A shortcut to the first node in `branches` whose added report has the outcome "up". Most reports are
     up, so trying this node first usually saves a dictionary lookup."""
@@ -115,10 +112,10 @@ def apply_shared(
     results: Sequence[CheckOutcome | ProbeResult],
     now: int,
 ) -> tuple[Sequence[Cause], Sequence[str]]:
-    """Implements `apply_results` for a non-empty list of results, sharing the work between targets.
+    """Updates `states` with `results`, which must not be empty. Returns what `apply_results` returns.
 
-    The loop runs for every probe result. To stay fast, it normally calls no Python function and creates no
-    object.
+    Targets with equal states and results share the work. The `for` loop runs for every probe result, so for
+    speed it normally calls no Python function and creates no object.
     """
     causes: list[Cause] = []
     undeclared = []
@@ -153,8 +150,8 @@ _encode = msgspec.msgpack.Encoder().encode
 def _value_of(state: TargetState) -> Hashable:
     """Returns a key that is the same for equal states, so that their targets can share one object again.
 
-    States become equal again, for example, once the slot with a lost packet is decided, or when two targets'
-    checks merely finished in a different order.
+    A target's state can differ from the others' just briefly: for example, after a lost packet, or because
+    its checks finished in a different order.
     """
     undecided = state.undecided
     if undecided and (len(undecided) > _MAX_COMPARED_SLOTS or state.policy.size > _MAX_COMPARED_VOTERS):

@@ -1,9 +1,10 @@
-"""Marks targets as unmeasured when their probe results stop, for whatever reason. This is an "ending".
+"""Marks targets as unmeasured when their probe results stop, for whatever reason. This is called an "ending".
 
 A target is normally reported only when its state changes and once an hour. Without an ending, the minutes
-since its last report would never count. Each event names the record that caused it, but no record says that
-results have stopped. So an ending's events name the last record applied, and a replay ends the same targets
-after that record.
+since its last report would never count.
+
+Every event must name the Kafka record that caused it, but silence has no record. So the events of an ending
+name the last record that was applied. A replay then repeats the ending after that record.
 """
 
 from __future__ import annotations
@@ -17,8 +18,8 @@ from services.sla.projections.states.target_state import Numbers, TargetState, e
 from services.sla.projections.states.uptime_projection import UptimeEvent
 
 FIRST_ENDING_STEP: Final = 100_000_000
-"""An event's origin names a record and a step number. Events about silent targets are numbered from here, so
-that they come after all the events that the record itself caused."""
+"""The first step number for events about silent targets. Events are ordered by (record, step number). This
+number is high, so that these events follow all the events that the record itself caused."""
 _LOOK_EVERY_MS, _CUT_OFF_AFTER_MS = 5 * SECOND, 30 * SECOND
 
 
@@ -45,9 +46,8 @@ class SilenceWatch:
         self._unchanged_since: dict[str, tuple[Numbers, int]] = {}
 
     def find_silent(self, states: Mapping[str, TargetState], position: int, end: int, now: int) -> list[str]:
-        """Returns the targets that have been silent for too long. `states` include the record at `position`.
-        The broker last answered at `now` (ms), and gave `end` as the offset of the partition's next
-        record."""
+        """Returns the targets that have been silent for too long. `position` is the offset of the last record
+        applied to `states`. `end` is the partition's end offset, as the broker last gave it at `now` (ms)."""
         passed = now - self._looked_at
         if 0 <= passed < _LOOK_EVERY_MS:
             return []

@@ -46,8 +46,8 @@ def end_session(connection: Connection, secret: str, table: Table = portal_sessi
 
 
 def end_access(connection: Connection, contact: str, kept_addresses: Iterable[str] = ()) -> None:
-    """Deletes the contact's links and sessions, except those of `kept_addresses`. So none works again if the
-    contact or address is added back later. The caller holds the lock "contacts"."""
+    """Deletes the contact's sign-in links and sessions, except those of `kept_addresses`. Adding the contact
+    or address back later thus cannot revive them. The caller must hold the lock "contacts"."""
     kept = [digest_of(address) for address in kept_addresses]
     for table in (sign_in_links, portal_sessions):
         connection.execute(
