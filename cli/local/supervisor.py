@@ -34,8 +34,8 @@ class Program(Struct, frozen=True):
 
     `ports` maps each port that it listens on to the variable that sets that port. The program is ready when
     `ready_url` answers 200 or, without a URL, when its ports accept connections. With `once` it is not
-    restarted. With `after` it starts only once that file exists. Nothing waits for such a program, and if its
-    port is taken, the other programs still run.
+    restarted. `after` is a file that must exist before the program starts. Nothing waits for a program with
+    `after`, and if its port is taken, the other programs still run.
     """
 
     name: str

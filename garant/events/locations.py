@@ -55,8 +55,8 @@ class AgentCondition(Struct, frozen=True):
 class LocationHeard(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
     """Records when a location last called the HTTPS receiver.
 
-    `at` is the time of the last accepted call, and `reported_at` is the time of the last call that was more
-    than a heartbeat. `problem` describes what was wrong with the call at `problem_at`.
+    `at` is the time of the last accepted call. `reported_at` is the same, but ignores calls that were only
+    heartbeats. `problem` describes what was wrong with the call at `problem_at`.
     """
 
     location: Id
@@ -70,8 +70,8 @@ class LocationHeard(Struct, frozen=True, omit_defaults=True, tag=True, tag_field
 class ReportedChange(Struct, frozen=True, omit_defaults=True):
     """A third-party monitor reported that one of its alerts changed to `state` at the time `at`.
 
-    An alert that has ended can fire again with a start time that is not after its last change. `at` is then
-    the time at which the report arrived, and `since` is the start time that the monitor gave.
+    An ended alert can fire again with an old start time, at or before the alert's last change. In that case
+    `at` is the time at which the report arrived, and `since` is the start time that the monitor gave.
     """
 
     at: Instant
@@ -84,7 +84,7 @@ class MonitorReported(Struct, frozen=True, omit_defaults=True, tag=True, tag_fie
     """The latest state changes of one alert of a third-party monitor, ordered by `at`.
 
     `name` is the monitor's name for the monitored system. Several alerts can have the same name. Some
-    monitors repeat an ongoing outage, which expires if they stop. `repeated_at` is the last repeat's time.
+    monitors keep resending an outage report, last at `repeated_at`. If the repeats stop, the report expires.
     """
 
     location: Id

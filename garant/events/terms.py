@@ -32,14 +32,14 @@ else:
 
 
 class _EmailChoices(Struct, frozen=True, kw_only=True):
-    """The options for the emails that announce a `major` version of the terms. The options change no
-    calculation, and do not affect the event `TermsNoticeDue`."""
+    """Options for who is emailed about a `major` version of the terms, and when. They change no calculation,
+    and do not affect the event `TermsNoticeDue`."""
 
     only_affected: _Flag = False
     """If true, the new terms are announced by email only to the customers for whom something changes."""
     plan_changes: _PlansById = None
-    """The plan that each subscription is about to get, by subscription id. This field assigns nothing. It
-    only delays the email to each of these customers until the subscription has the plan."""
+    """The plan that each subscription is about to get, by subscription id. The customer's email about the new
+    terms waits until the subscription has that plan. This field does not itself change any plan."""
 
 
 class TermsPublished(_EmailChoices, frozen=True, omit_defaults=True, tag=True, tag_field="type"):

@@ -65,13 +65,13 @@ def subscribe(
     topics: tuple[Topic, ...] = TOPICS,
     outages: OutageCheck | None = None,
 ) -> Any:
-    """Subscribes to `topics` and returns the subscriber, which starts with the broker of `connection`. See
-    `consume_topics` for `busy`. `limits` may be a function that returns the current limits. `outages` checks
-    credits for unconfirmed outages before they are booked.
+    """Subscribes to `topics` and returns the subscriber. Consuming begins once the broker of `connection` is
+    started. See `consume_topics` for `busy`. `limits` may be a function that returns the current limits.
+    `outages` checks credits for unconfirmed outages before they are booked.
 
-    If subscription.events is not among `topics`, billing still reads that topic, but takes only the usage
-    fees. It stores no offsets for the topic, and reads it from the beginning at each start. Stored offsets
-    would make billing skip an external billing system's subscriptions if the vendor later switches to it.
+    If `topics` lacks subscription.events, billing still reads that topic, but only for usage fees, and from
+    the beginning at each start. It stores no offsets there, because the vendor may later switch to an
+    external billing system. Billing then needs that system's earlier subscription events too.
     """
     reread = None if SUBSCRIPTION_EVENTS in topics else SUBSCRIPTION_EVENTS
     get_limits = limits if callable(limits) else lambda: limits
@@ -145,7 +145,7 @@ class _Consumer:
             _report(record, QUOTA, "warning", warning, result, metrics.WARNINGS)
 
     async def handle_subscription_events(self, records: list[KafkaRecord]) -> None:
-        """Stores the subscription events that another system has published, or only their usage fees."""
+        """Stores another system's subscription events. If `_reread` is set, stores only the usage fees."""
         published = map(to_record, records)
         if self._reread:
             await asyncio.to_thread(store_published_usage, self._engine, published, self._clock)

@@ -43,7 +43,7 @@ _SMALL_BURST_S = 0.012
 _MAX_EARLY_S = 0.018
 _EARLY_SHARE = 0.8
 _MEASURED_BURST = 50
-"""The agent times how long it takes to start a connect only when it starts at least this many together."""
+"""Only bursts of at least this many connects update the estimate of how long a connect takes to start."""
 _MAX_SLEEP_S = 1.0
 """The loop wakes at least this often, to follow the wall clock and to show that it is alive."""
 _PUBLISH_AT_MS = 900

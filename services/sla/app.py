@@ -1,4 +1,4 @@
-"""The SLA service as a process: both projections, the journal, health, metrics and the targets' states."""
+"""Runs the SLA service: its uptime and SLA workers, and HTTP routes for health, metrics and target states."""
 
 from __future__ import annotations
 

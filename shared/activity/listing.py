@@ -48,7 +48,7 @@ def read_activity(limit: int, **query: str | None) -> tuple[list[Activity], str 
 
 
 def _targets_of(account: str) -> list[str]:
-    """Returns every target that the account has had, or [] if billing fails, which the caller reports."""
+    """Returns all targets the account ever had, or [] if billing fails. `read_activity` reports failures."""
     try:
         recorded = BILLING.read_all(LIST_SUBSCRIPTION_EVENTS, account=account)
     except (RequestRefused, TokenMissing):

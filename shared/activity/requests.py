@@ -47,12 +47,12 @@ _LISTS = {
 """Routes that change many objects, and the field that lists them."""
 LENIENT_ROUTES = {"POST /hooks", "POST /signing-keys/restore", "POST /zammad"}
 """Routes that ignore unknown fields, and so make their change even if the body has `dry_run`. The activity
-log does not read their bodies, or it would skip such a change as a dry run."""
+log ignores their bodies, so that it cannot mistake a real change for a dry run."""
 _KEY_FIELDS = {"goodwill", "settlement", "release", "claim", "entry"}
 """Fields of a body that are idempotency keys."""
 _LONGEST_WAIT_S = 3.0
-"""The longest that a response waits for its change to be logged. There is a limit because the status service
-accepts changes even while its database is down."""
+"""The longest that a response waits for its change to be logged. The status service accepts changes even
+while its database is down, and its responses must not hang on the log then."""
 
 
 def record_requests(

@@ -30,7 +30,7 @@ def word_case(kind: ConditionKind, case: ConditionCase, locale: Locale, zone: st
 
 
 def link_case(kind: ConditionKind, case: ConditionCase) -> str:
-    """The path of the console's page about a case."""
+    """The path of the console's page about one occurrence (`case`) of an operational problem."""
     return kind.page.replace("{subject}", quote_path(case.subject))
 
 

@@ -194,7 +194,7 @@ class _Import:
             self._warnings.append(finding("unmonitored_targets", count=unmeasured))
 
     def _read_standard_plans(self) -> None:
-        """Treats "Standard" in a guessed SLA column as no plan, unless a plan has that word in its name."""
+        """In an auto-detected plan column, reads "Standard" as no plan, unless a plan name has that word."""
         guessed = (row for row in self._rows if "plan" in row.source.worded)
         rows = [row for row in guessed if fold_text(row.body.get("plan", "")).rstrip(".") == "standard"]
         if rows and "standard" not in fold_text(" ".join(fetch_plans(self._services.billing))):
@@ -284,7 +284,7 @@ class _Import:
     def _pass_on_contacts(
         self, handover: str, contacts: list[dict[str, str]], batch: Sequence[ImportRow]
     ) -> bool:
-        """Sends the contacts to support. Returns False if a service is down; billing then sends them."""
+        """Sends the contacts to support. Returns False if support or billing is down; billing retries."""
         try:
             answer = self._services.support.call(IMPORT_CONTACTS, body={"contacts": contacts})
             self._services.billing.call(FINISH_HANDOVER, handover)

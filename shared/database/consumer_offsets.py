@@ -115,8 +115,8 @@ def consume_topics(
 class _SeekStoredOffsets(ConsumerRebalanceListener):  # type: ignore[misc]
     """Makes the consumer resume after the stored offset of each partition that it is assigned.
 
-    `names` maps each topic's name on the broker to its name in the registry. `fail` is called with
-    RecordsMissing if the broker no longer has the next record, or never had the last consumed one.
+    In the constructor, `names` maps the broker's topic names to the registry's. `fail` receives any error,
+    such as RecordsMissing if unread records were deleted, or if a partition ends before its stored offset.
     """
 
     subscriber: Any = None

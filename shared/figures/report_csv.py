@@ -14,7 +14,7 @@ from garant.client.status.report import Report
 from shared.user_input.sheets.spreadsheet_output import as_text_cell
 
 CSV_FORMATS = {"comma": (",", "."), "semicolon": (";", "."), "decimal-comma": (";", ",")}
-"""The (cell delimiter, decimal mark) of each format. A spreadsheet expects those of its computer's region."""
+"""The (cell delimiter, decimal mark) of each format. What a spreadsheet expects depends on its locale."""
 SEVERITIES: tuple[Severity, ...] = get_args(Severity)
 _UPTIME_COLUMNS = (
     *("uptime_percent", "promised_percent", "lowest_percent"),

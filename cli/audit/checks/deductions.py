@@ -119,8 +119,8 @@ def check_deductions(billing: Engine, invoiced_by: InvoicedBy, today: date | Non
     """Compares each deduction with the system that made it, and finds credits left behind in a former system.
 
     A credit may have become a customer's balance in that system. The balance is reported as unpaid only if
-    the subscription has ended by `today`, since until then an invoice may still use it up. Raises
-    OperatorError if the current system is unreachable, and is one that keeps its deductions for years.
+    the subscription has ended by `today`, since until then an invoice may still use it up. An unreachable
+    system raises OperatorError only if it is the current system and keeps deductions for years (`ANSWERING`).
     """
     today = today or datetime.now(UTC).date()
     with read_transaction(billing) as connection:
@@ -212,8 +212,8 @@ def _compare(transfer: Row[Any], placed: Sequence[PlacedCredit]) -> Iterator[Dif
 
 
 def _is_booked(placed: PlacedCredit, transfer: Row[Any]) -> bool:
-    """Whether the document's amount matches the deduction in the ledger. If the document owes the customer
-    money, its amount may be higher by what staff have paid out by hand."""
+    """Whether the amount on the billing system's document matches the ledger's deduction. If the document
+    needs a payout, it may exceed the deduction by up to the amount that staff have paid out by hand."""
     return bool(0 <= placed.amount - transfer.deducted <= (transfer.by_hand if placed.needs_payout else 0))
 
 

@@ -12,7 +12,7 @@ from garant.client.support.fields import Line
 
 
 class StaffMember(Answer):
-    """A member of staff."""
+    """A person who works for the vendor, with their email address and their access to the console."""
 
     person: str
     name: str
@@ -30,7 +30,7 @@ class TicketEmails(Answer):
     address: str
     is_on: bool
     is_support: bool
-    """Whether the address is one of the support staff's. Others hear only of replies in their own tickets."""
+    """Whether the address is on the support team. Other staff are emailed only replies in their tickets."""
 
 
 class StaffLink(Answer):

@@ -16,7 +16,7 @@ from services.billing.credits.ledger import read_entries
 
 
 def offset_credits(connection: Connection, subscription: str, now: Instant) -> list[CreditBalance]:
-    """Covers the subscription's negative credits with its open ones, and returns the new balances."""
+    """Pays off the subscription's overpaid credits from its unpaid credits. Returns the new balances."""
     entries = read_entries(connection, subscription)
     book_offsets(connection, list_offsets(compute_balances(entries)), entries[-1], now)
     return compute_balances(read_entries(connection, subscription))
@@ -35,7 +35,7 @@ def list_offsets(balances: Iterable[CreditBalance]) -> list[tuple[CreditBalance,
 
 
 def _match_balances(balances: Sequence[CreditBalance]) -> list[tuple[CreditBalance, int]]:
-    """Nets positive balances against negative ones, and returns how much of each credit that settles."""
+    """Nets positive balances against negative ones. Returns each affected credit with its signed share."""
     above = sum(max(one.open, 0) for one in balances)
     below = -sum(min(one.open, 0) for one in balances)
     left = {1: min(above, below), -1: min(above, below)}
@@ -60,8 +60,8 @@ def book_offsets(
 
 
 def sum_offsets(entries: Iterable[LedgerEntry]) -> Counter[str]:
-    """Returns the amount that offsets have taken from each credit. It is negative for an overpaid credit that
-    offsets have covered."""
+    """Returns the net amount that offsets have taken from each credit, by credit id. The amount is negative
+    if the credit was overpaid, and so received money from other credits."""
     used = Counter[str]()
     for entry in entries:
         if entry.is_offset:
@@ -72,9 +72,9 @@ def sum_offsets(entries: Iterable[LedgerEntry]) -> Counter[str]:
 def list_overruled(entries: Sequence[LedgerEntry], credit: str) -> list[tuple[CreditBalance, int]]:
     """Returns the amounts that undo the offsets of `credit`, for `book_offsets`.
 
-    Another billing system may deduct or take back money that an offset has already moved to a different
-    credit. The offset is then undone by that amount. Otherwise the money would stay open on the wrong credit,
-    where a hold or decline of the original credit does not apply.
+    Another billing system may deduct or take back money that an offset has already moved to a second credit.
+    That much of the offset is then undone. Otherwise the open amount would be on the second credit, and
+    holding or declining the original credit would not affect it.
     """
     balances, offset = {one.credit: one for one in compute_balances(entries)}, sum_offsets(entries)
     own, sign = balances[credit], 1 if offset[credit] > 0 else -1

@@ -167,7 +167,7 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
 
     @routes.get("/invoices/{number}", response_model=InvoiceResponse)
     def invoice(number: AnyId) -> Invoice:
-        """Shows an invoice."""
+        """Shows the invoice with this number as JSON. `GET /invoices/{number}/pdf` returns its PDF."""
         with read_transaction(engine) as connection:
             return read_invoice(connection, number)
 
@@ -205,8 +205,8 @@ def final_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
 
     @routes.post("/subscriptions/{subscription}/final-invoice", response_model=InvoiceResponse)
     def issue_final(subscription: AnyId) -> Invoice:
-        """Issues the subscription's final invoice now. Billing does not wait for the days in which staff
-        could waive the invoice, nor for the last month to be closed."""
+        """Issues the subscription's final invoice now. Normally, billing first gives staff some days to waive
+        the invoice, and waits for the last month to be closed. This request skips both waits."""
         _check_invoiced_here(rules)
         number = issue_final_invoice(engine, subscription, rules, clock)
         metrics.INVOICES.inc()

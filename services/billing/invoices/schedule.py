@@ -300,8 +300,8 @@ def _read_maybe_uninvoiced(
     """Returns, in batches, the subscriptions that may need an invoice by `through`. With `among` or
     `account`, it returns those subscriptions without further filtering.
 
-    The SQL filter must never miss a subscription. It has a query for each case in which `_uninvoiced_terms`
-    yields a billing period older than the last invoiced one. If you add such a case, add a query here.
+    The SQL filter must never miss a subscription. In some cases, `_uninvoiced_terms` yields a billing period
+    from before the last invoiced period. Each such case needs its own query here, so add one for a new case.
     """
     if among is not None:
         return read_subscription_pages(connection, among)

@@ -1,4 +1,4 @@
-"""The routes for subscriptions."""
+"""The routes that start, change, cancel and list subscriptions, and that look up plans and customers."""
 
 from __future__ import annotations
 
@@ -160,9 +160,9 @@ def subscription_routes(
     def check_change(subscription: AnyId, body: ChangeSubscription) -> dict[str, Any]:
         """Checks a change, and returns the event that it would publish. Nothing is changed.
 
-        If a new plan's uptime promise begins later than the change, the answer also has that date as
-        `promise_from`. If the plan's quarters or years are judged as a whole only from a later date, it has
-        `whole_periods_from`.
+        A new plan may take full effect later than the change. The answer then has up to two more dates.
+        `promise_from` is when the plan's uptime promise begins. `whole_periods_from` is when uptime starts to
+        be judged per quarter or year, rather than month by month.
         """
         with read_transaction(engine) as connection:
             before, versions = read_subscription(connection, subscription), accepted_terms(connection)

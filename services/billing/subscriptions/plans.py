@@ -82,8 +82,8 @@ def check_plan(
 
 
 def _check_from(first: date, subscription: Subscription, versions: TermsVersions) -> None:
-    """Takes the subscription's plan on the date `first`. Raises PlanMissing if the terms lack that plan on
-    any day until the subscription ends or changes its plan."""
+    """Raises PlanMissing unless the terms offer the plan that the subscription has on the date `first`. The
+    check covers every day from `first` until the subscription ends or changes its plan."""
     plan = subscription.plan_on(first)
     end = min((day for day in subscription.plan_days if day > first), default=date.max)
     later = (one.effective_on for one in versions.since(first)[1:])
@@ -93,7 +93,7 @@ def _check_from(first: date, subscription: Subscription, versions: TermsVersions
 
 
 def terms_on(subscription: Subscription, day: date, versions: TermsVersions) -> TermsVersion:
-    """The terms of the subscription's plan on `day`, or on its first day if that is later."""
+    """The terms of the subscription's plan on `day`. A `day` before the start counts as the start date."""
     day = max(day, subscription.started.starts_on)
     return versions.on(day).for_plan(subscription.plan_on(day))
 

@@ -24,8 +24,8 @@ class Batch:
     """Collects GET requests, and sends them together at the end of its `with` block. Each method returns a
     function that waits for the response, like `PageContext.start`.
 
-    The service answers the requests one after the other, so a hanging database holds up the whole batch. Put
-    requests that must still work then into a batch without database requests.
+    The service answers the requests one after the other, so a hanging database holds up the whole batch. If a
+    request must work even when the database hangs, batch it only with requests that need no database.
     """
 
     def __init__(self, request: PageContext, service: ServiceClient) -> None:

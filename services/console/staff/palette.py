@@ -28,7 +28,7 @@ class SearchResults(Struct, frozen=True):
 
 
 def search_screens(request: RequestContext, text: str) -> SearchResults:
-    """Runs the searches of all screens at the same time, each with the texts of its own screen."""
+    """Finds `text` in the screens' names, and runs all screens' own searches for it in parallel."""
     links = [link for link in request.links() if link["entry"]]
     screens = [
         Match(link["name"], link["url"], link["shortcut"] and f"g {link['shortcut']}")

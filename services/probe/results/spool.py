@@ -59,8 +59,8 @@ class RecordQueue:
 
 
 def first_records(records: Iterable[bytes], results: int) -> list[bytes]:
-    """Returns as many of the first `records` as together hold at most `results` results. If the very first
-    record holds more, it is returned alone."""
+    """Returns the leading `records`, stopping before their total number of results exceeds `results`. If the
+    very first record exceeds that limit, it is returned alone."""
     first: list[bytes] = []
     for record in records:
         results -= count_results(record)
@@ -111,7 +111,6 @@ class Spool:
         self._open()
 
     def __len__(self) -> int:
-        """How many results wait in the queue."""
         return sum(self._counts.values()) + len(self._memory)
 
     @property
@@ -133,8 +132,8 @@ class Spool:
             self._note_dropped(lost, "memory")
 
     def peek(self, results: int) -> list[bytes]:
-        """Returns the next records, up to a total of `results` results, without removing them. An oversized
-        record is returned alone. The first result has the number `removed`."""
+        """Returns the next records, with at most `results` results in all, without removing them. An
+        oversized record is returned alone. For `advance`, the results are numbered from `self.removed` on."""
         self._drop_old()
         self._load()
         if self._files:
@@ -231,7 +230,7 @@ class Spool:
         self._drop_beyond_limit()
 
     def _extend_head(self, record: bytes) -> None:
-        """Adds a just-written record to the in-memory copy of the oldest file, which is also the newest."""
+        """Keeps the in-memory copy of the oldest file up to date when `record` was appended to that file."""
         last = self._head[-1][1] if self._head else self._offset
         self._head.append((record, last + 10 + len(record)))
 

@@ -1,4 +1,4 @@
-"""The error budget of the open period, for subscriptions that differ in nothing but their price."""
+"""Computes the current period's error budgets. Subscriptions that differ only in price share the work."""
 
 from __future__ import annotations
 
@@ -161,8 +161,8 @@ class TimeBudget:
         )
 
     def add_rates(self, history: History, payer: Payer, cache: dict[Any, Any] | None = None) -> None:
-        """Computes and stores the credits for all payers with this payer's `rates`. The payers of a group can
-        share a `cache`."""
+        """Computes the credits at stake and stores them under `payer.rates`, so that payers with equal rates
+        reuse them. The payers of a `BudgetGroup` can share a `cache`."""
         if payer.rates in self.credits:
             return
         view = SubscriptionView(payer.unit, history.targets, history.terms, {} if cache is None else cache)
@@ -183,7 +183,7 @@ class TimeBudget:
         return [*earned, {outage_key(own[0][0]): outage_credit(view, own)} if own else {}]
 
     def _earn_at_price(self, view: SubscriptionView, payer: Payer) -> list[dict[CreditKey, CreditAmount]]:
-        """Like `_earn`, but scales a result that is cached for all payers with the same rates."""
+        """Returns the credits before caps at the payer's price, by scaling a cached result of `_earn`."""
         if (units := self._unit_credits.get(payer.rates)) is None:
             units = self._unit_credits[payer.rates] = [
                 [*zip(each, each.values(), before_rounding(each.values()), strict=True)]
@@ -214,12 +214,12 @@ class BudgetGroup:
         judged_alone: Sequence[str] = (),
     ) -> None:
         self.judged_alone = judged_alone
-        """The names of the targets in `Closing.by_target`."""
+        """The targets whose uptime is judged separately, in the order of `Closing.by_target`."""
         self.target = judged_alone[time_budget.shown] if judged_alone else None
         self.time_budget, self.payers, self.is_in_maintenance = time_budget, payers, is_in_maintenance
         self.unmeasured_targets, self.is_excluded = unmeasured_targets, is_excluded
         self.failed_at = failed_at
-        """By target, when its failed requests last used the budget (ms)."""
+        """The end (ms) of each target's latest downtime that was due to failed requests."""
         self.states = states
         """The current state of each target that the subscriptions have now."""
         self.used_by = sorted((+used_by).items(), key=lambda each: (-each[1], each[0]))
@@ -234,7 +234,7 @@ class BudgetGroup:
         self.runs_out_at = time_budget.breach.until - 1 if time_budget.breach and self.down_targets else None
 
     def left_ms(self, target: str) -> int:
-        """Returns the downtime (ms) left in the budget that `target`, a current target, draws on."""
+        """Returns the downtime (ms) left in the budget of `target`, which must be a current target."""
         if not self.judged_alone:
             return self.time_budget.left_ms
         own = self.time_budget.present.by_target[self.judged_alone.index(target)]
@@ -294,7 +294,7 @@ class BudgetGroup:
 
     @cached_property
     def stakes(self) -> dict[str, tuple[int, int, int]]:
-        """The total (expected, breach, first) credit by currency, in hundredths, as in `Stake`."""
+        """By currency, the totals (hundredths) for `Stake`: expected_credit, breach_credit, first_credit."""
         sums: dict[str, tuple[int, int, int]] = {}
         for payer in self.payers:
             expected, breach, further = self._amounts(payer)
@@ -303,7 +303,7 @@ class BudgetGroup:
         return sums
 
     def _amounts(self, payer: Payer) -> tuple[int, int, int]:
-        """Returns (expected credit, extra if the promise is just missed, extra at the credit's next step)."""
+        """Returns the expected credit, and what a narrow miss or the next credit tier would add to it."""
         credits = self.time_budget.credits[payer.rates]
         expected = payer.total(credits.expected)
         breach, further = payer.total(credits.breach), payer.total(credits.next_step)
@@ -328,8 +328,8 @@ def dates_that_matter(history: History, subscription: SubscriptionHistory, now: 
 
 
 def _limit_counts_from(view: SubscriptionView, month: date) -> date:
-    """Returns the first month whose maintenance can have used up part of the maintenance limit that applies
-    in `month`. Under a yearly limit, for example, that is January."""
+    """Returns the month from which maintenance must be added up to check the maintenance limit in `month`.
+    Under a yearly limit, for example, that is January."""
     firsts = {
         "week": calendar.add_months(month, -1),
         "month": month,
@@ -350,7 +350,7 @@ def compute_budgets(
     Returns None if they have no uptime promise at `now`.
 
     The result has no credits until the caller calls `add_rates` for each payer. Calls with the same `now` can
-    share the cache `shared`. That saves work, as most dedicated servers have the same availability.
+    share the cache `shared`. That saves work, as even different targets mostly have the same availability.
     """
     subscription, zone = payers[0].source, history.terms.zone
     today, timelines = calendar.local_date(now, zone), _timelines(history, subscription)
@@ -428,7 +428,7 @@ def _timelines(history: History, subscription: SubscriptionHistory) -> dict[str,
 
 
 def _closing_month(view: SubscriptionView, today: date) -> date | None:
-    """The month with which the period of `today` closes; None if it never does."""
+    """The last month in service of the period that contains `today`. None if that period is not judged."""
     month = calendar.month_of(today)
     version = view.terms_of(view.period(month).first)
     if version.terms.uptime is None or not view.terms.is_promised(version.version):

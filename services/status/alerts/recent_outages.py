@@ -40,8 +40,8 @@ class MeasuredOutage(Struct, frozen=True):
 
 
 class TargetOutages(Struct, frozen=True):
-    """A copy of the target data that alerts need, for use in another thread. `outages` are oldest first, and
-    `failed` has the votes behind the last one. `maintenance` has each window's start and end (ms)."""
+    """A copy of the target data that alerts need, for another thread. `outages` are oldest first. `failed`
+    has the check results that explain the last outage. `maintenance` has (start, end) pairs in ms."""
 
     target: str
     name: str

@@ -27,8 +27,8 @@ class AffectedSubscription(Struct, frozen=True):
 def affected_targets(
     config: PageConfig, components: Collection[str], targets: Collection[str] = ()
 ) -> frozenset[str] | None:
-    """Returns `targets` and the targets of `components`. If one of a component's targets is in `targets`, its
-    other targets are not added. Returns None if both are empty, which means that everything is affected."""
+    """Returns the affected targets: `targets`, plus all targets of each component that has none in `targets`.
+    Returns None if `components` and `targets` are both empty, which means that everything is affected."""
     if not components and not targets:
         return None
     component_targets = (one.targets for one in config.components if one.id in components)

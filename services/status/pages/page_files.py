@@ -40,7 +40,7 @@ from shared.terms.wording.locale import terms_locale
 GROUPED_OVER = 40
 """With more components than this, the front page shows groups, to load quickly on slow connections."""
 BARS_MOST = 100
-"""A group with more components than this is shown without bars; each component's own page has them."""
+"""A larger group of components is shown without uptime bars. Each component's own page still has them."""
 LATEST = 5
 """How many outages and past incidents the front page shows."""
 _PART_CHANGES, _PART_LINKS = 100, 50
@@ -50,9 +50,9 @@ _Dated = TypeVar("_Dated", ConditionChange, TimelineEntry)
 
 
 class PageFile(Struct, frozen=True):
-    """One file of the status page. `shows` has the values that it displays: while they are equal, so is its
-    content. `language` is set only for HTML pages with an "as of" time. `urgent` marks the files that people
-    and programs look at first. `component` is set on a component's own page, to the component's id."""
+    """One file of the status page. `shows` has the values that it displays, so the content changes only if
+    they do. `language` is set only for HTML pages with an "as of" time. `urgent` marks the files that people
+    and programs look at first. `component` is the component's id if this is a component's own page."""
 
     path: str
     shows: tuple[object, ...]
@@ -274,7 +274,7 @@ def _split_day(
     changes: Sequence[ConditionChange], entries: Sequence[TimelineEntry]
 ) -> Iterator[tuple[str, Sequence[ConditionChange], Sequence[TimelineEntry]]]:
     """Splits a busy day's changes and entries (newest first) into pages, and yields each with its folder.
-    Numbering starts at the oldest, so a new change alters only the newest page: the day's own page."""
+    "1/" is the oldest page and "" is the newest, so a new change leaves the numbered pages as they are."""
     end, entries_end = len(changes), len(entries)
     for number in range(1, len(changes) // _PART_CHANGES):
         start = end - _PART_CHANGES

@@ -1,7 +1,7 @@
 """Posts queued webhook calls, signed according to Standard Webhooks, and retries each for up to a day.
 
-Each webhook gets its calls in order: a call waits until the previous one is accepted or given up. Teams
-accepts only a few cards at a time, so for Teams alerts overtake announcements.
+Each webhook gets its calls in order: a call waits until the previous one is accepted or given up. Microsoft
+Teams is an exception: it accepts only a few cards at a time, so alerts are sent before announcements.
 
 A call may arrive twice, with the same `webhook-id`, if its response was lost. Redirects are not followed. A
 URL may contain a secret, so logs name the webhook by its id.
@@ -59,7 +59,7 @@ _GONE = 410
 _TRY_LATER = (408, 429)
 _CONTENT_REFUSED = (400, 413, 422)
 _ATTEMPTS_IF_REFUSED = 3
-"""From this attempt on, a call whose content is rejected is given up if later calls are waiting behind it."""
+"""How many attempts a call gets if its content is rejected and later calls are waiting behind it."""
 _CHAT_ERROR = re.compile(rb'([a-z_]{1,60})\Z|\{"id":"([a-z_.]{1,100})"|\{"error":\{"code":"([A-Za-z]{1,60})"')
 """Extracts the error code from a response of Slack, Mattermost or Teams. Nothing else is kept."""
 _WORKFLOW_OFF = "(WorkflowTriggerIsNotEnabled)"
@@ -194,8 +194,8 @@ def _pace_teams(
 ) -> Iterator[QueuedCall]:
     """Yields the calls, except those that would exceed the rate limit of Teams.
 
-    The limit applies to a connection, which all workflows of one person share. A URL does not name that
-    person, but its host names the organization's environment, so workflows on one host share the limit.
+    Teams applies one limit to all workflows of the same person. A webhook's URL does not reveal that person,
+    only the organization's environment (the host). So all webhooks on one host are counted together.
     """
     c, urls = webhook_calls.c, select(webhooks.c.url).where(webhooks.c.format == "teams")
     is_recent = func.abs(c.ended_at - now) < _TEAMS_WINDOW_MS  # the clock may have been set back
@@ -212,9 +212,9 @@ def _pace_teams(
 
 
 def _retry_pause_ms(call: QueuedCall, now: Instant) -> int:
-    """The pause after a failed attempt. It grows with the attempts, but only as far as the call's age allows.
-    Each new call for the webhook triggers an extra attempt of this one, so a burst of new calls would
-    otherwise lead to a pause of hours."""
+    """The pause after a failed attempt. It grows with the number of attempts, but a young call still gets a
+    short pause. The reason: each newly queued call triggers an extra attempt of the waiting call, so a burst
+    of new calls would otherwise push the pause to hours."""
     pauses_over = sum(end <= now - call.created_at for end in accumulate(RETRY_PAUSES_MS[:-1]))
     return RETRY_PAUSES_MS[min(call.attempts, pauses_over)]
 

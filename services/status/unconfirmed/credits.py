@@ -27,8 +27,8 @@ def rest_on_monitors(
 ) -> Iterator[bool]:
     """Yields for each credit whether its total might be smaller without the unconfirmed downtime in `spans`.
 
-    Only the corrections in `histories` count. After a correction removes an outage, billing has the old total
-    until the revision that lowers it arrives. That old total stays in doubt.
+    Corrections are taken only from `histories`. When a correction removes an outage, billing keeps the old,
+    higher total until the revised credit arrives. The result for that old total is still True.
     """
     reported = {span.target: span.starts_at for span in reversed(spans)}  # each target's earliest start
     shared: dict[object, tuple[Mapping[str, Timeline], dict[Any, Any]]] = {}

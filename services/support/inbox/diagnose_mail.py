@@ -46,7 +46,7 @@ _Check = Callable[[], Iterator[Diagnosis]]
 def diagnose(settings: SupportSettings) -> list[Diagnosis]:
     """Try the mailbox and the relay with these settings. The result is empty if neither is configured.
 
-    A login may replace the OAuth refresh token, so the check shares that token through support's database.
+    A login may replace the OAuth refresh token, so the new token is stored in the database for the service.
     """
     try:
         mailbox, relay = settings.mailbox(), settings.relay()
@@ -94,8 +94,8 @@ def _check_address(protocol: str) -> str:
 
 @contextlib.contextmanager
 def _service_tokens(tokens: AccessTokens | None, settings: SupportSettings) -> Iterator[AccessTokens | None]:
-    """Yield the OAuth tokens as the service gets them. A refresh token may work only once. So unless the
-    settings name a provider, raises TokenError if support's database is not there to store the next token."""
+    """Yield the OAuth tokens that the service would use. Raises TokenError if a refresh token may work only
+    once and support's database is not there to store the next. Microsoft's and Google's tokens stay valid."""
     if tokens is None or not isinstance(tokens.grant, RefreshToken):
         yield tokens
         return

@@ -95,8 +95,8 @@ def read_position(connection: Connection, mailbox: str, uidvalidity: int) -> int
 
 
 def advance_position(connection: Connection, mailbox: str, email: ReceivedEmail) -> bool:
-    """Move the mailbox's position to this email, or take the email off the backlog. Returns False if the
-    email was ingested before."""
+    """Record that an email has been ingested. A new email advances the mailbox's position, and an older email
+    is taken off the backlog. Returns False if the email was ingested before."""
     place = email.fetched
     row = {"mailbox": mailbox, "uidvalidity": place.uidvalidity, "uid": place.uid}
     is_new = upsert(connection, mailbox_positions, row, only_if=mailbox_positions.c.uid < place.uid)

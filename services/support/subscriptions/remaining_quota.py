@@ -16,12 +16,12 @@ from services.support.tables import quotas, subscriptions, work_entries
 from shared.calendar import local_date, term_of
 
 _FULL = 1e9
-"""Stands in for used / included minutes if work is logged on a quota of 0, so that this quota sorts first."""
+"""The used share of a 0-minute quota that has logged work. It is huge so that such a quota sorts first."""
 
 
 @lru_cache
 def _latest_years(*columns: str, limit: int | None) -> Select[Any]:
-    """The query for each subscription's latest quota year. Its parameters are `today` and the `columns`."""
+    """The query for each subscription's latest quota year. Bind `today`, and a filter value per column."""
     of_wanted = [quotas.c[name] == bindparam(name) for name in columns]
     latest = (
         select(quotas.c.subscription, func.max(quotas.c.year_starts_on).label("year"))
@@ -89,7 +89,7 @@ def list_remaining_quotas(
 
 
 def work_has_quota(connection: Connection, subscription: str | None, ticket: str, entry: str) -> bool:
-    """Whether the subscription has a quota in the year in which the work of a ticket's entry was done."""
+    """Whether a support quota applies to a work entry, judged by the year in which the work was done."""
     versions, c = accepted_terms(connection), work_entries.c
     if is_always_promised(versions, "quota"):
         return True
@@ -101,8 +101,8 @@ def work_has_quota(connection: Connection, subscription: str | None, ticket: str
 def read_quota_promises(
     connection: Connection, *conditions: ColumnElement[bool]
 ) -> Callable[[str | None, date], bool]:
-    """Returns a function that says whether a subscription has a quota in the year that contains a date. A
-    subscription that does not meet `conditions` is judged by the base terms on that date."""
+    """Returns a function that says whether a subscription has a quota in the year that contains a date.
+    `conditions` select the subscriptions whose plans are loaded. Others get the base terms of that date."""
     versions, all_plans = accepted_terms(connection), read_plans(connection, *conditions)
 
     def has_quota(subscription: str | None, day: date) -> bool:

@@ -127,7 +127,6 @@ def read_undelivered(connection: Connection, now: int = 0) -> list[ListedEmail]:
 
 
 def read_worklist(connection: Connection, now: int) -> Worklist:
-    """The work list at `now` (ms)."""
     unclassified = _unclassified_work(connection)
     in_quarantine = messages.c.state == "quarantined"
     from_machines = in_quarantine & messages.c.automatic.is_not(None)
@@ -167,7 +166,7 @@ def _count(
 
 
 def _unclassified_work(connection: Connection) -> Sequence[Any]:
-    """The unclassified tickets with logged work, most minutes first. Work without a quota is left out."""
+    """Tickets of kind "unclassified" with logged work, most minutes first, if a support quota applies."""
     minutes = func.sum(work_entries.c.minutes).label("minutes")
     columns = tickets.c["ticket", "account", "subject", "status", "subscription"]
     first, last = func.min(work_entries.c.at).label("first"), func.max(work_entries.c.at).label("last")

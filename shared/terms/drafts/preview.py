@@ -33,12 +33,12 @@ _TIMEOUT_S = 10
 
 
 class Row(Struct, frozen=True):
-    """A field of the terms, such as "uptime.target_percent", with its old and its new value, in the base or
-    in a `plan`. Optional fields that neither version uses have no row.
+    """One row in the comparison of two versions of the terms: the old and new value of a field such as
+    "uptime.target_percent". `plan` is None for the base terms. Optional fields that neither uses have no row.
 
-    A section that is null in either version, such as "outage", has its own row that says whether it is
-    promised. Its fields are UNSET in the version that lacks it. The row "plan" says that a plan is added or
-    dropped. The rows for the vendor's own texts come from `compare_words`.
+    If either version lacks a section such as "outage", an extra row says which version has it, and the
+    missing values are UNSET. A row with the path "plan" says that a plan is added or dropped. The rows for
+    the vendor's own texts come from `compare_words`.
     """
 
     path: str
@@ -57,7 +57,7 @@ class Row(Struct, frozen=True):
 
 
 def _in_minutes(allowance: object) -> object:
-    """Converts allowed times to minutes, so that 120m from a form or the API equals 2h from a file."""
+    """Converts support time limits to minutes, so that 120m from a form or the API equals 2h in a file."""
     if isinstance(allowance, Struct):
         return [*map(_in_minutes, structs.astuple(allowance))]
     if isinstance(allowance, str) and allowance[-1] in "mh":
@@ -99,7 +99,7 @@ class Preview(Struct, frozen=True):
     warnings: list[Finding] = []
     is_first: bool = False
     plans_without_holidays: list[str] = []
-    """The plans that lack holidays for one of those years. Empty if the base terms lack some, too."""
+    """The plans that list no holiday for a checked year. Empty if the base terms have such a gap too."""
 
     def __post_init__(self) -> None:
         # Other programs pass the versions as plain JSON.

@@ -1,4 +1,4 @@
-"""Finds the fields of the terms, each with its description and with what the model says about it."""
+"""Looks up the fields of the terms, each with its description, type, default value and limits."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class TermsField(Description, frozen=True, kw_only=True):
 
     @property
     def classes(self) -> tuple[type[Struct], ...]:
-        """The classes of the model that the value, or an item of it, can have."""
+        """The struct classes in the field's type, including the item type of a list."""
         return tuple(one for one in unpack_type(self.annotation) if hasattr(one, "__struct_fields__"))
 
     @property
@@ -45,7 +45,7 @@ class TermsField(Description, frozen=True, kw_only=True):
 
     @property
     def choices(self) -> dict[Any, str]:
-        """The values to choose from, each with the key of its text in the console."""
+        """Maps each value that the field can take to the translation key of its label in the console."""
         names = [one for one in unpack_type(self.annotation) if isinstance(one, str)]
         values = (False, True) if self.kind is kinds.YES_OR_NO else names
         return {one: self.words.get(one, f"{self.key}_{one}".lower()) for one in values}

@@ -1,4 +1,4 @@
-"""The routes of billing's HTTP API for claims."""
+"""The routes that record and list customers' claims for credits, and that preview claim deadlines."""
 
 from __future__ import annotations
 

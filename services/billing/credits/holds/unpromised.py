@@ -24,12 +24,12 @@ _entry = ledger_entries.c
 def rest_on_built_in_terms(
     connection: Connection, credits: Sequence[Credit], terms: TermsVersions
 ) -> list[bool]:
-    """Returns for each revision whether it is payable only because of built-in terms that the vendor never
-    promised.
+    """Returns for each of `credits` whether it is payable only because of Garant's built-in terms, although
+    the vendor never promised those terms.
 
-    One such case: the built-in terms granted a credit, and the vendor then backdated its own terms, which add
-    a condition such as a claim. The ledger keeps the better conditions of the credit's first revision, so it
-    would pay the credit without the claim.
+    Example: a credit is granted under the built-in terms. The vendor then backdates its own terms, which
+    require a claim. The ledger would still pay without a claim, because it keeps the better conditions of the
+    credit's first revision.
     """
     if terms.is_promised(BUILT_IN_VERSION):
         return [False] * len(credits)

@@ -1,4 +1,4 @@
-"""The routes for batches."""
+"""The routes for batches of credit notes, which staff download and import into another billing system."""
 
 from __future__ import annotations
 
@@ -181,13 +181,14 @@ def credit_batch_routes(
 
     @routes.post("/{batch}/settlement", status_code=201, response_model=BatchDetails)
     def settle(batch: AnyId, body: SettleBatch, response: Response) -> dict[str, Any]:
-        """Books each line as deducted by its credit note. If interrupted, it can safely be repeated."""
+        """Records that the other billing system has imported the batch, and books the credits of its open
+        lines as deducted. If interrupted, the request can safely be repeated."""
         return answer(batch, settle_batch(engine, batch, clock, body.rejected), response)
 
     @routes.post("/{batch}/cancellation", status_code=201, response_model=BatchDetails)
     def cancel(batch: AnyId, body: CancelBatch, response: Response) -> dict[str, Any]:
-        """Cancels a batch, so that its credits are to be deducted again. If its credit notes remain in the
-        other system, settle the batch instead. With the reason "deleted", settled lines are reversed."""
+        """Cancels a batch, so that its credits can go into another batch. If its credit notes remain in the
+        other system, settle the batch instead. The reason "deleted" also undoes an earlier settlement."""
         step = reverse_batch if body.reason == "deleted" else cancel_batch
         return answer(batch, step(engine, batch, clock, body.lines or None), response)
 
@@ -226,7 +227,7 @@ def _read_countries(connection: Connection, accounts: Select[str] | list[str]) -
 
 
 def _check_lines(connection: Connection, lines: Sequence[Row[Any]]) -> dict[str, Any]:
-    """Compares the open lines with what billing knows now. Returns all lines, and the warnings."""
+    """Returns a batch's lines, and warnings about the unsettled ones, such as a credit that has shrunk."""
     open_lines = [one for one in lines if one.state == "open"]
     balances = read_balances(connection, (one.credit for one in open_lines))
     due = {credit: 0 if one.held else max(one.open, 0) for credit, one in balances.items()}

@@ -35,13 +35,13 @@ class ValueQuestion(NamedTuple):
 
     @property
     def picker_name(self) -> str:
-        """The picker's field name. It is made from `typed`, as question numbers change between previews."""
+        """The form field of this question's picker. It uses the value, as question numbers can change."""
         return f"meant-{self.typed.encode().hex()}"
 
 
 def choose_options(request: RequestContext, columns: SheetColumns, remembered: SheetOptions) -> SheetOptions:
-    """Returns the remembered options with the form's changes applied. The file may have changed since the
-    form was shown. So the form sends the headers that it showed, and the field that was guessed for each."""
+    """Returns the remembered options with the form's changes applied. Column choices are matched by the
+    headers and guesses that the form showed and sends back, because the file may have changed since."""
     sent, guessed = request.form.values, columns.list_fields({})
     try:
         shown = json.decode(sent.get("guessed", ""), type=dict[str, str])

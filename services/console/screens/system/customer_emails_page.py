@@ -1,4 +1,4 @@
-"""The page that switches the emails with statements and about credits on and off."""
+"""The page where staff switch two kinds of emails to customers on or off: statements and credit notices."""
 
 from __future__ import annotations
 

@@ -16,7 +16,7 @@ _NO_PROMISES = dict.fromkeys(("uptime", "outage", "support", "quota"))
 
 
 def is_zone_fixed(status: ServiceClient) -> bool:
-    """Whether existing subscriptions prevent the first terms from choosing a time zone."""
+    """Whether it is too late to choose a time zone in the first terms, because subscriptions exist."""
     return _is_refused(status, date.min, {"zone": "UTC"}, "zone")
 
 

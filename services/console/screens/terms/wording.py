@@ -20,7 +20,7 @@ _NAMED_MOST = 5
 
 
 def name_plans(plans: Collection[str | None], text: str, locale: Locale) -> str:
-    """Prefixes `text` with the names of `plans`. None means the base. The base alone gets no prefix."""
+    """Prefixes `text` with the names of `plans`. None is the base terms, which alone get no prefix."""
     if not (quoted := [locale.text("quoted", name=one) for one in dict.fromkeys(plans) if one is not None]):
         return text
     named = quoted if len(quoted) <= _NAMED_MOST else [*quoted[:_NAMED_MOST], f"… ({len(quoted)})"]
@@ -68,8 +68,8 @@ def describe_options(
 def describe_differences(
     plan: Plan | Mapping[str, Any], locale: Locale, followed: Collection[str] | None = None
 ) -> str:
-    """Lists the sections in which a plan overrides the base. If the `followed` (inherited) keys are given,
-    also says whether the plan's hours and holidays are those of the base."""
+    """Lists the sections in which a plan overrides the base terms. `followed` names the support fields that
+    the plan inherits. If it is given, the text also says whether hours and holidays are inherited."""
     sections = structs.asdict(plan) if isinstance(plan, Plan) else plan
     names = [
         locale.text("without", section=locale.text(heading))
@@ -86,7 +86,7 @@ def describe_differences(
 
 
 def describe_followable(support: Mapping[str, Any] | None, locale: Locale) -> dict[str, str]:
-    """Describes the base's value of each support field that a plan can inherit, by input name."""
+    """Describes each support value that a plan can inherit from the base terms, by form input name."""
     if support is None:
         return {}
     base = convert(support, SupportTerms)

@@ -1,7 +1,6 @@
-"""Selects the journal's events about an account's targets, cut to the time in which the account had them.
-
-A newer evidence file keeps all lines of an older one. A backdated subscription can add lines about the past.
-"""
+"""Selects the events about an account's targets for its evidence file, limited to the "times in service": the
+periods in which the account had each target. A newer evidence file keeps all lines of an older one. A
+backdated subscription can add lines about the past."""
 
 from __future__ import annotations
 
@@ -37,7 +36,7 @@ _Maintenance = events.MaintenanceAnnounced | events.MaintenanceCancelled
 
 CORRECTED = "Corrected by a person"
 IMPORTED = "Imported from a former monitor"
-"""This text, or `CORRECTED`, replaces a correction's reason, which staff write only for one another."""
+"""A correction's reason is internal to staff, so the evidence file shows this text or `CORRECTED` instead."""
 
 
 class _Version(NamedTuple):
@@ -48,7 +47,7 @@ class _Version(NamedTuple):
     bridge_ms: int
     """The longest gap in the measurements that any terms count as down."""
     by_requests: bool = False
-    """Whether any of the account's terms measure by requests. Only then may it see the vendor's traffic."""
+    """Whether any of the account's terms measure by requests. If not, its file has no request counts."""
     subscriptions: frozenset[str] = frozenset()
 
 
@@ -74,8 +73,8 @@ def target_lines(
 def _read_lines(journal: Journal, own: AccountHistory) -> Iterator[Line]:
     """Yields every entry of the partition. A rejected or duplicate entry becomes a mere clock advance.
 
-    A correction that waited for its batch is yielded at the entry where the batch took effect. The file has
-    only a part of the batch, so its replay could not find that point.
+    A correction that is part of a batch is yielded at the entry where the whole batch took effect. The
+    evidence file has only some of the batch, so a replay of the file could not work out that entry itself.
     """
     recorded_at, watch = 0, ProbeWatch()
     for record in journal.read_partition(own.history.partition):
@@ -105,12 +104,12 @@ def _times_in_service(own: AccountHistory, subscriptions: set[str]) -> Iterator[
 
 
 class _Targets:
-    """Collects the targets' lines. Hourly observations are left out until a result may depend on them."""
+    """Collects the evidence file's lines about targets. Hourly observations are written only as needed."""
 
     def __init__(self, versions: Iterable[_Version], names: Mapping[str, str]) -> None:
         self._versions = deque([_Version(Line(0, -1, events.ClockAdvanced()), {}, 0), *versions])
-        """The times in service as known now, and after each later contract change. The file shows an entry
-        that falls within any of these versions."""
+        """When the account had each target: first as known at the current journal entry, then as known after
+        each later contract change. An event goes into the evidence file if any version covers it."""
         self._names = names
         self._by_requests = any(one.by_requests for one in self._versions)
         self._visible = self._merge_versions()
@@ -124,16 +123,16 @@ class _Targets:
             at for one in self._versions for spans in one.times.values() for span in spans for at in span
         }
         self._turns = sorted({*edges, NEVER})
-        """The instants at which an outage may end, such as the end of a time in service. An observation that
-        reaches one of them must be written to the file."""
+        """The instants (ms) at which an outage may end, for example because the account gives up a target.
+        Once a target is observed up to such an instant, that observation must be written to the file."""
         self._is_needed = False
-        """Whether observations must be written now: one may have ended an outage, or prolongs one."""
+        """Whether the pending observations must be written now, as they may end or prolong an outage."""
         self._announced: set[tuple[str, str]] = set()
         """The target name and id of each maintenance whose last announcement is shown in the file."""
         self._excluded: dict[tuple[str, str, tuple[int, int]], events.DowntimeExcluded | None] = {}
-        """The exclusion in force, by target, exclusion id and version of the times in service."""
+        """Each exclusion as this account sees it, by target, exclusion id and entry of `_versions`."""
         self._shown_since: dict[tuple[str, str, str], tuple[int, ...]] = {}
-        """When each maintenance and exclusion first came into a file. They are numbered in this order."""
+        """A sort key for each maintenance and exclusion, to number them in order of first appearance."""
 
     def add(self, line: Line) -> None:
         event, public = line.event, list[events.Event]()
@@ -216,7 +215,8 @@ class _Targets:
             self._observe(line, target, at)
 
     def _write_edges(self, line: Line) -> None:
-        """Adds the missing edge states. Only what was known at `line` counts, so later events change none."""
+        """Adds lines for states that began outside the account's time in service but affect its results (see
+        `EdgeStates`). Only what was known at `line` is used, so later events never alter these lines."""
         times = {target: spans for target, spans in self._versions[0].times.items() if spans}
         known = [(self._states[target].timeline.known_until, spans[0][0]) for target, spans in times.items()]
         # Missing results can only prolong an outage, and none exists until a time in service has some data.
@@ -229,8 +229,8 @@ class _Targets:
         self._next_start = min(starts, default=NEVER)
 
     def _correct(self, event: events.DowntimeCorrected) -> Iterator[events.Event]:
-        """Yields the anonymised correction in pieces, cut to the times in service. Each later version of
-        those times adds pieces only for time that no earlier version has shown."""
+        """Yields the parts of a correction that fall in the account's time with the target, anonymised. If a
+        later contract change extends that time, the newly covered parts are yielded separately."""
         add_correction(self._states[event.target].timeline, event)
         reason = IMPORTED if event.imported else CORRECTED
         public = replace(event, target=self._names[event.target], reason=reason, author="", batch=None)
@@ -242,13 +242,13 @@ class _Targets:
                 hidden = cut_out(hidden, since, until)
 
     def _count(self, event: events.RequestsCounted) -> Iterator[events.Event]:
-        """Yields the request count if the account may see it. A count is never cut to the time in service:
-        its numbers cover the whole interval, and pieces would be rounded differently."""
+        """Yields the request count if the account may see it. The count is kept whole even if the account had
+        the target for only part of its interval, because split counts would be rounded differently."""
         if self._by_requests and clip(self._visible[event.target], event.since, event.until):
             yield replace(event, target=self._names[event.target])
 
     def _maintain(self, line: Line, event: _Maintenance) -> Iterator[events.Event]:
-        """Yields an announcement that overlaps a time in service, and its cancellation or replacement."""
+        """Yields a maintenance event if the account has the target in the new or the replaced time window."""
         key = self._names[event.target], event.maintenance
         was_visible = key in self._announced
         if isinstance(event, events.MaintenanceAnnounced):
@@ -261,9 +261,9 @@ class _Targets:
             yield replace(event, target=key[0])
 
     def _exclude(self, line: Line, event: ExclusionEvent) -> Iterator[events.Event]:
-        """Yields the exclusion as it affects this account. If it now applies only to other customers, this
-        account sees a withdrawal. If a later contract change, such as a new subscription, makes more of the
-        exclusion apply, a second line replaces the first."""
+        """Yields the exclusion as this account should see it. An exclusion that was changed to cover only
+        other customers is yielded as a withdrawal. If a later contract change, such as a new subscription,
+        widens the exclusion's effect on the account, the wider version follows and replaces the first."""
         target, new, is_written = self._names[event.target], None, False
         for version in self._versions:
             key = target, event.exclusion, version.cause[:2]

@@ -146,17 +146,17 @@ def apply_slot(
 
 
 def end_status(status: TargetStatus, changes: list[StateChange]) -> None:
-    """Makes a silent target unmeasured from its first absent slot on, without waiting for a later slot.
-    Calling this again repeats the change. A service that has lost its snapshot repeats the change too."""
+    """Makes a silent target unmeasured from its first absent slot on, without waiting for a later slot. A
+    second call adds the same change to `changes` again, just as a service that has lost its snapshot does."""
     if status.state != "unmeasured" or status.ended_at is not None:
         status.missing_since = status.unmeasured_since = at = status.last_decided_slot + status.interval
         changes.append(_changed(at, "unmeasured", at, ()))
 
 
 def _resume(status: TargetStatus, ended_at: int, slot: int, state: State, changes: list[StateChange]) -> None:
-    """Handles the first `slot` after a silence that made the target unmeasured at `ended_at`. Publishes the
-    state at `ended_at` again. If the results were only delayed and left no gap, the target no longer counts
-    as unmeasured in that time."""
+    """Handles the first `slot` after a silence that made the target unmeasured at `ended_at`. If the results
+    were only delayed and left no gap, the earlier state is published for `ended_at`, which overrides
+    "unmeasured". After a real gap, "unmeasured" is published again."""
     if slot <= ended_at + status.interval:
         status.missing_since = status.unmeasured_since = None
         if slot == ended_at and state == "unmeasured":
@@ -239,9 +239,9 @@ def _merge_evidence(before: tuple[Evidence, ...], new: tuple[Evidence, ...]) -> 
 def _confirm(status: TargetStatus, run: SlotRun, slot: int, changes: list[StateChange]) -> None:
     """Makes the state of `run` the target's confirmed state, dated from the run's first slot.
 
-    If unmeasured gaps (`pauses`) interrupted the run, the old state was published at the end of each gap. The
-    new state is published for the same instants, to override the old state. A target's first confirmed state
-    has no earlier events, so in that case the start of each gap is also published, as "unmeasured".
+    Unmeasured gaps (`pauses`) may have interrupted the run. When each gap ended, the target was reported as
+    back in its old state, so those changes are now overridden with the new state. If this is the target's
+    first confirmed state, the gaps were never published, so each gap's start is published as "unmeasured".
     """
     first = status.confirmed is None
     status.confirmed = run.state

@@ -33,7 +33,7 @@ log = structlog.get_logger()
 _ATTEMPTS = 3
 """The number of attempts to fetch an email before it is passed to the handler without its content."""
 _LONGEST_OUTAGE_S = 3600.0
-"""While the server delivers no email at all, failed fetches do not count as attempts, up to this long (s)."""
+"""For up to this many seconds, a failed fetch is blamed on the server if no other email can be fetched."""
 _LONGEST_BACKOFF_S = 900.0
 _BACKOFF = re.compile(r"Backoff Time: (\d{1,9}) milliseconds")
 """Matches the time to wait in the error message with which Microsoft throttles a client."""

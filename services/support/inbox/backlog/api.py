@@ -23,7 +23,7 @@ def backlog_routes(engine: Engine, settings: SupportSettings) -> APIRouter:
 
     @routes.get("")
     def count() -> list[SkippedEmails]:
-        """How many emails from before the first connection were left in the mailbox, for each reason."""
+        """Counts, by reason, the existing emails that were skipped when the mailbox was first connected."""
         oldest, newest = func.min(c.received_at), func.max(c.received_at)
         query = select(c.state, func.count(), oldest, newest).where(skipped)
         with read_transaction(engine) as connection:
@@ -36,8 +36,8 @@ def backlog_routes(engine: Engine, settings: SupportSettings) -> APIRouter:
 
     @routes.post("/import")
     def import_emails(body: ImportEmails) -> ImportedEmails:
-        """Have skipped emails ingested like new ones: they open tickets and are acknowledged, and their
-        deadlines run from when they were received."""
+        """Import emails that were skipped when the mailbox was connected. Like new emails, they open tickets
+        and are acknowledged. Their deadlines run from when they were received."""
         reasons = ["old", *["read"] * body.read, *["answered"] * body.answered]
         with write_transaction(engine) as connection:
             since = day_start(body.since, local_zone(connection, settings))

@@ -1,1 +1,1 @@
-"""Events that had no effect, because they were rejected or could not be read, until staff resolve them."""
+"""Tracks the events that were rejected or unreadable, and so had no effect, for staff to resolve."""

@@ -57,7 +57,7 @@ log = structlog.get_logger()
 _ESCAPE = re.compile(rb"[=%][0-9a-f]{2}")
 """An encoded character, such as the bracket in =3ceva@example.com, which is not a part of the address."""
 _ERASED_IF_NAMED = ("sent-by-us", "bounce", "automatic", "repeat", "discarded")
-"""An email in these states is erased if it names the person, since nobody else's words in it matter."""
+"""Emails in these states hold nothing worth keeping, so they are erased if they name the person."""
 _MESSAGE_ID = re.compile(rb"<[^<>\s]{1,250}>")
 _DROP_OLD_WORDS = "INSERT INTO ticket_words (ticket_words) VALUES ('optimize')"
 
@@ -134,8 +134,8 @@ def erase_message(engine: Engine, message: int, clock: Clock = wall_clock) -> bo
 
 
 def erase_emails(connection: Connection, contact: str) -> int:
-    """Erase the emails to a recipient who exists only in the outbox, such as a status page subscriber, and
-    their bounces. Emails that are still queued are not sent. Returns the number of erased emails."""
+    """Erase the emails and bounces of a recipient who exists only in the outbox, such as a status page
+    subscriber. Emails that are still queued are not sent. Returns the number of erased emails."""
     # Do this first: afterwards, bounces are stored without content.
     count = erase_recipient(connection, contact)
     bounces = select(messages.c.message).where(messages.c.contact == contact)
@@ -303,8 +303,8 @@ def _empty_sent_emails(
     threads: Iterable[str],
     to_staff: Iterable[Row[Any]],
 ) -> int:
-    """Empty our emails to the person, the copies of replies in the tickets `threads`, and the emails
-    `to_staff`. Returns how many emails were emptied."""
+    """Empty our outgoing emails: those to the person, the copies of replies in the person's tickets
+    (`threads`), and the given notifications to staff (`to_staff`). Returns how many were emptied."""
     c = outgoing_emails.c
     # Invoices and status emails are filed under ids of their own. What is filed under a real contact stays
     # theirs, because the address may have been theirs at the time. But a reply that followed a Reply-To is
@@ -321,14 +321,14 @@ def _empty_sent_emails(
 
 
 def _tickets_in_waiting(connection: Connection, to_staff: Iterable[Row[Any]]) -> set[str]:
-    """The tickets that the emails `to_staff` name. Only emails that have not been sent yet count."""
+    """The tickets mentioned in those of the given staff notifications that have not been sent yet."""
     c, waiting = staff_email_tickets.c, {row.id for row in to_staff if row.state == "waiting"}
     return {row.ticket for row in select_in(connection, select(c.ticket), c.email, waiting)}
 
 
 def _announce_again(connection: Connection, untold: Iterable[str]) -> None:
-    """Mark the tickets `untold` and their replies as new, so that staff are notified of them. These are other
-    people's tickets. An unsent email to staff named them, and that email is being erased."""
+    """Mark the given tickets and their replies as new again, so that staff are still notified. The tickets
+    belong to other people, but were listed in an unsent notification that is now being erased."""
     for some in in_parts(untold):
         for table in (tickets, messages):
             connection.execute(update(table).where(table.c.ticket.in_(some)).values(is_news=True))
@@ -337,8 +337,8 @@ def _announce_again(connection: Connection, untold: Iterable[str]) -> None:
 def _messages_naming(
     engine: Engine, its_addresses: list[str], former: Sequence[str], to_staff: Iterable[str]
 ) -> dict[int, bool]:
-    """Find the emails that contain one of the addresses anywhere, and map each number to whether it must be
-    erased. An email outside any ticket, such as a bounce, also counts if it contains a Message-ID in
+    """Find the emails that contain one of the addresses anywhere. Returns whether each must be erased, by
+    email number. An email outside any ticket, such as a bounce, is also found if it contains a Message-ID in
     `to_staff`."""
     message_ids = {message_id.lower().encode() for message_id in to_staff}
     wanted = [one.encode() for one in (*its_addresses, *former)]

@@ -18,7 +18,7 @@ def address_digest(address: str) -> str:
 
 
 def read_choices(connection: Connection, ticket: str) -> dict[str, Row[Any]]:
-    """The ticket's rows of `participant_choices`, by digest."""
+    """Staff's choices about the ticket's participants, by the digest of each participant's address."""
     rows = connection.execute(select(participant_choices).where(participant_choices.c.ticket == ticket))
     return {row.digest: row for row in rows}
 

@@ -23,7 +23,7 @@ from services.billing.transfers.connectors.stripe.taxes import gross_up
 from shared.calendar import local_date
 
 WRITTEN = "garant_written"
-"""The metadata key for the amount that Garant gave an item. It shows whether somebody changed the item."""
+"""The metadata key under which Garant notes an invoice item's amount, to detect later edits of the amount."""
 
 
 class Payout(PlacedCredit, frozen=True):
@@ -110,7 +110,7 @@ def has_refund_arrived(client: stripe.StripeClient, payout: Payout, refund: str)
 
 
 def read_customer(client: stripe.StripeClient, account: str) -> Json:
-    """Returns the customer with its balance in each currency. Raises CreditWaits and Stripe's errors."""
+    """Returns the customer with its balances. Raises Stripe's errors, or CreditWaits if access is denied."""
     try:
         return client.v1.customers.retrieve(account, {"expand": ["invoice_credit_balance"]}).to_dict()
     except stripe.PermissionError as error:
@@ -121,9 +121,9 @@ def read_customer(client: stripe.StripeClient, account: str) -> Json:
 
 
 def is_balance_used(customer: Json, credit: CreditLine, payout: Payout, *, is_ended: bool) -> bool:
-    """Whether the customer's balance is gone, because invoices have used it or a person has cleared it. A
-    balance does not show where it came from, so any remainder is taken to be this credit's. Raises
-    PayoutNeeded if no invoice will use that remainder."""
+    """Whether the balance from `payout` is gone: used by invoices, or cleared by a person. Stripe does not
+    show where a balance came from, so any remaining balance counts as this credit's. Raises PayoutNeeded if
+    no invoice will ever use the remaining balance."""
     if customer.get("deleted"):
         raise PayoutNeeded(
             f"{credit.account} was deleted at Stripe with the balance of {payout.document}; {PAY_OUT}"
