@@ -2614,9 +2614,9 @@ components:
           - error
     Claim:
       title: Claim
-      description: Requires the customer to claim each credit. The claim is due `within_days` after the last date
-        of the credit's period or outage, or `within_months` calendar months after the end of that date's month.
-        If `within_days` is None, the customer may claim at any time.
+      description: 'Requires the customer to claim each credit. The deadline is counted from the last date of the
+        credit''s period or outage. `within_days: 30` allows 30 more days. `within_months: 1` allows until the end
+        of the following month. If `within_days` is None, the customer may claim at any time.'
       type: object
       properties:
         within_days:
@@ -2758,11 +2758,11 @@ components:
       - journal
     CreditApproved:
       title: CreditApproved
-      description: 'Invoices may now deduct this credit up to `total`: it waits for no claim and is not on hold.
-        `amount` is the difference from the total that was approved before, and can be negative. A revision that
-        was on hold gets no event of its own, so the `revision` numbers can have gaps. `decision` is set if a person''s
-        decision caused the event. The same `revision` can then appear again, and `amount` can be 0. A consumer
-        that follows `total` may ignore the field.'
+      description: Invoices may now deduct this credit up to `total`. The credit is not on hold or waiting for a
+        claim. `amount` is the difference from the total that was approved before, and can be negative. A revision
+        that was on hold gets no event of its own, so the `revision` numbers can have gaps. `decision` is set if
+        a person's decision caused the event. The same `revision` can then appear again, and `amount` can be 0.
+        A consumer that only tracks `total` may ignore `decision`.
       type: object
       properties:
         type:
@@ -2812,9 +2812,8 @@ components:
           title: CreditDecision
           description: What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
             `kind` is `decline`, `goodwill`, `claim`, `settlement` or `batch`, and later releases may add kinds.
-            `amount` is the part of the credit that the decision covers from now on. It is 0 if the decision was
-            taken back. For `claim`, staff have yet to approve the claim, and `at` is the start of the day of the
-            claim.
+            `amount` is the part of the credit that the decision covers from now on, or 0 if the decision was undone.
+            The kind `claim` is a customer's claim that awaits approval. Its `at` is the start of the claim's day.
           type:
           - object
           - 'null'
@@ -2859,8 +2858,8 @@ components:
       title: CreditDecision
       description: What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
         `kind` is `decline`, `goodwill`, `claim`, `settlement` or `batch`, and later releases may add kinds. `amount`
-        is the part of the credit that the decision covers from now on. It is 0 if the decision was taken back.
-        For `claim`, staff have yet to approve the claim, and `at` is the start of the day of the claim.
+        is the part of the credit that the decision covers from now on, or 0 if the decision was undone. The kind
+        `claim` is a customer's claim that awaits approval. Its `at` is the start of the claim's day.
       type: object
       properties:
         kind:
@@ -3015,9 +3014,8 @@ components:
           title: CreditDecision
           description: What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
             `kind` is `decline`, `goodwill`, `claim`, `settlement` or `batch`, and later releases may add kinds.
-            `amount` is the part of the credit that the decision covers from now on. It is 0 if the decision was
-            taken back. For `claim`, staff have yet to approve the claim, and `at` is the start of the day of the
-            claim.
+            `amount` is the part of the credit that the decision covers from now on, or 0 if the decision was undone.
+            The kind `claim` is a customer's claim that awaits approval. Its `at` is the start of the claim's day.
           type:
           - object
           - 'null'
@@ -3076,9 +3074,9 @@ components:
           title: CreditTermsFee
         claim:
           title: Claim
-          description: Requires the customer to claim each credit. The claim is due `within_days` after the last
-            date of the credit's period or outage, or `within_months` calendar months after the end of that date's
-            month. If `within_days` is None, the customer may claim at any time.
+          description: 'Requires the customer to claim each credit. The deadline is counted from the last date of
+            the credit''s period or outage. `within_days: 30` allows 30 more days. `within_months: 1` allows until
+            the end of the following month. If `within_days` is None, the customer may claim at any time.'
           type:
           - object
           - 'null'
@@ -3936,8 +3934,8 @@ components:
     LocationHeard:
       title: LocationHeard
       description: Records when a location last called the HTTPS receiver. `at` is the time of the last accepted
-        call, and `reported_at` is the time of the last call that was more than a heartbeat. `problem` describes
-        what was wrong with the call at `problem_at`.
+        call. `reported_at` is the same, but ignores calls that were only heartbeats. `problem` describes what was
+        wrong with the call at `problem_at`.
       type: object
       properties:
         type:
@@ -4259,8 +4257,8 @@ components:
     MonitorReported:
       title: MonitorReported
       description: The latest state changes of one alert of a third-party monitor, ordered by `at`. `name` is the
-        monitor's name for the monitored system. Several alerts can have the same name. Some monitors repeat an
-        ongoing outage, which expires if they stop. `repeated_at` is the last repeat's time.
+        monitor's name for the monitored system. Several alerts can have the same name. Some monitors keep resending
+        an outage report, last at `repeated_at`. If the repeats stop, the report expires.
       type: object
       properties:
         type:
@@ -5569,8 +5567,8 @@ components:
     ReportedChange:
       title: ReportedChange
       description: A third-party monitor reported that one of its alerts changed to `state` at the time `at`. An
-        alert that has ended can fire again with a start time that is not after its last change. `at` is then the
-        time at which the report arrived, and `since` is the start time that the monitor gave.
+        ended alert can fire again with an old start time, at or before the alert's last change. In that case `at`
+        is the time at which the report arrived, and `since` is the start time that the monitor gave.
       type: object
       properties:
         at:
