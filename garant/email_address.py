@@ -63,6 +63,7 @@ def _ascii_domain(domain: str) -> str:
 
 
 def domain_of(address: str) -> str:
+    """The domain of an address, which must already be normalised."""
     return address.rpartition("@")[2]
 
 

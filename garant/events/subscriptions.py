@@ -14,6 +14,7 @@ from garant.money import Amount, format_amount
 from garant.time import Instant
 
 MAX_TARGETS = 1_000
+"""The maximum number of targets in one subscription."""
 MAX_PRICE = 10**14
 """A price must be below this limit, which is in hundredths of the currency's unit. The limit ensures that
 even a hundred years of a subscription's credits fit into a database column for amounts."""

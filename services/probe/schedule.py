@@ -91,7 +91,7 @@ class Schedule:
         return slots
 
     def restart(self, intervals_ms: set[int], now_ms: float) -> None:
-        """Replaces the set of check intervals, without repeating checks that have already started."""
+        """Uses other check intervals from the next slots on. Checks that have started are not repeated."""
         known = {interval: slot for slot, interval in self._next}
         self._next = [(known.get(one, _after(now_ms, one)), one) for one in intervals_ms]
         heapq.heapify(self._next)

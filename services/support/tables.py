@@ -1,4 +1,4 @@
-"""The support service's database tables. Constraints ensure that nothing is recorded twice.
+"""The support service's database tables. Constraints rule out a repeat of what must happen only once.
 
 Times are in ms since the epoch. Only the columns in `PERSONAL` hold personal data. Erasing a person empties
 those columns, and leaves ids, times and events unchanged.

@@ -38,6 +38,7 @@ def partition_name(topic: str, partition: int) -> str:
 
 
 def read_offsets(connection: Connection, table: Table) -> dict[str, int]:
+    """Returns the offset of each partition's last consumed record, keyed by `partition_name`."""
     rows = connection.execute(select(table.c.partition, table.c.offset))
     return {row.partition: row.offset for row in rows}
 

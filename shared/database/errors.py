@@ -12,7 +12,7 @@ from sqlalchemy.exc import DBAPIError, OperationalError
 from shared.database.config import DatabaseConfig, DatabaseUnusable, redacted_url
 
 POOL_SIZE = 10
-"""The concurrent transactions that a pooler must allow per database. Leader election keeps some open."""
+"""The concurrent transactions that a pooler must allow per database. Each elected leader keeps one open."""
 _POOLER_ADVICE: Final = {
     "statement pooling": "Set PgBouncer's pool_mode to transaction or session.",
     "unsupported startup parameter": (

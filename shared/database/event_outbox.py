@@ -237,7 +237,7 @@ async def _retry(
     first: PendingEvent,
     ask: Callable[[], Awaitable[T]],
 ) -> T:
-    """Returns the result of `ask`, retrying on Kafka errors other than permission and sequence errors."""
+    """Returns the result of `ask`. Retries Kafka errors forever, except permission and sequence errors."""
     while True:
         beat()
         try:

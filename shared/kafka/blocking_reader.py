@@ -47,7 +47,7 @@ class BrokerUnreachable(OperatorError):
 
 
 class OffsetLookup(Protocol):
-    """A connection from `open_reader`. It only looks up partitions and offsets, and reads no records."""
+    """A connection from `open_reader` that finds partitions and offsets. A TopicReader reads the records."""
 
     def partitions_for_topic(self, topic: str) -> set[int] | None: ...
 

@@ -31,6 +31,7 @@ def location_of_token(token: str) -> str:
 
 
 def digest_token(token: str) -> str:
+    """Returns the hash that is stored in place of a location's token."""
     return sha256(token.encode(errors="replace")).hexdigest()
 
 

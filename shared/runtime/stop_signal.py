@@ -19,7 +19,7 @@ STOP_WITHIN_S = 25.0
 
 _deadlines: list[threading.Timer] = []
 stop_handlers: ContextVar[list[Callable[[], object]]] = ContextVar("stop_handlers")
-"""A service outside the main thread receives no signals. It is stopped by calling these callbacks."""
+"""A service outside the main thread receives no signals. Calling these callbacks stops it like SIGTERM."""
 
 
 def on_stop_signal(stop: Callable[[int], object]) -> None:

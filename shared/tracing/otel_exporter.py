@@ -1,4 +1,4 @@
-"""Exports spans with OpenTelemetry's SDK. Imported only if tracing is on."""
+"""Exports spans with OpenTelemetry's SDK, under Garant's own ids. Imported only if tracing is on."""
 
 from __future__ import annotations
 

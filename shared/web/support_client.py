@@ -22,7 +22,8 @@ class SupportAway(Exception):
 
 
 class Refusal(NamedTuple):
-    """A rejected request (HTTP 413 or 422). `fields` locates each invalid field, like ["body", "address"]."""
+    """A rejected request (HTTP 413 or 422). `fields` has the path to each invalid field, like ["body",
+    "address"], but never its value."""
 
     status: int
     fields: list[list[str]]

@@ -297,8 +297,8 @@ def _compare_events(
 ) -> Iterator[Difference]:
     """Yields a difference for each published record in `scope` whose fingerprint is `unmatched`.
 
-    A record may have the same journal position as an event in `unpublished`. It is then reported as a changed
-    version of that event, and the event is removed from `unpublished`.
+    A record with the journal position of an event in `unpublished` is reported as a changed version of that
+    event. The event is removed from `unpublished`, so that it is not also reported as missing.
     """
     for topic in EMITTED_TOPICS:
         for record in source.read_topic(topic, scope.starts.get(topic)):

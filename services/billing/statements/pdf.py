@@ -41,6 +41,8 @@ def render_statement(statement: Statement, language: Language) -> bytes:
 
 
 def _page(statement: Statement, locale: Locale) -> dict[str, Any]:
+    """Returns all the values that `templates/statement.typ` prints."""
+
     def write_address(address: Address) -> list[str]:
         if address.country == statement.country:
             return [*map(transliterate, format_address(structs.asdict(address)))]

@@ -29,6 +29,7 @@ seconds apart: when staff pay out part of a credit, a credit note for the rest m
 
 
 def sum_paid_by_hand(subscription: object, credit: object) -> Select[Any]:
+    """Builds the query for how much of a credit staff have paid out by hand."""
     c, undo = ledger_entries.c, ledger_entries.alias().c
     undos = select(undo.sequence).filter_by(subscription=c.subscription).correlate(ledger_entries)
     is_undone = undos.where(undo.settlement_key == UNDONE + c.settlement_key).exists()

@@ -83,6 +83,7 @@ def count_untraced(connection: Connection) -> int:
 
 
 def count_problems(connection: Connection) -> int:
+    """Counts the credits whose transfer to the other billing system has a problem and will be retried."""
     c = credit_transfers.c
     query = select(func.count()).where(c.problem.is_not(None), c.next_attempt_at.is_not(None))
     return connection.execute(query).scalar_one()

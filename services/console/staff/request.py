@@ -92,6 +92,7 @@ class RequestContext(PageContext):
 
     @cached_property
     def zone(self) -> str:
+        """The time zone of all times and dates on the page, including those typed into its form."""
         return self.console.zone.read(self.profile.zone)
 
     @property
@@ -165,6 +166,7 @@ class RequestContext(PageContext):
 
     @property
     def form_token(self) -> str:
+        """The CSRF token that each form sends back, to prove that it came from the console."""
         return "" if self.session is None else self.console.sessions.form_token(self.session)
 
     @property

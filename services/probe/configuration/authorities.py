@@ -1,4 +1,5 @@
-"""Lists the certificate authorities that an agent is set to trust. If one expires, its targets go down."""
+"""Lists the certificate authorities that an agent is set to trust. If one expires, the targets that depend on
+it count as down."""
 
 from __future__ import annotations
 

@@ -111,6 +111,7 @@ class Spool:
         self._open()
 
     def __len__(self) -> int:
+        """How many results wait in the queue. One record can hold several results."""
         return sum(self._counts.values()) + len(self._memory)
 
     @property

@@ -217,6 +217,7 @@ def decode_cause(previous: Record, record: Record) -> RevisionCause:
 
 
 def _decode_journalled(record: Record) -> JournalledEvent | None:
+    """Returns a journal record's event, or None if it is undecodable, which made the projection reject it."""
     entry = decode_entry(record.value or b"")
     try:
         event = decode_event(entry.event)

@@ -105,7 +105,7 @@ class Catalog(Struct, frozen=True, array_like=True):
     """The index of sla.credits, as (last indexed record, stored index). None if the topic's partition is
     empty, if the writer may not read it, or if the writer lags behind the journal."""
     facts: Stored | None = None
-    """The journal's events (`Facts`) that are not in `filed_facts`. None in the oldest format."""
+    """The events (`Facts`) up to `journal` that are not in `filed_facts`. None in the oldest format."""
     filed_facts: tuple[Segment, ...] = ()
     deltas: tuple[Segment, ...] = ()
     """The changes from each checkpoint's state to the next. Applying them all gives `history`."""

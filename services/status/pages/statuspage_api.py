@@ -242,6 +242,7 @@ def _incident(
 def _update(
     id: str, incident: str, status: str, body: str, at: int, edited_at: int | None = None
 ) -> dict[str, Any]:
+    """Builds the JSON for an update of an incident or of maintenance. Times are in ms."""
     time = format_instant(at)
     return {
         "id": id,

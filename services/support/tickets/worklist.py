@@ -127,6 +127,7 @@ def read_undelivered(connection: Connection, now: int = 0) -> list[ListedEmail]:
 
 
 def read_worklist(connection: Connection, now: int) -> Worklist:
+    """Return the staff's work list as of `now` (ms)."""
     unclassified = _unclassified_work(connection)
     in_quarantine = messages.c.state == "quarantined"
     from_machines = in_quarantine & messages.c.automatic.is_not(None)

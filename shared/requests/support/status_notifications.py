@@ -23,6 +23,7 @@ MAX_NAME_LENGTH = 200
 MAX_TEXT_LENGTH = 4_000
 """The maximum number of characters in a paragraph."""
 MAX_NOTIFICATIONS = 100
+"""The maximum number of notifications in one request."""
 MAX_ACCOUNTS = 5_000
 """The maximum number of accounts whose recipients can be looked up in one request."""
 OPT_OUT_TOKEN = r"^contact[0-9a-f]{40}$"  # noqa: S105

@@ -88,7 +88,8 @@ def _check_sections(sections: Mapping[str, Any]) -> Iterator[Finding]:
 
 
 def allowance_rows(support: Mapping[str, Any]) -> dict[tuple[str, str], Mapping[str, Any]]:
-    """Maps (table, deployment), such as ("first_response", "cloud"), to the allowed time by severity."""
+    """Maps (table, deployment), such as ("first_response", "cloud"), to the allowed time by severity.
+    `support` is the terms' section of that name, in its JSON form."""
     return {
         (key, deployment): _mapping(row)
         for key, field in fields_of(SupportTerms).items()

@@ -38,6 +38,7 @@ class Description(Struct, frozen=True):
     if_empty: str = ""
     """The advice if the field is left blank in YAML. A blank means null, but is usually an oversight."""
     if_null: str = ""
+    """The words that say what a null value means for this field, such as "no deadline"."""
 
     # The console. Texts are keys in services/console/templates/terms/*.toml.
     input_name: str = ""

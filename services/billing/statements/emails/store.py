@@ -48,7 +48,8 @@ def queue_changed_accounts(engine: Engine, now: int) -> None:
 
 
 def count_outdated(connection: Connection) -> tuple[int, int]:
-    """Counts the outdated statements left to resend or dismiss, and returns their latest `outdated_at`."""
+    """Counts the outdated statements left to resend or dismiss. Also returns when the latest became outdated
+    (ms), or 0."""
     count, at = connection.execute(
         select(func.count(), func.max(_sent.outdated_at)).where(_NEEDS_DECISION)
     ).one()

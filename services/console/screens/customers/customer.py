@@ -75,7 +75,7 @@ class Month(Struct, frozen=True):
 
 class SubscriptionDetails(Struct, frozen=True):
     """A subscription as the customer's page shows it. `state` is "coming", "running" or "ended".
-    `cancellation` is the event that set its end, and `next_invoice` is a draft."""
+    `cancellation` is the event that set its end. `next_invoice` is a draft, as it would be issued now."""
 
     id: str
     values: SubscriptionResponse

@@ -19,6 +19,7 @@ _ONE, _HUNDREDTH = Decimal(1), Decimal("0.01")
 class Charts(NamedTuple):
     uptime: Chart
     credits: dict[str, Chart]
+    """One chart of the credits for each currency."""
     responses: Chart
     severities: Chart
     quota: Chart

@@ -67,7 +67,8 @@ def pick(request: RequestContext, texts: dict[Language, str]) -> str:
 @takes_json
 def form_values(request: RequestContext, page: PageResponse, written: Sequence[str] = ()) -> dict[str, Any]:
     """Returns the template values for a post's form. It has a tab for each of the vendor's languages and each
-    language already `written`. The person's language opens first, unless an existing post lacks it."""
+    language already `written`. The person's language opens first if it has a tab, unless an existing post has
+    no text in it."""
     typed = request.form.values
     shown = [one for one in LANGUAGES if one in (*request.languages, *written) or f"text-{one}" in typed]
     usual = (request.locale.language, request.profile.language)

@@ -27,6 +27,8 @@ Server = tuple[str, int]
 
 
 class ResolverConfiguration(NamedTuple):
+    """The DNS settings from /etc/resolv.conf."""
+
     servers: tuple[Server, ...]
     search: tuple[str, ...] = ()
     ndots: int = 1

@@ -44,6 +44,8 @@ class EvidenceDiffers(OperatorError):
 
 
 class Evidence(Struct, frozen=True):
+    """An account's replay file (`content`), with a summary of what it covers."""
+
     content: bytes
     through: Instant
     """When the last entry of the journal was recorded."""

@@ -114,6 +114,7 @@ class Explanation(Struct, frozen=True):
     corrections: tuple[events.DowntimeCorrected, ...]
     maintenance: tuple[MaintenanceLine, ...]
     terms: Terms
+    """The terms under which the credit was calculated."""
     terms_used: dict[str, str]
     steps: tuple[CalculationStep, ...]
     revisions: tuple[RevisionLine, ...]

@@ -20,8 +20,11 @@ from shared.settings import KafkaSettings
 def explain_present(
     settings: KafkaSettings, revisions: Sequence[CreditRevision], replay: ReplayedCredit
 ) -> Explanation:
-    """Explains a credit with up-to-date figures. The proof and `late_facts` still describe the last revision.
-    Modifies `replay`. Raises CheckpointUnusable, and the errors of `explain_credit` and `read_topic`."""
+    """Explains a credit with up-to-date figures, for which it reads the journal to its end.
+
+    The proof and `late_facts` still describe the last revision. Modifies `replay`. Raises CheckpointUnusable,
+    and the errors of `explain_credit` and `read_topic`.
+    """
     proved, last = explain_credit(revisions, replay), revisions[-1].credit
     if proved.replay_agrees is False:
         return proved

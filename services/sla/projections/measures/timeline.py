@@ -29,6 +29,7 @@ class TimelineState(IntEnum):
 
     UP = 0
     UNMEASURED = 1
+    """A report said that the target was not measured at the instant."""
     NO_DATA = 2
     """The instant lies before the target's first report or after its last report."""
     NO_DATA_SINCE_DOWN = 3

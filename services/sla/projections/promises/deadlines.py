@@ -150,6 +150,7 @@ class TicketHistory(Struct, array_like=True, gc=False):
 
     @property
     def has_deadline(self) -> bool:
+        """Whether the ticket has a deadline for its first response."""
         return self.revision > 0 and self.due_at < NEVER
 
     @property
