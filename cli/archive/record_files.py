@@ -82,7 +82,7 @@ _ENCODINGS = {
 
 
 class RecordWriter:
-    """Writes records to a Parquet file in memory. With `results` it has a row for each probe result."""
+    """Writes a Parquet file in memory, with a row for each record, or for each probe result if `results`."""
 
     def __init__(self, *, results: bool) -> None:
         self.records = 0

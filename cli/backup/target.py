@@ -35,9 +35,11 @@ def last_dump_file(storage: Storage, home: Path) -> Path:
 
 
 def check_target(storage: Storage, home: Path, *, is_default: bool, new_archive: bool = False) -> None:
-    """Raises OperatorError if the backup target is not mounted, or lacks the last dump that went there.
-    `is_default` means that the target is GARANT_BACKUP_TARGET. That target must have a dump if the
-    installation was ever backed up or restored, anywhere. With `new_archive`, only the mount is checked."""
+    """Raises OperatorError if the backup's destination is not mounted, or lacks the last dump written there.
+
+    `is_default` means that the destination is GARANT_BACKUP_TARGET. It may then be empty only if this
+    installation has never been backed up or restored. With `new_archive`, only the mount is checked.
+    """
     with suppress(OSError):  # only Linux has both files
         for point in _read_mount_points(_FSTAB) - _read_mount_points(_MOUNTED):
             if Path(storage.location).is_relative_to(point):

@@ -73,7 +73,8 @@ _TOPICS_A_SECOND = 10.0
 def strimzi(check: bool, folder: Path, cluster: str) -> None:
     """Write topics and users for Strimzi.
 
-    They use GARANT_KAFKA_PREFIX, the numbers of partitions and GARANT_KAFKA_REPLICATION (3 if it is not set).
+    The files follow your settings for the topic prefix (GARANT_KAFKA_PREFIX), the partitions and the replicas
+    (GARANT_KAFKA_REPLICATION, or 3 if that is not set).
     """
     settings = KafkaSettings()
     if "replication" not in settings.model_fields_set:

@@ -51,8 +51,8 @@ def describe_database(engine: Engine, clock: Clock) -> WatchedDatabase:
 
 
 def _leave_again(engine: Engine, left: Mapping[str, int]) -> None:
-    """Repeats the erasures and opt-outs that a restore has lost, each with its original time. `left` maps
-    keyed hashes to those times (ms), so every address and id in the database is hashed for comparison."""
+    """Repeats the erasures and opt-outs that a restore has lost. `left` maps the keyed hash of each person's
+    address or id to the original time (ms). To find these people, all stored addresses and ids are hashed."""
 
     def find(
         leavers: Leavers, name: ColumnElement[Any], key: ColumnElement[Any] | None = None

@@ -66,8 +66,8 @@ def excludes_maintenance(rule: Maintenance, notice_ms: int) -> bool:
 
 def excluded_is_up(uptime: UptimeTerms | None) -> bool:
     """Whether excluded time counts as uptime, instead of being cut from the measured period. True if the
-    terms count maintenance as up. Also True if the terms do not exclude maintenance at all, so that only
-    explicit exclusions remain. False if there is no uptime promise."""
+    terms count maintenance as up. Under terms that exclude no maintenance, staff can still exclude downtime,
+    and that counts as up too. False if there is no uptime promise."""
     return uptime is not None and (uptime.maintenance.counts_as_up or not uptime.maintenance.excluded)
 
 

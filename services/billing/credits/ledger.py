@@ -267,8 +267,8 @@ def book_credits(
     """Books up to MAX_IN_QUERY credit revisions in one transaction, and returns a result for each revision.
     The results are the same as if the revisions were booked one by one.
 
-    The number of SQL statements does not grow with the size of the batch. Only revisions that are quarantined
-    or restated, have restored events, or change a write-off need statements of their own.
+    The number of SQL statements does not grow with the size of the batch. Only rare revisions need statements
+    of their own: those that are quarantined, restated, recovered after a restore, or change a write-off.
 
     The Kafka consumer's `offsets` are stored in the same transaction. A restore uses them to detect that the
     database has credits that Kafka has lost.

@@ -144,7 +144,7 @@ class Sessions:
         return f"{salt}.{self._sign(salt, session)}"
 
     def accepts(self, token: str, session: Session) -> bool:
-        """Whether `token` is from a form of this session."""
+        """Whether the CSRF `token` of a submitted HTML form was issued for `session`."""
         salt, _, signature = token.partition(".")
         return hmac.compare_digest(signature.encode(), self._sign(salt, session).encode())
 

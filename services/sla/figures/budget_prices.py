@@ -70,7 +70,7 @@ def payer_under(terms: TermsVersions, subscription: SubscriptionHistory, first: 
 
 
 def payer_between(subscription: SubscriptionHistory, first: date, end: date) -> Payer:
-    """Builds the subscription's `Payer` for the dates in [first, end), ignoring caps and the minimum."""
+    """Collects the prices in [first, end) for a forecast of credits, which ignores caps and the minimum."""
     day = first = max(first, subscription.starts_on)
     lengths: list[tuple[date, int]] = []
     while day < end:

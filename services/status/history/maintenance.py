@@ -99,7 +99,7 @@ def is_excluded(starts_at: int, announced_at: int, terms: TermsVersions) -> bool
 
 
 def exclusion_at(starts_at: int, terms: TermsVersions) -> Exclusion:
-    """How much of a maintenance that begins at `starts_at` (ms) the terms allow to be excluded."""
+    """Returns how much maintenance the terms exclude from downtime, if it begins at `starts_at` (ms)."""
     if (uptime := _promise_at(starts_at, terms)) is None:
         return "no promise"
     return "all" if uptime.maintenance.limit is None else "limited"

@@ -2,7 +2,7 @@
 
 It uses no clock, broker or file. Every instance applies every event for itself. A repeated event, or an event
 that the SLA service would reject, changes nothing. If a rejection depends on the time or order in which
-events were recorded, the journal decides.
+events were recorded, the projection follows the times and the order in the journal.
 """
 
 from __future__ import annotations

@@ -23,7 +23,7 @@ class TargetWatch:
         self._version = ""
 
     def note(self, target: str) -> None:
-        """Makes the next `list_doubtful` check a target that is new, or whose state may have changed."""
+        """Marks a target as new or possibly changed, so that `list_doubtful` examines it next time."""
         self._doubtful.add(target)
 
     def list_doubtful(self, silent_before: int) -> set[str]:

@@ -1,4 +1,5 @@
-"""The locations of a target: agents on Kafka, and the agents and monitors that staff have added."""
+"""Tells apart the two kinds of probe location: those that publish to Kafka, and those that staff have
+added."""
 
 from __future__ import annotations
 

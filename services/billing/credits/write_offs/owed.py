@@ -35,7 +35,7 @@ CHARGES = ("fee", "price-settlement")
 
 
 def read_owed(connection: Connection, balance: CreditBalance) -> Amount:
-    """Returns how much of a credit the customer is owed although the terms forfeit it (see `add_owed`)."""
+    """Returns the part of a credit that must not be forfeited, because it reached the customer late."""
     if not balance.forfeits or (subscription := find_subscription(connection, balance.subscription)) is None:
         return Amount(0)
     balances = read_with_owed(connection, subscription, read_entries(connection, subscription.id))

@@ -104,8 +104,9 @@ def _with_own_batches(lines: list[Line]) -> Iterator[Line]:
 
 
 def _encode_line(line: Line) -> bytes:
-    """Encodes a line. Every state change gets a `stated` flag, which is true if it is not from the probes.
-    Line order cannot show that: `edge_states.py` also adds states from the probes out of order."""
+    """Encodes a line. A target's state change gets the flag `stated`, which is true unless probes measured
+    it. The order of the lines cannot replace the flag, because evidence also has measured states out of
+    order."""
     is_stated = isinstance(line, StatedLine)
     stated = is_stated if is_stated or isinstance(line.event, events.TargetStateChanged) else None
     return encode(_FileLine(Instant(line.recorded_at), Raw(encode(line.event)), stated)) + b"\n"

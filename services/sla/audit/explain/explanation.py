@@ -134,7 +134,8 @@ class Explanation(Struct, frozen=True):
     stated_times: tuple[StatedTime, ...] = ()
     """The times in which a correction, not the probes, decides a target's state."""
     late_facts: tuple[LateFact, ...] = ()
-    """Events like backdated corrections that changed the credit or its downtime, up to its last revision."""
+    """The late events (such as a backdated correction) that changed the credit or its downtime. Events after
+    the credit's last revision are left out."""
     fee: tuple[FeeLine, ...] = ()
     cap: CapDetails | None = None
     ticket: TicketLateness | None = None
