@@ -32,7 +32,8 @@ class HoleFiller:
         self._clients: tuple[AIOKafkaProducer, AIOKafkaConsumer] | None = None
 
     async def fill(self, partition: TopicPartition, start: int, end: int, timestamp: int) -> None:
-        """Uses up the offsets [start, end), so that the next record gets `end`. Raises Kafka's errors."""
+        """Uses up the offsets [start, end), so that the next record gets `end`. The partition must end at
+        `start`. Raises Kafka's errors."""
         for first in range(start, end, _LONGEST_TRANSACTION):
             await self._abort(partition, first, min(first + _LONGEST_TRANSACTION, end), timestamp)
 

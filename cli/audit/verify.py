@@ -106,7 +106,8 @@ def verify(
 
 
 def _note_restore(findings: Findings) -> None:
-    """Adds a note if staff have yet to review a restore. Does nothing if support cannot be asked."""
+    """Adds a note if staff have yet to review a restore. Does nothing if support cannot be asked. An auditor
+    may have no access to support."""
     with suppress(OperatorError):
         if SUPPORT.call(GET_BACKUPS, timeout_s=5.0).review:
             findings.left_out.append(

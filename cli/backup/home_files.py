@@ -99,7 +99,8 @@ def restore_files(folder: Path, home: Path) -> Iterator[str]:
 
 
 def read_new_settings(folder: Path, old_home: str, home: Path) -> dict[str, str]:
-    """Returns the backed-up settings that `home` lacks. Kafka settings and database URLs are left out."""
+    """Returns the backed-up settings that `home` lacks. Kafka settings and database URLs are left out. They
+    would lead to the old installation's broker and databases."""
     present = read_settings_file(home / SETTINGS_FILE)
     return {
         name: f"{home}{value.removeprefix(old_home)}" if value.startswith(f"{old_home}/") else value

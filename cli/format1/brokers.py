@@ -27,7 +27,8 @@ def is_kafka_named() -> bool:
 
 @contextmanager
 def open_old_kafka(home: Path, new_home: Path) -> Iterator[OldKafka]:
-    """Yields a reader of the format 1 topics. A local broker runs on a copy, so the old data is untouched."""
+    """Yields a reader of the format 1 topics. A local broker runs on a copy, so the old data is untouched. A
+    broker writes to its files even when it is only read."""
     if is_kafka_named():
         yield OldKafka(connect_kafka())
         return

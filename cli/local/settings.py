@@ -16,7 +16,8 @@ class ImageSettings(Settings):
     model_config = SettingsConfigDict(env_prefix="GARANT_", extra="ignore", env_ignore_empty=True)
 
     in_compose: bool = False
-    """Whether Garant runs under compose.yaml, where commands are run and settings are stored differently."""
+    """Whether Garant runs under compose.yaml, where commands are run and settings are stored differently. The
+    container image sets this."""
 
 
 class BrokerSettings(ImageSettings):

@@ -41,7 +41,8 @@ class PublishedChanges(Struct):
     """The records of one partition of uptime.changes, grouped for the comparison with a replay."""
 
     by_cause: dict[int, list[PublishedChange]] = {}
-    """The events without duplicates, by the offset of the record in probe.results that caused them."""
+    """The events without duplicates, by the offset of the record in probe.results that caused them. That
+    record is in the partition with the same number."""
     first_causes: dict[str, int] = {}
     """For each target, the offset of the probe result that caused its first event."""
     stated: list[tuple[int, str]] = []

@@ -156,7 +156,8 @@ def _compare_range(
 
 
 def _read_policies(source: TopicSource, partition: int) -> tuple[Mapping[str, QuorumPolicy], int]:
-    """Returns each target's quorum policy in the last snapshot, and the snapshot's offset (or -1)."""
+    """Returns each target's quorum policy in the last snapshot, and the snapshot's offset. The offset is -1
+    if no snapshot can be read."""
     try:
         snapshot = source.read_snapshot(UPTIME_STATE, partition)
         if snapshot is None or snapshot.version != STATE_VERSION:

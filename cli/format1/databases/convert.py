@@ -110,7 +110,8 @@ def _check_urls(old: Mapping[str, str], new: Mapping[str, str]) -> None:
 
 
 def _setting(service: str) -> str:
-    """Returns the name of the environment variable that holds the new database's URL during the upgrade."""
+    """Returns the name of the environment variable that holds the new database's URL during the upgrade. The
+    service's own variable still names the old database at that time."""
     return f"GARANT_UPGRADE_{service.upper()}_DATABASE_URL"
 
 

@@ -131,7 +131,8 @@ def _removed(prefix: str, names: str, note: str) -> list[Setting]:
 
 
 RELAY = _moved("NOTIFY_SMTP_", "SUPPORT_SMTP_", "HOST PORT USER PASSWORD TLS CA_FILE")
-"""The old SMTP settings. They are ignored if support has its own mail server, so passwords never mix."""
+"""The old SMTP settings. They are ignored if support has its own mail server. One mail server must never get
+the password of another."""
 WORKERS = Setting("GARANT_STATUS_WORKERS", note="Use `garant run status-web --workers N`")
 """The old setting that supplies the default of `garant run status-web --workers`."""
 _NO_TIMING = "The timing is built in now: remove it"

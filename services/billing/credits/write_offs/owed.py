@@ -35,7 +35,8 @@ CHARGES = ("fee", "price-settlement")
 
 
 def read_owed(connection: Connection, balance: CreditBalance) -> Amount:
-    """Returns the part of a credit that must not be forfeited, because it reached the customer late."""
+    """Returns the part of a credit that must not be forfeited, because it reached the customer late or the
+    subscription has a successor."""
     if not balance.forfeits or (subscription := find_subscription(connection, balance.subscription)) is None:
         return Amount(0)
     balances = read_with_owed(connection, subscription, read_entries(connection, subscription.id))
