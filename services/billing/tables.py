@@ -609,7 +609,8 @@ credit_conditions = Table(
     info=PARTLY_REBUILT,
 )
 """Whether a credit revision must be claimed, and whether it is forfeited when the subscription ends. No row
-means neither. A NULL `claim_until` means no deadline. `is_renewed` means that the claim period began anew."""
+means neither. A NULL `claim_until` means no deadline. `is_renewed` means that the claim period began anew.
+The new period runs from a decision of staff."""
 
 claims = Table(
     "claims",

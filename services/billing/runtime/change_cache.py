@@ -45,7 +45,7 @@ V = TypeVar("V")
 _LOGGED = (subscription_events, invoice_starts, invoices, voids, ledger_entries, releases, claims)
 COUNTED = (*_LOGGED, subscriptions, invoice_lines, limit_checks, credit_conditions, write_offs, claim_holds)
 """The append-only tables whose new rows invalidate the cache. Some have no trigger that writes to
-`change_log`. They need none, because they get rows only together with a table that has such a trigger."""
+`change_log`. They need none, because they get rows only in the same transaction as a table that has one."""
 MUTABLE = (import_holds, credit_reviews, customers, credit_transfers, usage_fees)
 """The updatable tables whose changes invalidate the cache. An update of `credit_transfers` invalidates it
 only if the transfer's amount changes, or if the transfer is closed or reopened."""

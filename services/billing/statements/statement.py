@@ -176,9 +176,10 @@ def _check_same_revisions(known: AccountMonths, figures: AccountMonth, month: da
 def _check_same_totals(
     connection: Connection, signed_list: str, credits: list[statements.StatementCredit]
 ) -> None:
-    """Raises Unavailable if a credit's total in the ledger differs from the status service's signed list. One
-    service may lag behind even if both have the same revision of the month, so the caller should retry.
-    Credits under review or in quarantine are exempt, because a retry would not make their totals agree."""
+    """Raises Unavailable if a credit's total in the ledger differs from the status service's signed list. A
+    credit can change without a new revision of its month. One service may lag behind even if both have the
+    same revision of the month, so the caller should retry. Credits under review or in quarantine are exempt,
+    because a retry would not make their totals agree."""
     signed = MonthlyList.model_validate_json(signed_list.partition("\n")[0])
     exempt = {one.credit for one in credits if one.is_under_review}
     exempt.update(connection.scalars(select(quarantine.c.credit).filter_by(account=signed.account)))

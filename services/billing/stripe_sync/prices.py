@@ -19,7 +19,8 @@ from services.billing.transfers.connectors.stripe.invoices import has_stripe_tax
 
 _COUPON_FIELDS = ("applies_to", "currency_options")
 _SAME_CHANGE_S = 300
-"""An invoice created this soon after a period's start opens the period. A later one is a proration."""
+"""An invoice created this soon after a period's start opens the period. A later one is a proration. Stripe
+invoices a change at once if it begins a billing period."""
 _INVOICING_S = 3_600
 """The time from the start of a billing period until Stripe finalizes its invoice."""
 

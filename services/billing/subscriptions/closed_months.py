@@ -106,8 +106,9 @@ def describe_months(connection: Connection, months: Sequence[Row[Any]]) -> list[
     """Completes each row of `list_months` with its measured time and the figures of its quarter or year.
     Omits months that were judged by built-in terms which the vendor never offered.
 
-    Measured time includes excluded time if the terms count that time as up. The terms are looked up only now,
-    because billing may lack the subscription or its terms when it stores a month.
+    Measured time includes excluded time if the terms count that time as up. The month's event does not say
+    whether they do. The terms are looked up only now, because billing may lack the subscription or its terms
+    when it stores a month.
     """
     versions = accepted_terms(connection)
     subscriptions = read_subscriptions(connection, list({one.subscription for one in months}))

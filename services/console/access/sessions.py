@@ -37,7 +37,8 @@ class Session(Struct, frozen=True):
     started_at: int
     used_at: int
     lasts_ms: int = LONGEST_MS
-    """The session's lifetime, longer if the person chose to stay signed in. Release 0.5.0 ignores it."""
+    """The session's lifetime, longer if the person chose to stay signed in. Release 0.5.0 ignores it, and so
+    treats such a session as a usual one."""
 
     @property
     def is_lasting(self) -> bool:

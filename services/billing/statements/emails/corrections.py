@@ -94,7 +94,8 @@ async def _adopt_from_outbox(engine: Engine, support: SupportClient, account: st
 
 def _read_bases(engine: Engine, account: str, zone: str) -> list[tuple[Row[Any], str]]:
     """Returns each sent statement with a hash of billing's data up to the statement's month. If the hash
-    changes, the statement may be outdated and is checked. New invoices and later months do not change it."""
+    changes, the statement may be outdated and is checked. New invoices and later months do not change it.
+    They therefore cause no request to the status service."""
     with read_transaction(engine) as connection:
         statements = connection.execute(select(sent_statements).filter_by(account=account)).all()
         known = read_account_months(connection, account)

@@ -121,7 +121,8 @@ class CsvConnector:
         self._replace(data)
 
     def _replace(self, data: bytes) -> None:
-        """Replaces the file atomically, and keeps its group and permissions."""
+        """Replaces the file atomically, and keeps its group and permissions. The same people can then open it
+        as before."""
         file = self._file.resolve()
         try:
             old = file.stat() if file.exists() else None

@@ -124,7 +124,8 @@ class TrytonConnector:
 
     def _change_line(self, credit: CreditLine, placed: PlacedCredit) -> None:
         """Updates the credit's invoice line in Tryton, or removes the line if the amount is 0. The amount is
-        capped at what the invoice charges. The credit note at a subscription's end is not capped."""
+        capped at what the invoice charges. The credit note at a subscription's end is not capped, because it
+        charges nothing."""
         line_id = int(placed.id)
         lines = self._client.search(LINE, [["id", "=", line_id]], ["invoice", "origin", "description"])
         if not lines:
@@ -182,7 +183,8 @@ class TrytonConnector:
         return self._client.search(INVOICE, domain, _INVOICE_FIELDS, [["invoice_date", "ASC"], ["id", "ASC"]])
 
     def _list_posted_since(self, credit: CreditLine, invoices: list[Record]) -> list[Record]:
-        """Returns the `invoices` that missed the credit: they were posted after `credit.waiting_since`."""
+        """Returns the `invoices` that missed the credit: they were posted after `credit.waiting_since`.
+        Posting creates an invoice's `move`, so the move's creation time is the time of posting."""
         if credit.waiting_since is None:
             return []
         issued = [one["id"] for one in invoices if one["state"] in _ISSUED]
