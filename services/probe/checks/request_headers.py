@@ -28,7 +28,8 @@ _FORM = "{name: Accept-Language, value: de} or {name: X-Api-Key, file: PATH}"
 
 
 class SecretUnavailable(Exception):
-    """A header's secret is missing or invalid. The check is `unknown`, with the message as its error."""
+    """A header's secret is missing or invalid. The check is `unknown`, with the message as its error. The
+    message's wording must therefore be stable."""
 
     def __init__(self, reason: str, header: str = "") -> None:
         super().__init__(reason)

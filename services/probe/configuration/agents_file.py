@@ -111,7 +111,8 @@ class Endpoint(StrictModel):
 
 
 class References(StrictModel):
-    """The endpoints that test the agent's own network. Each is tried every `interval_s`, for `timeout_s`."""
+    """The endpoints that test the agent's own network. Each is tried every `interval_s`, for `timeout_s` at
+    most."""
 
     endpoints: Annotated[tuple[Endpoint, ...], Field(strict=False)] = ()
     interval_s: Annotated[float, between(0.2, 30)] = 2.0

@@ -2,7 +2,8 @@
 
 One group of records is in flight at a time. If it is not acknowledged within a second, it is also written to
 disk, and all later records queue behind it until the spool is empty again. So a record may be sent twice,
-with the same bytes, but never before an older one. Limits and counts refer to results, not to records.
+with the same bytes, but never before an older one. Limits and counts refer to results, not to records. One
+record can hold many results.
 """
 
 from __future__ import annotations

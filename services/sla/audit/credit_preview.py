@@ -84,7 +84,7 @@ class CreditChange(Struct, frozen=True):
     forfeits: bool = False
     payable: int = 0
     is_promised: bool = True
-    """False if the credit rests only on Garant's built-in terms. Billing holds such a credit back."""
+    """False if the credit rests only on built-in terms that never applied. Billing holds it back."""
     limited_by: str | None = None
     """The rule, "cap" or "minimum", that makes `after` less than the earned amount. None if neither does."""
     deducted: int = 0

@@ -104,7 +104,8 @@ def choose_texts(
 
 
 def _read_post(request: RequestContext, status: str | None) -> dict[str, Any]:
-    """Reads the fields that incidents and updates share. Omits `targets` for an older status service."""
+    """Reads the fields that incidents and updates share. Omits `targets` for an older status service. Such a
+    service knows only components."""
     form = request.form
     post = {
         "text": choose_texts(read_texts(form, "text", TEXT_MOST), status or "", _list_sentences()),

@@ -106,7 +106,8 @@ def describe_week(week: Week, locale: Locale) -> list[tuple[str, str]]:
 
 
 def _label_words(path: str, locale: Locale) -> str:
-    """Returns a label such as "Clause 1 · Title (de)" for "clauses.0.title.de". The language is optional."""
+    """Returns a label such as "Clause 1 · Title (de)" for "clauses.0.title.de". The language is optional,
+    because the path of a warning has none."""
     if "." not in path:
         return locale.text(path)
     _, part, key, *language = path.split(".")

@@ -149,7 +149,8 @@ def _read_sender(request: RequestContext, ticket: Ticket) -> TicketSender | None
 
 
 def _find_late_credit(request: StaffRequest, ticket: Ticket) -> CreditRecordResponse | None:
-    """Returns the credit for a late first response, or None if there is none or billing is unavailable."""
+    """Returns the credit for a late first response, or None if there is none or billing is unavailable. Staff
+    must be able to answer without billing."""
     if ticket.response in ("missed", "late"):
         with suppress(RequestRefused):
             return request.billing.call(GET_CREDIT, f"{ticket.subscription}/response/{ticket.ticket}")

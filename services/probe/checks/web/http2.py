@@ -41,7 +41,8 @@ logging.getLogger("hpack").setLevel(logging.WARNING)
 
 
 class TryHttp1(Exception):
-    """The server refused the HTTP/2 request without processing it, so it should be retried over HTTP/1.1."""
+    """The server refused the HTTP/2 request without processing it, so it should be retried over HTTP/1.1.
+    Browsers would send such a request again too."""
 
 
 async def get(connection: Connection, url: Url, headers: Iterable[tuple[str, str]]) -> Response:

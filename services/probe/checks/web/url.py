@@ -11,7 +11,8 @@ from services.probe.checks.host_names import ascii_host
 _USUAL_PORTS = {"http": 80, "https": 443}
 _SCHEME = re.compile(r"([a-zA-Z][a-zA-Z0-9+.-]*):")
 _MAX_AUTHORITY = 1_024
-"""The length limit for host and port, since parsing an internationalised name takes quadratic time."""
+"""The length limit for host and port, since parsing an internationalised name takes quadratic time. No valid
+host and port are this long."""
 _UNESCAPED = "!$%&'()*+,/:;=?@[]^|\\"
 
 
