@@ -50,7 +50,8 @@ def find_late_facts(facts: Facts, history: History, account: str | None = None) 
     latest: dict[object, int] = {}
 
     def place(one: LateFact) -> int:
-        """Returns a sort key: the recording time, raised if needed to keep a month's facts in order."""
+        """Returns a sort key: the recording time, raised if needed to keep a month's facts in order. Each of
+        those facts builds on the one before."""
         key = one.subscription, one.month, one.ticket
         latest[key] = max(latest.get(key, 0), one.recorded_at)
         return latest[key]

@@ -100,7 +100,7 @@ def consequence_routes(
     def list_consequences(
         account: AnyId, held: _Credits, released: _Credits, spans: Sequence[ReportedSpan] = reported
     ) -> list[Consequences]:
-        """A customer's termination rights in the last twelve months, and the credits reduced to zero."""
+        """A customer's termination rights and credits reduced to zero, both for the last twelve months."""
         now, reviews = clock(), CreditReviews(held=held, released=released)
         with replica.reading() as histories:
             found = {shown.subscription: shown for shown in read_consequences(replica, account, now)}

@@ -42,7 +42,8 @@ class _Versions(Struct):
 
 
 def read_signed_file(data: bytes, keys: Sequence[Ed25519PublicKey]) -> SignedFile:
-    """Verifies and parses a signed file. Raises BadSignature, TextUnreadable and OperatorError."""
+    """Verifies and parses a signed file. Raises BadSignature. Raises TextUnreadable or OperatorError if the
+    file cannot be read."""
     text = decode_text(_attached_list(data) if data.startswith(b"%PDF-") else data)
     if not text.lstrip().startswith("{"):
         raise OperatorError("It is not an evidence file, a statement or a signed list.")

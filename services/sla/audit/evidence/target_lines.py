@@ -47,7 +47,8 @@ class _Version(NamedTuple):
     bridge_ms: int
     """The longest gap in the measurements that any terms count as down."""
     by_requests: bool = False
-    """Whether any of the account's terms measure by requests. If not, its file has no request counts."""
+    """Whether any of the account's terms measure by requests. If not, its file has no request counts. Such an
+    account must not learn the vendor's traffic."""
     subscriptions: frozenset[str] = frozenset()
 
 

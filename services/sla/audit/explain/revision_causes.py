@@ -134,7 +134,8 @@ def _deadline(credit: Credit) -> str:
 
 def _find_reason(event: events.Event | None, before: Credit | None, credit: Credit) -> str | None:
     """Returns the translation key for why the credit was revised, or None if no key applies. "cap_taken" and
-    "cap_freed" mean that an earlier credit now uses more or less of the cap, under the same contract."""
+    "cap_freed" mean that an earlier credit now uses more or less of the cap, under the same contract. Nothing
+    else can then change what is left under a cap."""
     if before and not credit.amount and "" < _deadline(before) < _deadline(credit):
         return "deadline"
     if isinstance(event, events.UsageCharged):

@@ -172,7 +172,8 @@ class _Reader:
         return targets
 
     def read_targets(self, row: Row) -> list[str]:
-        """Returns the ids of a row's targets. An unknown name is an error only if the row is an outage."""
+        """Returns the ids of a row's targets. An unknown name is an error only if the row is an outage. Other
+        incidents may be about anything."""
         names = [str(row.cells["target"])]
         if self._has_components and not (self._targets.get(names[0]) or self._find_known(names[0])):
             names = re.split(r"\s*[,;\n]\s*", names[0])

@@ -94,6 +94,7 @@ def apply_results(
     """Updates `states` with one location's results for one slot (ms), recorded at `now` (ms).
 
     Returns the effects to publish (a `Cause` for each result that has any), and the targets not in `states`.
+    The outcome and its order are the same as if the results were applied one by one.
     """
     if slot > now + MAX_CLOCK_AHEAD:
         return (), [result.target for result in results if result.target not in states]

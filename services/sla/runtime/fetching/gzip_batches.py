@@ -43,7 +43,8 @@ def inflate_ahead(batches: Iterable[BatchBytes]) -> Iterator[BatchBytes]:
 
 @cache
 def _thread_of(_process: int) -> ThreadPoolExecutor:
-    """Returns this process's inflating thread. A fork needs its own, or it would wait for ever."""
+    """Returns this process's inflating thread. A fork needs its own, or it would wait for ever. It does not
+    inherit its parent's thread."""
     return ThreadPoolExecutor(1, "inflate")
 
 

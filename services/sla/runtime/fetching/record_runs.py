@@ -29,7 +29,8 @@ MAX_BYTES = 1024 * 1024
 _MAX_RECORDS = 1_000
 """The record limit of a fetch if the caller gives none."""
 _MAX_HELD = 4 * MAX_BYTES
-"""The most bytes of raw batches in a run. `MAX_BYTES` counts only values, not the keys and headers."""
+"""The most bytes of raw batches in a run. `MAX_BYTES` counts only values, not the keys and headers. Those can
+be far longer than the values."""
 
 
 class RecordRun(Struct, frozen=True):
