@@ -37,7 +37,8 @@ _Milliseconds = Annotated[int, Query(description="Milliseconds since the epoch")
 
 
 class _Customer:
-    """A copy of an account's subscriptions. Create it in a thread: it waits for the replica's lock."""
+    """A copy of an account's subscriptions. Create it in a thread: it waits for the replica's lock. The event
+    loop must not wait for a lock."""
 
     def __init__(self, replica: JournalReplica, account: str) -> None:
         with replica.reading() as histories:

@@ -13,7 +13,8 @@ NEAR_MS = HOUR
 often over before staff have written about it."""
 MAX_UNNOTICED_MS = 5 * MINUTE
 """How long before an outage's measured start a ticket can already be about the outage. A customer can notice
-an outage up to one probe interval before the first failed probe."""
+an outage up to one probe interval before the first failed probe. Only this much of a longer interval
+counts."""
 
 
 def belongs_to(

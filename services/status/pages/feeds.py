@@ -124,7 +124,8 @@ def _json_feed(feed: Feed, locale: Locale) -> bytes:
 
 
 def _subjects(site: Site) -> Iterator[tuple[int, Subject]]:
-    """Yields each candidate for a feed entry with its time (ms). Imported history is left out."""
+    """Yields each candidate for a feed entry with its time (ms). Imported history is left out, because it is
+    not news."""
     yield from ((change.at, change) for change in newest_changes(site, NEWEST) if not change.imported)
     for incident in site.incidents:
         yield from ((update.at, PostedUpdate(incident, update)) for update in incident.updates)

@@ -120,7 +120,8 @@ class PageFolder:
 
     def withdraw_sla(self, plans: Collection[str] | None) -> None:
         """Removes the SLA pages if they show a plan that is not among the public `plans`, or if `plans` is
-        None. All SLA pages are removed, because each page names every public plan. Raises OSError."""
+        None. All SLA pages are removed, because each page names every public plan. This method is meant for
+        the pages of an earlier process. Raises OSError."""
         if plans is None or any(path.name not in plans for path in self._folder.glob("??/sla/plans/*")):
             # The plan's folders are removed last, so that the next call resumes an interrupted removal.
             for page in list(self._folder.glob("??/sla/**/index.html")):

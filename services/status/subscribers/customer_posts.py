@@ -100,7 +100,8 @@ def find_customer_posts(
     site: Site, private: Sequence[Incident], found: Sequence[Announcement]
 ) -> dict[str, Announcement]:
     """Returns the posts that may be due to customers, keyed as in the table `announced`. Maintenance posts
-    come from `found`, the subscribers' news. Incident updates with `notify_customers` count however old."""
+    come from `found`, the subscribers' news. Incident updates with `notify_customers` count however old. The
+    reason is that staff have asked for them to be sent."""
     posts = {
         f"{CUSTOMERS}/{news.key}": news
         for news, update in announce_updates((*site.incidents, *private))

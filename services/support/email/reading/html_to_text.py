@@ -52,7 +52,8 @@ def html_to_text(source: str, *, with_targets: bool = True) -> str:
 
 
 def find_attribute_values(source: bytes) -> Iterator[tuple[int, int]]:
-    """Yield the (start, end) offsets of each HTML attribute value, without copying large values."""
+    """Yield the (start, end) offsets of each HTML attribute value, without copying large values. A value may
+    hold a whole file."""
     markup, attribute = (
         re.compile(one.pattern.encode(), one.flags & ~re.UNICODE) for one in (_MARKUP, _ATTRIBUTE)
     )
