@@ -197,7 +197,7 @@ class SupportSettings(ServiceSettings):
         default=None, ge=date(2000, 1, 1)
     )
     """The earliest creation date of the Zendesk tickets to read. By default, only tickets that were created
-    since the first start are read."""
+    since the first start are read. A date can only add earlier tickets to those."""
     zendesk_severities: dict[Literal["low", "normal", "high", "urgent"], Severity] = Field(
         default={"low": "limited", "normal": "moderate", "high": "serious", "urgent": "down"}
     )

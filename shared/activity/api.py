@@ -30,7 +30,7 @@ class ActivityQuery(PageById):
 def log_activity(api: FastAPI, engine: Engine, table: Table, clock: Clock, *owners: Table) -> APIRouter:
     """Makes `api` record its changes in `table`, and returns the route that lists them. A request may name
     only an object, such as a subscription, and no account. The object is then looked up in the `owners`
-    tables, to find its account."""
+    tables, to find its account. The lookup uses each table's primary key."""
     api.add_middleware(record_requests, engine, table, owners, clock)
     routes, c = APIRouter(tags=["activity"]), table.c
 

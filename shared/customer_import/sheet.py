@@ -67,7 +67,8 @@ class SheetRow(Struct, frozen=True):
     warnings: tuple[Finding, ...] = ()
     is_skipped: bool = False
     price_basis: PriceBasis | None = None
-    """Whether the price is per month or per year, until it is converted to the billing period's price."""
+    """Whether the price is per month or per year, until it is converted to the billing period's price. The
+    conversion has to wait, because the billing period may be known only to billing."""
     guessed: dict[str, str] = {}
     strict: SheetRow | None = None
     """The same row without the columns guessed from vague headers such as "Customer since", which a script

@@ -42,8 +42,8 @@ def classify_email(email: ReceivedEmail, context: EmailContext, settings: Suppor
     """Decide what becomes of the email. Only an authenticated sender can open, join or answer a ticket.
 
     A machine-generated email can open a ticket if it comes from a contact or a customer's domain. The reason
-    is that monitoring, a customer's ticket system or a mailing list may report a problem. Bounces, reports
-    and automatic replies never count as requests.
+    is that monitoring, a customer's ticket system or a mailing list may report a problem. Such an email can
+    also join a ticket. Bounces, reports and automatic replies never count as requests.
     """
     parsed, authenticated = email.parsed, email.authenticated_domain is not None
     joinable = _joinable_tickets(email, context, settings)

@@ -60,7 +60,8 @@ class ReferencedTicket(Struct, frozen=True):
     answers_unknown_email: bool = False
     answered_subject: str = ""
     predates_outage: bool = False
-    """Whether the ticket was closed before an outage began, and the email arrived during that outage."""
+    """Whether the ticket was closed before an outage began, and the email arrived during that outage. Only an
+    outage of the ticket's subscription counts."""
 
 
 class EmailContext(Struct, frozen=True):

@@ -44,8 +44,9 @@ def answer_ticket(
     The addresses in `copies_to` get the reply too; the default is the ticket's participants who get replies.
     Each gets a separate email, unless the reply `is_personal` (see `queue_reply`).
 
-    The response counts as soon as the email is in the outbox, even if the mail relay is unreachable. An email
-    that is stuck, is refused or bounces appears on the work list, and the response stays recorded.
+    The response counts as soon as the email is in the outbox, even if the mail relay is unreachable. The
+    reason is that the customer no longer waits for a person. An email that is stuck, is refused or bounces
+    appears on the work list, and the response stays recorded.
 
     Without a key, the same text is sent only once, in case of a double click. A new key sends it again.
     Raises Conflict if the key was used with another text, and InvalidRequest if a recipient is missing or

@@ -25,7 +25,8 @@ from services.support.help_desks.zendesk.translation import COMMENTS, identify_t
 from services.support.settings import SupportSettings
 
 _EXPORT_PAUSE_S = 12.0
-"""The pause between pages of the export. That makes five requests a minute, half of what Zendesk allows."""
+"""The pause between pages of the export. That makes five requests a minute, half of what Zendesk allows. All
+exports of a Zendesk account share that limit."""
 _HEAD_START_S = 300
 """How much earlier than needed the export starts. Zendesk refuses a start within the last minute, and our
 clock may be ahead."""
