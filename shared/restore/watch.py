@@ -272,7 +272,8 @@ class RestoreWatch:
 
 
 def _is_refusal(error: Exception) -> bool:
-    """Whether `error` means that the `restore.leavers` topic is unusable, not the connection or login."""
+    """Whether `error` means that the `restore.leavers` topic is unusable, not the connection or login.
+    Waiting for Kafka or for a login would not help with such an error."""
     if isinstance(error, (PermissionMissing, *PERMISSION_ERRORS)):
         return True
     return not isinstance(error, (BrokerUnreachable, BrokerRefused, KafkaError, *UNREACHABLE))

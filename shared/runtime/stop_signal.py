@@ -15,7 +15,8 @@ import structlog
 log = structlog.get_logger()
 
 STOP_WITHIN_S = 25.0
-"""The time that a service has to stop. Kubernetes and `garant up` kill a process after 30 s."""
+"""The time that a service has to stop. It must stay below 30 s, because Kubernetes and `garant up` kill a
+process after that."""
 
 _deadlines: list[threading.Timer] = []
 stop_handlers: ContextVar[list[Callable[[], object]]] = ContextVar("stop_handlers")

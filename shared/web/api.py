@@ -144,7 +144,8 @@ def _check_bearer(token: Token, value: str, shown: str) -> None:
 
 
 def answer_errors(api: FastAPI, statuses: Mapping[type[Exception], int]) -> None:
-    """Makes `api` answer each exception type in `statuses` with that status and the exception's message."""
+    """Makes `api` answer each exception type in `statuses` with that status and the exception's message. The
+    messages of these exceptions must be meant for the caller."""
 
     def respond(status: int) -> Callable[[Request, Exception], JSONResponse]:
         headers = {"Retry-After": "5"} if status == 503 else None

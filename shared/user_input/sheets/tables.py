@@ -244,7 +244,8 @@ def _read_xlsx(
 
 
 def _count_known(cells: Sequence[str], known: KnownColumns, budget: WorkBudget) -> int:
-    """Counts the expected columns that a row names. Charges `budget` according to the length of the cells."""
+    """Counts the expected columns that a row names. Charges `budget` according to the length of the cells.
+    Normalising a name takes time for every letter."""
     names = cells[:MAX_COLUMNS]
     budget.spend(len(cells) // 30 + sum(len(name[:100]) + 4 for name in names if name) // 2)
     return known.count(names)

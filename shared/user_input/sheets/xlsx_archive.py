@@ -19,7 +19,8 @@ _PART_STEPS = 500
 _KEPT_ELEMENT_STEPS = 4
 _MAX_TAG_BYTES = 1_000_000
 _MAX_NAMES = 1_000
-"""Limits the XML parser's memory: the most distinct tag and attribute names plus open elements."""
+"""Limits the XML parser's memory: the most distinct tag and attribute names plus open elements. The limit
+applies to each XML file in the archive."""
 
 Attributes = dict[str, str]
 Handler = Callable[[str, Attributes, str], None]
