@@ -13,7 +13,7 @@ Answers = dict[str, Any]
 _CLIENTS = {client.name: client for client in (BILLING, SUPPORT, STATUS)}
 _CHANGING = {
     "billing": {"restored_at"},
-    "support": {"sla_status", "response", "late_by_ms", "quota"},
+    "support": {"sla_status", "response", "late_by_ms", "quota", "url"},
     "status": {"url", "state"},
 }
 """Fields that follow the clock, the ports or a restore, and are not part of what a release has stored."""
