@@ -143,7 +143,7 @@ def align(service: Service, last_invoice: str | None) -> None:
     help="With --confirm: do not send the waiting emails about incidents and maintenance.",
 )
 def review(confirm: bool, discard_news: bool = False) -> None:
-    """Show the checklist of what staff must redo after a restore, and confirm that it is done."""
+    """Review what staff must redo after a restore, and confirm it."""
     from cli.archive.print_review import print_review  # only this command needs the console's texts
 
     if (pending := SUPPORT.call(GET_BACKUPS).review) is None:

@@ -248,7 +248,7 @@ def list_waiting(account: str | None, as_json: bool) -> None:
 @click.option("--all", "every", is_flag=True, help="Include all subscriptions.")
 @author_option
 def release_waiting(subscription: str | None, every: bool, author: str) -> None:
-    """Let billing issue and email the invoices that wait after an import."""
+    """Issue and email the invoices that wait after an import."""
     click.echo(f"released: {_decide_waiting(RELEASE_WAITING, subscription, every, author)}")
 
 

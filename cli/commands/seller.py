@@ -146,7 +146,7 @@ def choose_issuer(who: str | None, author: str, as_json: bool) -> None:
 @app.command("show")
 @json_option
 def show_seller(as_json: bool) -> None:
-    """Show the seller's details, and whether they come from a file or the database."""
+    """Show the seller's details, and where they are stored."""
     if as_json:
         print_json(BILLING.call(GET_SELLER))
     else:

@@ -31,7 +31,7 @@ def list_staff(as_json: bool) -> None:
 @click.option("--role", "roles", type=_ROLES, multiple=True, required=True, help="May be repeated.")
 @click.option("--name", default="", help="What colleagues see; the address if left out.")
 def invite(address: str, roles: tuple[str, ...], name: str) -> None:
-    """Give somebody access or change their roles, and print a sign-in link."""
+    """Add staff or change their roles, and print a sign-in link."""
     chosen = [one for one in Role if one in roles or "all" in roles]
     body = {"address": address, "name": name, "roles": chosen, "force": True}
     _print_link(SUPPORT.call(staff.INVITE_STAFF_MEMBER, body=body).person)
