@@ -260,7 +260,9 @@ def _instance_with(installation: LocalInstallation, failpoint: str) -> Instance:
 def _lead_to(installation: LocalInstallation, stream: EventStream, failpoint: str) -> None:
     if failpoint == "sla.journal.clock-advanced":
         # A month ends without any event: an entry in the journal would close it before time alone does.
-        installation.advance_clock(31 * DAY_S)
+        # Not while the instance starts: kafka-python-ng times its handshake by the wall clock, and gives up.
+        if _instance_with(installation, failpoint).is_ready():
+            installation.advance_clock(31 * DAY_S)
         return
     stream.keep_running(probed=failpoint.startswith("sla.uptime."))
     if failpoint == "sla.journal.dead-lettered":
