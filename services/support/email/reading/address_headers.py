@@ -10,7 +10,7 @@ from shared.user_input.encoded_words import CONTROL, decode_words, sanitize_head
 
 _QUOTED = re.compile(r'"(?:[^"\\]|\\.)*+(?:"|\\?\Z)', re.DOTALL)
 _PHRASE = re.compile(r"=\?[^?\s<>]{1,60}\?[bBqQ]\?[^?\s<>,;\"()]{0,2000}\?=")
-_COMMENT = re.compile(r"\([^()]*\)")
+COMMENT = re.compile(r"\([^()]*\)")
 _NAMED = re.compile(r"([^<>@]*+)<\s*([^<>\s]+)\s*>\s*")
 _BARE = re.compile(r"\s*([^<>\s,;@]+@[^<>\s,;@]+)\s*")
 _TWICE = re.compile(r"\s*([^<>\s,;@]+@[^<>\s,;@]+)\s*<\s*([^<>\s]+)\s*>\s*")
@@ -37,7 +37,7 @@ def parse_sender(headers: Headers) -> tuple[str, str | None]:
 
     outside = _PHRASE.sub(replace, _QUOTED.sub(replace, CONTROL.sub(" ", values[0])))
     for _ in range(5):
-        outside = _COMMENT.sub(" ", outside)
+        outside = COMMENT.sub(" ", outside)
     name, spec = "", ""
     if found := _BARE.fullmatch(outside):
         spec = found[1]
@@ -92,7 +92,7 @@ def parse_addresses(headers: Headers, *names: str) -> tuple[str, ...]:
     """The first 50 addresses in the headers `names`, including the members of address groups."""
     found: list[str] = []
     for value in (value for name in names for value in headers.all(name)):
-        for piece in re.split(r"[,;]", _COMMENT.sub(" ", _QUOTED.sub("", value))):
+        for piece in re.split(r"[,;]", COMMENT.sub(" ", _QUOTED.sub("", value))):
             if "@" in piece and len(found) < _LISTED and len(piece) < 1_000:
                 spec = re.search(r"<([^<>]*)>", piece)
                 # Scripts write "Anna Keller anna@demo.example", without brackets.

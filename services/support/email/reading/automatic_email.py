@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import Literal
 
+from services.support.email.reading.address_headers import COMMENT
 from services.support.email.reading.mime_parts import Headers, content_type
 from shared.user_input.encoded_words import decode_words
 
@@ -91,8 +92,8 @@ def is_reply_unwanted(headers: Headers) -> bool:
 
 
 def _word(headers: Headers, name: str, default: str = "") -> str:
-    """The header's value in lower case, without parameters or comment, or `default` if it is missing."""
+    """The header's value in lower case, without parameters and comments. A missing header gives `default`."""
     value = headers.first(name)
     if value is None:
         return default
-    return re.sub(r"\([^()]*\)", "", value).partition(";")[0].strip().lower() or ("yes" if default else "")
+    return COMMENT.sub("", value).partition(";")[0].strip().lower() or ("yes" if default else "")
