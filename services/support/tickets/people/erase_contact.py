@@ -342,7 +342,6 @@ def _messages_naming(
     `to_staff`."""
     message_ids = {message_id.lower().encode() for message_id in to_staff}
     wanted = [one.encode() for one in (*its_addresses, *former)]
-    # Only a whole address justifies erasing: eva@example.com is also a part of geneva@example.com.
     whole = [re.compile(address_pattern([one]).encode()) for one in its_addresses]
     if not wanted and not message_ids:
         return {}
@@ -358,10 +357,17 @@ def _messages_naming(
             is_named = any(one in parsed or one in raw for one in wanted)
             quotes = row.ticket is None and not message_ids.isdisjoint(_MESSAGE_ID.findall(raw))
             if is_named or quotes:
-                texts = parsed, raw, _ESCAPE.sub(b" ", raw)
-                is_theirs = quotes or any(one.search(text) for one in whole for text in texts)
-                naming[row.message] = row.state in _ERASED_IF_NAMED and is_theirs
+                naming[row.message] = row.state in _ERASED_IF_NAMED and (
+                    quotes or _has_whole_address(whole, parsed, raw)
+                )
     return naming
+
+
+def _has_whole_address(patterns: Sequence[re.Pattern[bytes]], parsed: bytes, raw: bytes) -> bool:
+    """Whether an email contains one of the person's addresses in full. A part of a longer address does not
+    justify erasing the email: eva@example.com also occurs in geneva@example.com."""
+    texts = parsed, raw, _ESCAPE.sub(b" ", raw)
+    return any(pattern.search(text) for pattern in patterns for text in texts)
 
 
 def _count_kept(engine: Engine, its_addresses: list[str]) -> dict[str, int]:
