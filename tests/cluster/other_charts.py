@@ -12,8 +12,8 @@ from tests.cluster.kube import Failed, run
 
 ROOT = Path(__file__).resolve().parents[2]
 OTHER_RULES = RULES_VERSION + 1
-RELEASE, RELEASE_COMMIT = "0.5.0", "33400cc42586d8cc71ddd6a6d7125bb4f1c7c09a"
-"""What an upgrade starts from. The commit precedes the change of the version, so it calls itself 0.4.0."""
+RELEASE, RELEASE_COMMIT = "0.6.0", "de7c8b39136a39669d9805f49e3eba3fe197b9e7"
+"""What an upgrade starts from."""
 
 
 def with_other_rules(chart: Path, rules: int = OTHER_RULES) -> Path:
