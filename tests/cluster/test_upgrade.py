@@ -12,7 +12,7 @@ from tests.cluster.installed import CHART, COMPONENTS, Installation
 from tests.cluster.kube import Failed, run
 from tests.cluster.other_charts import RELEASE, RELEASE_COMMIT, check_out_release, with_variable_twice
 from tests.cluster.table import Found
-from tests.upgrade.releases import ROOT, checksum_migrations
+from tests.upgrade.releases import ROOT, list_migrations
 
 LOAD = {"results": 100, "events": 10, "targets": 40}
 REPEATED_VARIABLE = '--set-json=billing.extraEnv=[{"name": "GARANT_LOG_LEVEL", "value": "warning"}]'
@@ -67,7 +67,7 @@ def test_a_rollback_keeps_everything(
         with pytest.raises(Failed, match="a newer one has used it"):
             upgraded.helm.rollback()
 
-    is_migrated = checksum_migrations(sources) != checksum_migrations(ROOT)
+    is_migrated = list_migrations(sources) != list_migrations(ROOT)
     _told_while(upgraded, "back", be_refused if is_migrated else upgraded.helm.rollback)
     assert _running(upgraded) == {images if is_migrated else released}
 

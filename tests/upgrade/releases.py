@@ -62,10 +62,17 @@ def recorded_surface(release: str) -> Surface:
     return parse_surface((FIXTURES / release / "surface.txt").read_text())
 
 
+def list_migrations(root: Path) -> list[Path]:
+    """The migrations in a checkout with the files that they read, relative to `root`."""
+    files = root.glob("services/*/migrations/versions/*")
+    return sorted(file.relative_to(root) for file in files if file.is_file())
+
+
 def checksum_migrations(root: Path) -> str:
-    """The migrations in a checkout with the files that they read, in the form of `sha256sum`."""
-    files = sorted(file for file in root.glob("services/*/migrations/versions/*") if file.is_file())
-    return "".join(f"{sha256(file.read_bytes()).hexdigest()}  {file.relative_to(root)}\n" for file in files)
+    """The checksums of the files of `list_migrations`, in the form of `sha256sum`."""
+    return "".join(
+        f"{sha256((root / one).read_bytes()).hexdigest()}  {one}\n" for one in list_migrations(root)
+    )
 
 
 def load_dump(release: str, service: str, url: str) -> None:

@@ -23,12 +23,22 @@ each_database = pytest.mark.parametrize(
     "config", [BILLING_DATABASE, SUPPORT_DATABASE, STATUS_DATABASE], ids=lambda config: config.name
 )
 
+MENDED_IMPORTS = {
+    # v20261225_price_rises.py; tests/billing/invoices/test_waived_before_upgrade.py shows its effect.
+    "0eeee910c1295d04ce3ac0f855b4af85db3aeacdeb47a993f339bb2d3ecdcff2": (
+        "8633a93a4346a0fa50936c3781f2a284c23e635d1a3faa3fba33e01258cb6037"
+    ),
+}
+"""The checksums of released migrations whose imports have changed: as released, and now."""
+
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_released_migrations_keep_their_bytes(release: str) -> None:
-    released = (FIXTURES / release / "migrations.sha256").read_text().splitlines()
+    released = (FIXTURES / release / "migrations.sha256").read_text()
+    for old, new in MENDED_IMPORTS.items():
+        released = released.replace(old, new)
     assert released
-    assert set(released) - set(checksum_migrations(ROOT).splitlines()) == set()
+    assert set(released.splitlines()) - set(checksum_migrations(ROOT).splitlines()) == set()
 
 
 @each_database

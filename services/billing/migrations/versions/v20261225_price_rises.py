@@ -7,18 +7,15 @@ repeated here because a migration must not change when the service's code does.
 from __future__ import annotations
 
 import json
+from calendar import monthrange
 from collections import Counter
 from datetime import date, timedelta
 from decimal import Decimal
-from fractions import Fraction
 from itertools import groupby
 from typing import Any
 
 import sqlalchemy as sa
 from alembic import op
-
-from shared.calendar import term_start
-from shared.money import round_half_up
 
 revision = "20261225_price_rises"
 down_revision = "20261225_restored_events"
@@ -90,7 +87,7 @@ def _has_next_invoice(started: dict[str, Any], end: date, lines: Any, invoice_fr
     voided_after_end = {line.term_start: line.after_end for line in lines}  # the last edition counts
     first, months = date.fromisoformat(started["starts_on"]), 12 if started["term"] == "year" else 1
     last, index = max(voided_after_end), 0
-    while (start := term_start(first, months, index)) < end:
+    while (start := _add_months(first, months * index)) < end:
         if (start > last or voided_after_end.get(start)) and start >= (invoice_from or first):
             return True
         index += 1
@@ -103,4 +100,12 @@ def _price_difference(prices: list[tuple[str, str]], term: tuple[date, date], en
         day = str(term[0] + timedelta(days=number))
         price = next(price for since, price in reversed(prices) if since <= day)
         beyond_fee += int(Decimal(price) * 100) - fee
-    return int(round_half_up(Fraction(beyond_fee, (term[1] - term[0]).days)))
+    days = (term[1] - term[0]).days
+    rounded = (2 * abs(beyond_fee) + days) // (2 * days)  # halves go away from zero
+    return -rounded if beyond_fee < 0 else rounded
+
+
+def _add_months(anchor: date, months: int) -> date:
+    """Returns `anchor` moved by whole months. If that month is too short, returns its last day."""
+    year, month = divmod(anchor.year * 12 + anchor.month - 1 + months, 12)
+    return date(year, month + 1, min(anchor.day, monthrange(year, month + 1)[1]))
