@@ -134,7 +134,7 @@ check: $(STAMP) ## Check format, lint, types, import rules, texts, documents, an
 	$(BIN)/python -m tests.template_types
 	$(BIN)/pytest tests/test_import_rules.py tests/test_library_internals.py tests/test_dependencies.py \
 	  tests/upgrade/test_surface.py tests/upgrade/test_migrations.py tests/console/test_texts.py tests/docs \
-	  tests/upgrade/test_old_paths.py tests/garant/client/test_endpoints.py
+	  tests/garant/client/test_endpoints.py
 	$(BIN)/pytest tests/sla/projections -m 'not hypothesis' --cov=services/sla/projections \
 	  --cov-report=term-missing:skip-covered --cov-fail-under=100
 	$(BIN)/garant platform asyncapi --check

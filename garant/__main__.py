@@ -45,7 +45,7 @@ def _refuse_client() -> None:
 
 
 def _hides_garant(folder: str) -> bool:
-    is_garants = Path(folder, "shared", "old_paths").is_dir()
+    is_garants = Path(folder, "services", "sla", "projections").is_dir()
     return not is_garants and any(
         PathFinder.find_spec(one, [folder]) for one in ("cli", "services", "shared")
     )

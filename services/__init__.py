@@ -1,1 +1,1 @@
-import shared  # noqa: F401 - it keeps this package's old import paths working
+"""The services of Garant, each in a package of its own."""

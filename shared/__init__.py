@@ -1,5 +1,1 @@
 """Code that several services share."""
-
-from shared.old_paths.finder import install
-
-install()

@@ -16,7 +16,6 @@ import pytest
 
 from garant.choices import LANGUAGES
 from shared.kafka.permissions import ACCESS
-from shared.old_paths.table import MODULES, NAMES
 from shared.topics import TOPICS
 from tests.source_files import PACKAGES, ROOT, Source, module, read_product, read_source, sources
 
@@ -100,7 +99,6 @@ LAYERS = {
             "customer_import",
             "requests",
             "restore",
-            "old_paths",
         ),
     ),
     "services/billing": (
@@ -270,21 +268,6 @@ def test_what_other_programs_import_needs_no_other_package_of_ours_and_no_server
     paths = set(sources("garant")) - {"garant/__main__.py"}
     assert find_imports(paths, "shared", "services", "cli", "tests", "bench") == []
     assert find_imports(paths, "fastapi", "starlette", "sqlalchemy", "aiokafka", "kafka", "faststream") == []
-
-
-def test_the_product_uses_no_old_path() -> None:
-    """Released migrations are never edited, so they may."""
-    old = {
-        *MODULES,
-        *(
-            f"{path}.{name.partition('=')[0]}"
-            for path, homes in NAMES.items()
-            for names in homes.values()
-            for name in names.split()
-        ),
-    }
-    paths = (path for path in sources(*PACKAGES) if "/migrations/versions/" not in path)
-    assert [f"{path}: {name}" for path in paths for name in imported(path) & old] == []
 
 
 @pytest.mark.parametrize("path", sources(*PACKAGES))

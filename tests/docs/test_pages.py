@@ -11,7 +11,6 @@ import pytest
 
 from cli.format1.command import upgrade
 from cli.main import app
-from shared.old_paths.table import MODULES, NAMES
 from tests.docs.test_reference import PAGES, ROOT, named, settings_variables
 
 pytestmark = pytest.mark.slow  # `make check` runs these, too
@@ -59,15 +58,6 @@ def test_tests_named_in_the_text_exist(page: Path) -> None:
     known = names_of_tests()
     for name in re.findall(r"`(?:[\w/]+\.py::)?(test_\w+)`", page.read_text()):
         assert name in known, f"{named(page)} names {name}"
-
-
-def test_no_example_imports_from_an_old_path() -> None:
-    for page in PAGES:
-        for module, names in re.findall(r"^ *from (\S+) import (\([^)]*|.*)", page.read_text(), re.M):
-            moved = {name.partition("=")[0] for name in " ".join(NAMES.get(module, {}).values()).split()}
-            for name in re.findall(r"\w+", names):
-                is_old = name in moved or module in MODULES or f"{module}.{name}" in MODULES
-                assert not is_old, f"{named(page)} imports {name} from {module}"
 
 
 def test_no_page_names_a_setting_that_does_not_exist() -> None:
