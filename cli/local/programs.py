@@ -90,8 +90,6 @@ def garant_programs(
     if own_mail:
         support |= _mail_environment(home, demo)
     console = {"GARANT_CONSOLE_LOCAL_STAFF": _login()} if empty else {}
-    if not _may_have_other_programs():
-        console["GARANT_CONSOLE_OTHER_PROGRAMS"] = "false"
     if own_mail or settings.portal_public_url:  # real customers must get no links to this machine
         support["GARANT_SUPPORT_PORTAL_URL"] = console["GARANT_CONSOLE_PORTAL_URL"] = portal_url(settings)
     billing = {
@@ -188,13 +186,6 @@ def _instance(home: Path) -> str:
     """Returns the name of the SLA service's instance. It is the same at each start, and differs by folder and
     machine."""
     return f"up-{crc32(f'{gethostname()} {home.resolve()}'.encode()):08x}"
-
-
-def _may_have_other_programs() -> bool:
-    """Whether the vendor's own programs may consume Garant's events: it runs its own Kafka, receives credits
-    by webhook, topic or file, or has set GARANT_CONSOLE_OTHER_PROGRAMS to any value."""
-    is_named = any(map(os.environ.get, ("GARANT_KAFKA_BOOTSTRAP", "GARANT_CONSOLE_OTHER_PROGRAMS")))
-    return is_named or os.environ.get("GARANT_BILLING_INVOICED_BY") in ("webhook", "kafka", "csv")
 
 
 def _mail_environment(home: Path, demo: DemoSettings) -> dict[str, str]:

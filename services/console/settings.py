@@ -43,9 +43,6 @@ class ConsoleSettings(Settings):
     """The URL of the customer portal, or empty if there is no portal."""
     dashboards_url: str = ""
     """The URL of the Grafana dashboards, to which the console links."""
-    other_programs: bool = True
-    """Whether the vendor has programs of its own that may read Garant's events or APIs. If so, staff are
-    warned before they first use a feature that such a program would have to support."""
     zone: ZoneName = "Europe/Zurich"
     """The time zone in which times are shown. By default it is the terms' zone: see `ConsoleZone`."""
     session_key: SecretStr = SecretStr("")

@@ -490,11 +490,9 @@ def test_a_customer_may_have_a_name_alone_and_an_address_in_any_script(page: Pag
     expect(page.locator("address")).to_have_text(f"{name} Αθήνα Greece", use_inner_text=True)
 
 
-def test_a_quarterly_subscription_warns_of_upgrades_and_reaches_every_service(page):
-    id, warning = fill_new_customer(page, "300"), page.get_by_text("Only if you are upgrading Garant")
-    expect(warning).to_be_hidden()
+def test_a_quarterly_subscription_reaches_every_service(page):
+    id = fill_new_customer(page, "300")
     page.get_by_label("Billing period").select_option("Quarterly")
-    expect(warning).to_be_visible()
     send(page)
     assert events_of(id) == [("SubscriptionStartedV2", "bruno")]
     eventually(lambda: [one["quota_minutes"] for one in SUPPORT.get(f"/accounts/{id}/quotas")] == [60])

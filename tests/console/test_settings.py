@@ -136,17 +136,13 @@ def test_only_admins_manage_chats_and_nobody_sees_their_addresses(console, nowhe
     assert STATUS.call(LIST_WEBHOOKS) == []
 
 
-def test_a_workflows_address_becomes_a_chat_in_teams_after_a_warning(console, nowhere):
+def test_a_workflows_address_becomes_a_chat_in_teams(console, nowhere):
     url = f"{nowhere}/workflows/1/triggers/manual/paths/invoke?api-version=1"
     assert "has no signature" in post(console, "/chats", url=url, ticket="on").text
-    fields = {"url": f"{url}&sig=hush", "ticket": "on"}
-    assert "first webhook for Teams" in post(console, "/chats", **fields).text
-    assert STATUS.call(LIST_WEBHOOKS) == []
-    post(console, "/chats", url_confirmed="teams", **fields)
-    post(console, "/chats", **fields)
-    assert [chat.format for chat in STATUS.call(LIST_WEBHOOKS)] == ["teams", "teams"]
+    post(console, "/chats", url=f"{url}&sig=hush", ticket="on")
+    assert [chat.format for chat in STATUS.call(LIST_WEBHOOKS)] == ["teams"]
     page = console.get("/settings").text
-    assert page.count("Send test") == 2
+    assert page.count("Send test") == 1
     assert "hush" not in page
 
 

@@ -9,12 +9,11 @@ from msgspec import structs
 
 from garant.client import SUPPORT
 from garant.client.support.backups import REPORT_BACKUP, RestoreReview
-from garant.time import DAY
 from services.billing.api import build_api
-from services.billing.tables import BRANDS, activity
+from services.billing.tables import BRANDS
 from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
-from shared.database import wall_clock, write_transaction
+from shared.database import wall_clock
 from shared.terms.drafts.shapes import shape_terms
 from shared.web.support_client import SupportClient
 from tests.billing.helper import RULES, Billing, billing_database, credit
@@ -158,14 +157,6 @@ def test_nobody_is_warned_of_addresses_or_earlier_releases(console, tmp_path):
     said = run(f"subscription import {sheet}").output + run(START, "--term", "quarter").output
     assert len(garant_json("subscription list")) == 2
     assert not re.search("complete address|upgrading", said + console.get(NEW).text)
-
-
-def test_a_vendor_whose_subscriptions_predate_the_activity_log_may_have_old_programs(console):
-    garant(START)
-    with write_transaction(console.billing) as connection:
-        connection.execute(activity.update().values(at=activity.c.at + DAY))
-    assert "your own programs" in console.get(NEW).text
-    assert "your own programs" in run(START.replace("S-1", "S-2"), "--term", "quarter").output
 
 
 def test_no_invoice_goes_out_before_the_seller_was_asked_about_vat(console):

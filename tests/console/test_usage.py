@@ -25,12 +25,6 @@ def amounts():
     return [one["amount"] for one in BILLING.get("/usage")]
 
 
-def test_without_other_programs_the_first_usage_fee_needs_no_warning(billing, console):
-    assert "UsageCharged" in console.get(USAGE).text
-    console.app.state.console.settings.other_programs = False
-    assert "UsageCharged" not in console.get(USAGE).text
-
-
 @pytest.mark.slow
 def test_a_product_without_a_fixed_price_is_started_renamed_and_given_usage(billing, console):
     new = {"account": "A-1", "subscription": "S-1", "currency": "CHF", "term": "year", "language": "en"}
@@ -41,7 +35,6 @@ def test_a_product_without_a_fixed_price_is_started_renamed_and_given_usage(bill
     def enter(month="Nov 2025", **fields):
         return send(console, f"{USAGE}?account=A-1", subscription="S-1", month=month, **fields).text
 
-    assert "UsageCharged" in console.get(USAGE).text
     assert "does not run in this month" in enter("2025-05", amount="5")
     assert "Enter a month" in enter("soon", amount="5")
     assert "Enter an amount" in enter(amount="-5")

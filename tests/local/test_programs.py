@@ -165,23 +165,3 @@ def test_the_low_limit_and_the_seller_are_for_made_up_customers_only(
     assert made_up() == {seller}
     clean_environment.setenv("GARANT_DEMO_HISTORY", "off")
     assert made_up() == set()
-
-
-@pytest.mark.parametrize(
-    ("settings", "assumed"),
-    [
-        ({}, "false"),
-        ({"GARANT_BILLING_INVOICED_BY": "stripe"}, "false"),
-        ({"GARANT_BILLING_INVOICED_BY": "webhook"}, None),
-        ({"GARANT_KAFKA_BOOTSTRAP": "kafka.example:9092"}, None),
-        ({"GARANT_CONSOLE_OTHER_PROGRAMS": "true"}, None),
-    ],
-)
-def test_programmers_are_warned_only_where_a_program_may_be_reading(
-    tmp_path, clean_environment, settings, assumed
-):
-    clean_environment.delenv("GARANT_KAFKA_BOOTSTRAP", raising=False)
-    for name, value in settings.items():
-        clean_environment.setenv(name, value)
-    console = programs_of(tmp_path, own_mail=True)["console"]
-    assert console.env.get("GARANT_CONSOLE_OTHER_PROGRAMS") == assumed

@@ -105,10 +105,6 @@ def add_chat(request: StaffRequest) -> Response:
     format = "teams" if webhooks.is_workflow_url(url) else "slack"
     if webhooks.lacks_signature(url):
         form.refuse("url", "chat_unsigned")
-    elif format == "teams" and request.warns_programmers:
-        chats = request.status.call(webhooks.LIST_WEBHOOKS)
-        if all(chat.format != format for chat in chats):
-            form.ask("url", format, "chat_first_teams")
     body = {"url": url, "format": format, "alerts": alerts, "announcements": "announcements" in form.values}
     if not alerts and not body["announcements"]:
         form.refuse("", "chat_choose")

@@ -105,11 +105,6 @@ class RequestContext(PageContext):
         """The languages that the vendor offers to its customers."""
         return Brand(language=self.profile.language, languages=self.profile.languages).offered_languages()
 
-    @property
-    def warns_programmers(self) -> bool:
-        """Whether to warn, before a feature's first use, that the vendor's own programs must support it."""
-        return self.console.settings.other_programs
-
     @cached_property
     def features(self) -> list[list[str] | None]:
         asked = [self.start(partial(one.read, self.now)) for one in self.console.features]

@@ -10,7 +10,7 @@ from typing import Any
 from fastapi.responses import Response
 
 from garant.client.billing.subscriptions import GET_SUBSCRIPTION, LIST_SUBSCRIPTIONS
-from garant.client.billing.usage import ENTER_USAGE, LIST_MISSING_USAGE, LIST_USAGE, USAGE_PROBLEMS
+from garant.client.billing.usage import ENTER_USAGE, LIST_MISSING_USAGE, USAGE_PROBLEMS
 from services.console.pages.column_questions import ColumnQuestions
 from services.console.pages.forms import describe_unreadable
 from services.console.people import Role
@@ -104,7 +104,6 @@ def _render(request: StaffRequest, account: str = "", problem: str = "", **value
         problem=problem,
         sold=request.billing.read_all(LIST_SUBSCRIPTIONS, account=account) if account else [],
         missing=missing,
-        is_first=not request.billing.call(LIST_USAGE, limit=1),
         most=_SHOWN_MOST,
         most_bytes=MAX_TABLE_BYTES,
         name_period=name_period,

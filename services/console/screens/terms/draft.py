@@ -58,7 +58,6 @@ from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.terms_comparison import Comparison, sum_optional_figures
 from shared.calendar import add_months, list_zones, local_date, month_of
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
-from shared.terms.drafts.first_use import FOR_PROGRAMMERS
 from shared.terms.drafts.preview import Preview, check_terms, preview_terms, request_body
 from shared.terms.drafts.shapes import SHAPES, shape_terms
 from shared.terms.fields.descriptions import WORD_KEYS
@@ -251,8 +250,6 @@ def _render_review(request: RequestContext, draft: str, preview: Preview, *, is_
     named = sorted(customers, key=lambda one: bool(one.addresses))[:_NAMED_MOST]
     request.customers.read_names(one.account for one in named)
     warnings = drop_upgrade_warning(request, preview.warnings)
-    if not request.warns_programmers:
-        warnings = [one for one in warnings if one.code not in FOR_PROGRAMMERS]
     # Terms that begin in the past change credits at once.
     changes_credits = preview.is_retroactive and not is_empty
     return request.render(
