@@ -15,8 +15,7 @@ from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitor
 from cli.format1.published_files import rename_event
 from cli.local.find_broker import connect_kafka
 from cli.publish_terms import check_against_installation, read_terms_line
-from garant.choices import COUNTS_WARNING, EXCLUSIONS_WARNING, V2_TERMS_WARNING
-from garant.client.billing.usage import USAGE_NOTE, USAGE_WARNING
+from garant.client.billing.usage import USAGE_NOTE
 from garant.errors import OperatorError
 from garant.events import (
     ClockAdvanced,
@@ -28,7 +27,6 @@ from garant.events import (
     RequestsCounted,
     SubscriptionChanged,
     SubscriptionStarted,
-    SubscriptionStartedV2,
     TargetDeclared,
     TargetStateChanged,
     TermsPublished,
@@ -39,19 +37,11 @@ from garant.events.count_batches import batch_counts, is_backfill
 from garant.time import MINUTE, format_instant
 from services.sla.projections.measures.exclusions import ExclusionEvent
 from services.sla.projections.measures.failed_requests import check_count
-from services.sla.runtime.journal import (
-    OLD_RULES_REFUSAL,
-    JournalMissing,
-    KafkaJournal,
-    accepts_exclusions,
-    has_reached_rules,
-)
 from shared.clock import wall_clock
 from shared.kafka.cloudevents import PUBLISH_SOURCE
-from shared.kafka.permissions import PERMISSION_ERRORS, Access, PermissionMissing, explain_error
+from shared.kafka.permissions import PERMISSION_ERRORS, Access, explain_error
 from shared.kafka.publish import publish_events
 from shared.kafka.topic_admin import ensure_topics
-from shared.settings import KafkaSettings
 from shared.terms.drafts.draft_json import DraftInvalid
 from shared.topics import TOPIC_OF, TOPICS
 from shared.user_input.lines import read_lines
@@ -59,7 +49,6 @@ from shared.user_input.text_files import TextUnreadable
 from shared.user_input.unknown_keys import KeyPath, find_unknown_keys
 
 _CLOCK_DIFFERENCE_MS = MINUTE
-_FIRST_RULES_WITH_COUNT_BATCHES = 7
 
 
 class Unpublishable(OperatorError):
@@ -93,48 +82,19 @@ def publish_lines(lines: Iterable[bytes]) -> None:
     except OperatorError as error:
         raise Unpublishable(f"{error}\nNothing was published.") from None
     _warn_of_targets(events)
-    if any(isinstance(one, SubscriptionStartedV2) for one in events):
-        click.echo(f"warning: {V2_TERMS_WARNING}.", err=True)
-    if any(isinstance(one, RequestsCounted) for one in events):
-        click.echo(f"warning: {COUNTS_WARNING}.", err=True)
     if any(isinstance(one, UsageCharged) for one in events):
-        click.echo(f"{USAGE_NOTE}.\nwarning: {USAGE_WARNING}.", err=True)
+        click.echo(f"{USAGE_NOTE}.", err=True)
     settings = connect_kafka()
-    if any(isinstance(one, ExclusionEvent) for one in events):
-        try:
-            if not accepts_exclusions(KafkaJournal(settings)):
-                raise Unpublishable(f"{OLD_RULES_REFUSAL} Nothing was published.")
-        except PermissionMissing:
-            raise Unpublishable(
-                "This login may not read sla.journal, which tells whether the SLA service knows exclusions. "
-                "Use `garant target exclude` or `garant target withdraw-exclusion`. Nothing was published."
-            ) from None
-        click.echo(f"warning: {EXCLUSIONS_WARNING}.", err=True)
     topics = {TOPIC_OF[type(event)].name for event in events}
     writes = tuple(topic for topic in TOPICS if topic.name in topics)
     ensure_topics(settings, Access("operator", "publishes", writes=writes))
-    if is_backfill(events, wall_clock()) and _may_batch_counts(settings):
+    if is_backfill(events, wall_clock()):
         events = batch_counts(events)
     try:
         count = asyncio.run(publish_events(settings, events, PUBLISH_SOURCE))
     except PERMISSION_ERRORS as error:
         raise explain_error(settings, error) from error
     click.echo(f"{count} events published")
-
-
-def _may_batch_counts(settings: KafkaSettings) -> bool:
-    """Whether the SLA service supports batches of request counts, as releases after 0.3.0 do. If the journal
-    cannot be read to find out (an operator's login may lack access), warns and returns True."""
-    try:
-        if has_reached_rules(KafkaJournal(settings), _FIRST_RULES_WITH_COUNT_BATCHES):
-            return True
-    except (JournalMissing, PermissionMissing):
-        doubt = "the counts form a batch, which needs an SLA service newer than Garant 0.3.0"
-        click.echo(f"warning: {doubt}. Without access to sla.journal, that could not be checked.", err=True)
-        return True
-    effect = "so there is no batch: each count for a closed month revises it, and thousands take minutes"
-    click.echo(f"warning: the journal was last written by Garant 0.3.0 or earlier, {effect}.", err=True)
-    return False
 
 
 def _warn_of_targets(events: Iterable[Event]) -> None:

@@ -12,9 +12,7 @@ from garant.events import ImportBatch, RequestsCounted, terms_event
 from garant.events.codec import decode_event, encode
 from garant.events.count_batches import is_backfill
 from garant.time import HOUR, MINUTE, SECOND, Instant
-from services.sla.projections import rules_version
 from shared.clock import wall_clock
-from shared.kafka.permissions import permission_missing
 from shared.topics import JOURNAL, MONTHS, UPTIME_CHANGES
 from tests.sla.other_terms import promise, uptime
 from tests.sla.projections.measures.test_failed_requests import counted
@@ -76,11 +74,7 @@ BACKFILL = [
 ]
 
 
-@pytest.mark.parametrize(("rules", "revisions"), [(7, 1), (6, 6)])
-async def test_a_backfill_revises_a_month_once_unless_the_sla_service_would_ignore_its_batch(
-    topics, monkeypatch, capsys, rules, revisions
-):
-    monkeypatch.setattr(rules_version, "RULES_VERSION", rules)
+async def test_a_backfill_revises_a_month_once(topics):
     terms = terms_event("t", date(2026, 11, 1), False, promise(uptime(measure="requests")))
     subscription = started(targets=("app-0", "app-1", "app-2"), starts_on="2026-11-01")
     await publish_events(topics, [terms, subscription], "/test")
@@ -93,19 +87,9 @@ async def test_a_backfill_revises_a_month_once_unless_the_sla_service_would_igno
         before = await service.until(count_revisions)
         await asyncio.to_thread(publish_lines, map(encode, BACKFILL))
         await service.until(lambda: any(b'"down_ms":10800000' in one for one in values(topics, MONTHS)))
-    assert count_revisions() - before == revisions
-    assert ("there is no batch" in capsys.readouterr().err) == (rules == 6)
-    assert published(topics) == replayed(topics)
-
-
-def test_a_backfill_is_a_batch_with_a_warning_where_the_journal_cannot_be_read(topics, monkeypatch, capsys):
-    def refuse(*_):
-        raise permission_missing(topics, "read sla.journal")
-
-    monkeypatch.setattr("cli.publish.has_reached_rules", refuse)
-    publish_lines(map(encode, BACKFILL))
+    assert count_revisions() - before == 1
     assert [decode_event(one).batch.size for one in values(topics, UPTIME_CHANGES)] == [6] * 6
-    assert "could not be checked" in capsys.readouterr().err
+    assert published(topics) == replayed(topics)
 
 
 def test_verify_lists_the_counts_of_each_producer_in_one_line():

@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from garant.client import STATUS, RequestRefused
-from garant.events import DowntimeExcluded, ExclusionWithdrawn, TargetStateChanged, TermsPublishedV3
+from garant.events import DowntimeExcluded, TargetStateChanged, TermsPublishedV3
 from garant.events.codec import encode
 from garant.terms import Clause, Texts
 from garant.time import DAY, HOUR, Instant, format_instant
@@ -108,20 +108,13 @@ def test_exclusions_are_refused_until_the_sla_service_is_upgraded(billing, topic
     made = STATUS.post(ROUTE, BODY)["exclusion"]
     entry = b'{"recorded_at":"%b","source":null,"event":{"type":"ClockAdvanced"}}' % TIMES[3].encode()
     produce(topics, JOURNAL, [Raw(entry, partition=0, headers=[(RULES, b"8")])])
-    file, before = tmp_path / "events.jsonl", count_records(topics)
-    for event in (
-        DowntimeExcluded("x", "shop", START, END, "Fire", "olga", END),
-        ExclusionWithdrawn(made, "shop", "olga", END),
-    ):
-        file.write_bytes(encode(event))
-        assert "earlier release" in refusal("publish", str(file))
+    before = count_records(topics)
     assert "earlier release" in refusal("target exclude shop", *TIMES, "--reason", "Fire")
     assert "earlier release" in refusal("target withdraw-exclusion shop", made)
     assert count_records(topics) == before + 2  # empty observations, which an idle SLA service then records
     sla = SlaProcess(tmp_path / "sla.log")
     try:
         eventually(lambda: run("target exclude shop", *TIMES, "--reason", "Fire").exit_code == 0)
-        assert "your own consumers" in run("publish", str(file)).stderr
     finally:
         sla.kill()
 
