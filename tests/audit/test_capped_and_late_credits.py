@@ -17,6 +17,7 @@ from cli.main import app
 from cli.outages.credit_report import credits_as_json
 from garant import events
 from garant import terms as t
+from garant.client.billing.credits import GET_CREDIT
 from garant.events.codec import decode_entry_with_event, encode
 from garant.time import HOUR, format_instant
 from services.console.pages.context import PageContext
@@ -72,7 +73,7 @@ def page_of(found, language="en", is_signed_in=True):
     request.request.app.state.explanations.explain.return_value = task
     booked = {"credit": found.credit.credit, "event": json.loads(encode(found.credit))}
     booked |= {"entries": [], "granted": "1.00"}
-    values = add_explanation(request, booked) | {"person": None}
+    values = add_explanation(request, GET_CREDIT.read(booked)) | {"person": None}
     return Markup(render_page("credits/explanation.html", request, values).replace("<", " <")).striptags()  # noqa: S704
 
 

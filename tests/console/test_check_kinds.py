@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from garant.client.status.targets import GET_TARGET
 from services.console.pages.forms import Form
 from services.console.pages.renderer import read_locale
 from services.console.screens.targets.check_fields import first_values, list_folds, read_checks
@@ -15,7 +16,7 @@ ENGLISH = read_locale("en", "targets")
 @pytest.mark.parametrize("kind", KINDS)
 def test_saving_the_form_keeps_a_check_of_each_kind(kind):
     name = KINDS[kind].example
-    target = {"checks": [{"check": name, "required": True}]}
+    target = GET_TARGET.read({"checks": [{"check": name, "required": True}]})
     form = Form({field: text for field, text in first_values(target).items() if text}, ENGLISH)
     assert read_checks(form, target, 10) == [{"check": name, "required": True}]
     assert KINDS[kind].subject == "page" or name in [fold.check for fold in list_folds(form, target)]

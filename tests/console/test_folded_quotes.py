@@ -6,6 +6,7 @@ import re
 import pytest
 
 from garant.client import SUPPORT
+from garant.client.support.tickets import GET_TICKET
 from garant.time import HOUR, MINUTE
 from services.console.screens.tickets.timeline import read_timeline
 from services.support.email.reading.parse_email import parse_email
@@ -76,7 +77,8 @@ def read_texts(received, sent=()):
         {"created_at": "2026-11-03T10:00:00.000Z", "recipient": None, "text": text, **both} for text in sent
     ]
     ticket = {"messages": messages, "emails": emails, "notes": [], "events": [], "assigned_at": None}
-    return [(one.text, one.quoted) for one in read_timeline(ticket) if one.source == "messages"]
+    timeline = read_timeline(GET_TICKET.read(ticket))
+    return [(one.text, one.quoted) for one in timeline if one.source == "messages"]
 
 
 def test_a_later_reply_that_quotes_an_email_folds_nothing_in_it():

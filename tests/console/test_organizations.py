@@ -6,7 +6,6 @@ from playwright.sync_api import expect
 
 from garant.client import SUPPORT
 from garant.home import home_folder
-from services.console.deprecated import help_desk_tasks
 from services.console.screens.tickets.organizations import suggest_accounts
 from services.support.help_desks.apply_ticket import apply_ticket
 from services.support.help_desks.desk_ticket import DeskOrganization, DeskTicket
@@ -27,22 +26,6 @@ def test_the_external_id_suggests_first_then_a_name_that_one_customer_has_then_c
     ]
     suggested = suggest_accounts(rows, {"A": "Zoé Inc", "B": "Twin", "C": "Twin"})
     assert suggested == {0: ("B", "id"), 1: ("A", "name"), 2: ("D", "contacts")}
-
-
-def test_only_a_poll_that_keeps_failing_or_has_tickets_to_check_is_on_today():
-    request = SimpleNamespace(locale=SimpleNamespace(text=lambda key, **_: key))
-    polls = [
-        SimpleNamespace(
-            desk="", title="", problem=str(one), complete_at=0, is_failing=one, uncertain_tickets=[]
-        )
-        for one in (0, 1)
-    ]
-    assert [one.detail for one in help_desk_tasks(request, SimpleNamespace(polls=polls, unmatched=0))] == [
-        "1"
-    ]
-    polls[0].uncertain_tickets = ["7"]
-    (task,) = help_desk_tasks(request, SimpleNamespace(polls=polls[:1], unmatched=0))
-    assert task.title == "help_desk_uncertain"
 
 
 def test_a_ticket_waits_on_today_and_is_judged_by_its_own_times_once_matched(browser, address):

@@ -6,8 +6,6 @@ import re
 
 import pytest
 from playwright.sync_api import Page, expect
-from starlette.responses import Response
-from starlette.routing import Route
 
 from garant.client import SUPPORT
 from garant.events import MaintenanceCancelled, Source
@@ -61,16 +59,6 @@ def test_an_auditor_resolves_nothing_and_others_do_it_for_everybody(console) -> 
         assert console.post("/today/rejections/2/resolve", data=form).status_code == status
     assert shown(console, "olga") == [1, 3, 4, 5]
     assert [one["resolved_by"] for one in SUPPORT.get("/rejections", state="resolved")] == ["anna"]
-
-
-def test_today_works_beside_a_support_service_that_is_not_upgraded_yet(console, tmp_path) -> None:
-    with support_database("sqlite", tmp_path) as engine:
-        api = build_api(engine, SupportSettings(), TOKEN, wall_clock, list, list)
-        api.router.routes[:0] = [Route(path, Response(status_code=404)) for path in ("/rejections", "/batch")]
-        sign_in(console, "olga")
-        with serve_api(api, "support"):
-            page = console.get("/today")
-    assert (page.status_code, "Rejected events" in page.text) == (200, False)
 
 
 def test_a_rejection_appears_by_itself_once_and_is_resolved(olga: Page, installation, tmp_path) -> None:

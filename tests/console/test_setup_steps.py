@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-from pathlib import Path
 from typing import Any
 
 import pytest
-from fastapi import FastAPI
 
 from garant.client.billing.overview import GET_OVERVIEW
+from garant.client.billing.seller import GET_SELLER
+from garant.client.status.terms import LIST_TERMS
+from garant.client.support.setup import GET_SETUP
 from garant.time import parse_instant
 from services.console.screens.today.setup_steps import lacks_history, list_steps
 from services.console.screens.today.subscription_tasks import find_unmeasured
 from services.console.settings import ConsoleSettings
-from tests.commands.helper import serve_api
-from tests.console.console import new_console, sign_in
-from tests.status.helper import clock
 
 BUILT_IN = {"version": "built-in", "effective_on": None, "state": "in force"}
 OWN = {"version": "2027", "effective_on": "2027-01-01", "state": "coming"}
@@ -26,6 +24,13 @@ SETUP = {"address": None, "skipped": []} | dict.fromkeys(
 )
 MAILBOX = SETUP | {"address": "a@vendor.example", "sends": True, "receives": True, "authenticates": True}
 ALL = {"terms", "seller", "targets", "customers", "mailbox", "incoming"}
+
+
+def name_steps(**answers: Any) -> list[str]:
+    """The names of the steps that remain, given the services' answers as JSON."""
+    endpoints = {"terms": LIST_TERMS, "seller": GET_SELLER, "overview": GET_OVERVIEW, "setup": GET_SETUP}
+    read = {name: endpoint.read(answers.get(name)) for name, endpoint in endpoints.items()}
+    return [step.name for step in list_steps(**{"measuring": None, **answers, **read})]
 
 
 @pytest.mark.parametrize(
@@ -55,7 +60,7 @@ ALL = {"terms", "seller", "targets", "customers", "mailbox", "incoming"}
 )
 def test_a_step_is_gone_when_it_is_done_or_does_not_apply(answers: dict[str, Any], gone: set[str]) -> None:
     new = {"terms": [BUILT_IN], "seller": SELLER, "measuring": {}, "overview": {"subscriptions": 0}}
-    assert {step.name for step in list_steps(**{**new, "setup": SETUP, **answers})} == ALL - gone
+    assert set(name_steps(**{**new, "setup": SETUP, **answers})) == ALL - gone
 
 
 @pytest.mark.parametrize(("skipped", "is_told"), [([], True), (["france"], False)])
@@ -63,36 +68,16 @@ def test_a_french_seller_is_told_of_the_limit_until_somebody_has_understood(
     skipped: list[str], is_told: bool
 ) -> None:
     seller = SELLER | {"source": "database", "seller": {"country": "FR"}}
-    answers: dict[str, Any] = {"seller": seller, "setup": SETUP | {"skipped": skipped}}
-    steps = list_steps(terms=None, measuring=None, overview=None, **answers)
-    assert ("france" in {step.name for step in steps}) == is_told
+    assert ("france" in name_steps(seller=seller, setup=SETUP | {"skipped": skipped})) == is_told
 
 
 def test_each_target_that_nobody_measures_has_its_reason() -> None:
     targets = ["shop", "shpo", "old", "far", None]
     dependents = [{"target": one, "subscriptions": count} for count, one in enumerate(targets, 1)]
-    found = find_unmeasured(dependents, {"shop": "measured", "old": "removed", "far": "silent"})
+    overview = GET_OVERVIEW.read({"targets": dependents})
+    found = find_unmeasured(overview.targets, {"shop": "measured", "old": "removed", "far": "silent"})
     reasons = [(one["target"], one["reason"]) for one in found]
     assert reasons == [(None, "missing"), ("far", "silent"), ("old", "removed"), ("shpo", "unknown")]
-
-
-def test_today_is_not_quiet_while_older_services_cannot_say_what_is_measured(
-    tmp_path: Path, clean_environment: pytest.MonkeyPatch
-) -> None:
-    older = FastAPI()
-    for path in ("/quarantine", "/worklist/emails", "/held", "/targets", "/incidents", "/staff"):
-        older.add_api_route(path, lambda: [])
-    older.add_api_route("/worklist/tickets", lambda: {"waiting": [], "answered": []})
-    older.add_api_route("/ready", lambda: {"wrong": []})
-    with (
-        serve_api(older, "sla"),
-        serve_api(older, "billing"),
-        serve_api(older, "support"),
-        serve_api(older, "status"),
-    ):
-        browser = new_console(tmp_path, clock())
-        sign_in(browser)
-        assert "Some information is unavailable" in browser.get("/today").text
 
 
 def test_named_staff_take_the_place_of_the_made_up_people(clean_environment: pytest.MonkeyPatch) -> None:
@@ -123,9 +108,7 @@ def test_only_a_young_installation_with_older_subscriptions_lacks_history(
 
 @pytest.mark.parametrize(("skipped", "names"), [([], ["outages"]), (["outages"], [])])
 def test_past_outages_are_a_step_that_can_be_skipped(skipped: list[str], names: list[str]) -> None:
-    answers: dict[str, Any] = dict.fromkeys(("terms", "seller", "measuring", "overview"))
-    steps = list_steps(**answers | {"setup": MAILBOX | {"skipped": skipped}}, needs_history=True)
-    assert [step.name for step in steps] == names
+    assert name_steps(setup=MAILBOX | {"skipped": skipped}, needs_history=True) == names
 
 
 @pytest.mark.parametrize(
@@ -138,6 +121,4 @@ def test_past_outages_are_a_step_that_can_be_skipped(skipped: list[str], names: 
     ],
 )
 def test_sign_in_and_portal_are_steps(settings: dict[str, Any], skipped: list[str], names: list[str]) -> None:
-    answers: dict[str, Any] = dict.fromkeys(("terms", "seller", "measuring", "overview"))
-    answers |= {"setup": MAILBOX | {"skipped": skipped}, "console": ConsoleSettings(**settings)}
-    assert [step.name for step in list_steps(**answers)] == names
+    assert name_steps(setup=MAILBOX | {"skipped": skipped}, console=ConsoleSettings(**settings)) == names

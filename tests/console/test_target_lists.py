@@ -83,8 +83,8 @@ def test_the_kept_lists_give_what_the_whole_lists_give_whatever_happens(tmp_path
                 found = find_unmeasured(lists.list_unmeasured(answer.problems), answer.problems)
 
                 measuring = http.get("/measuring", params={"target": TARGETS}).json()
-                whole = http.get("/overview").json()["targets"]
-                assert lists.dependents == {one["target"]: one for one in whole}
+                whole = GET_OVERVIEW.read(http.get("/overview").json()).targets
+                assert lists.dependents == {one.target: one for one in whole}
                 assert found == find_unmeasured(whole, measuring)
                 assert {*lists.sample_measuring(answer.problems).values()} == {*measuring.values()}
                 assert http.get("/measuring").json() == measuring

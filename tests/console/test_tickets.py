@@ -16,7 +16,6 @@ from cli.local.demo.settings import DemoSettings
 from cli.local.mail_server import AUTHSERV_ID, CUSTOMER, PASSWORD, SUPPORT
 from garant import client as api_client
 from garant.home import home_folder
-from services.console.screens.tickets.timeline import split_quote
 from shared.security.tokens import caller_token
 from tests.console.conftest import find_accessibility_problems, pick, signed_in
 from tests.garant_up import garant_in
@@ -445,16 +444,3 @@ def test_a_reply_template_is_written_once_for_everybody(page: Page) -> None:
     expect(page.get_by_role("region", name="English").get_by_label("Text")).to_have_value(
         "Please restart it, {name}."
     )
-
-
-@pytest.mark.parametrize(
-    ("text", "parts"),
-    [
-        (f"{TEXT}\n\n{EARLIER}\n\n", (TEXT, EARLIER)),
-        (f"> Which page?\n{TEXT}", (f"> Which page?\n{TEXT}", "")),
-        ("> Which page?", ("> Which page?", "")),
-        ("", ("", "")),
-    ],
-)
-def test_earlier_emails_are_folded_below_what_somebody_wrote(text: str, parts: tuple[str, str]) -> None:
-    assert split_quote(text) == parts

@@ -24,7 +24,6 @@ NO_BUDGETS = (404, 503)
 """The HTTP statuses of a status service without budgets: it is too old, or still reading the journal."""
 _NEARLY_GONE_PERCENT = 90
 
-Shape = TypeVar("Shape", Budget, BudgetCause)
 _Found = TypeVar("_Found")
 
 

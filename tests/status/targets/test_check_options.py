@@ -11,7 +11,9 @@ from fastapi import FastAPI
 from cli.commands import target as commands
 from cli.commands.target_options import FLAGS
 from cli.outages.prometheus_history import list_targets
+from garant.client.reading import read
 from garant.client.status.checks import OptionsResponse
+from garant.client.status.targets import ResultResponse
 from garant.events import CheckOptions
 from garant.time import parse_instant
 from services.console.screens.targets.check_options import READERS
@@ -150,7 +152,7 @@ def test_every_reason_has_words_and_advice(language):
 
     def describe(outcome, **reason):
         result = {"location": "a", "at": "", "outcome": outcome, "rtt_ms": 12, "error": None}
-        return describe_result(locale, result | reason)
+        return describe_result(locale, read(ResultResponse, result | reason))
 
     others = (
         "status 502 after a redirect",

@@ -7,6 +7,7 @@ from hashlib import sha256
 
 import pytest
 
+from garant.client.support.tickets import GET_TICKET
 from services.console.screens.tickets.timeline import read_timeline
 from services.support.email.reading.attachments import list_attachments
 from services.support.email.reading.html_to_text import html_to_text
@@ -164,4 +165,4 @@ def test_a_quote_is_folded_only_if_the_ticket_shows_it_already(text: str, is_fol
         {"state": "joined", "received_at": at, "text": one, **both} for one in ("Is it still slow?", text)
     ]
     ticket = {"messages": emails, "emails": [], "notes": [], "events": [], "assigned_at": None}
-    assert read_timeline(ticket)[1].text == ("Yes." if is_folded else text)
+    assert read_timeline(GET_TICKET.read(ticket))[1].text == ("Yes." if is_folded else text)

@@ -23,7 +23,6 @@ from garant.client.billing.credits import (
 )
 from garant.client.billing.portal import OwnEntry
 from garant.client.billing.transfers import RETRY_TRANSFERS
-from garant.client.reading import takes_json
 from garant.client.status.account_month import GET_ACCOUNT_MONTH, AccountMonth
 from garant.client.status.locations import LIST_UNCONFIRMED_OUTAGES
 from garant.money import format_amount, parse_amount
@@ -157,7 +156,6 @@ def _history(record: CreditRecordResponse) -> list[CreditStep]:
     return sorted(lines, key=lambda line: line.at)
 
 
-@takes_json
 def name_entry(entry: LedgerEntryResponse | OwnEntry) -> str:
     """Returns the kind of step, such as "lowered", under which a credit's history shows a ledger entry."""
     is_less = entry.amount.startswith("-")

@@ -14,7 +14,6 @@ from msgspec import Struct
 
 from garant.client.billing.credits import CreditRecordResponse
 from garant.client.billing.portal import OwnCreditRecord
-from garant.client.reading import takes_json
 from garant.client.status.account_month import AccountMonth
 from garant.events import Credit, TargetStateChanged
 from garant.events.billing import GoodwillRevision
@@ -249,7 +248,6 @@ def _is_right_under_review(found: Explanation | None, read_month: _MonthReader) 
     return (right := rights.get(found.credit.subscription)) is not None and right.is_under_review
 
 
-@takes_json
 def add_explanation(
     request: PageContext,
     record: CreditRecordResponse | OwnCreditRecord,

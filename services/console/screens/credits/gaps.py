@@ -7,7 +7,6 @@ from urllib.parse import urlencode
 
 from garant.client import quote_path
 from garant.client.billing.credits import CreditResponse
-from garant.client.reading import takes_json
 from garant.client.status.targets import GET_MEASURING
 from garant.errors import OperatorError
 from garant.time import format_instant
@@ -29,7 +28,6 @@ class GapRow(TypedDict):
     change: str
 
 
-@takes_json
 def describe_gaps(request: RequestContext, credit: CreditResponse) -> dict[str, Any]:
     """Returns the values for `gaps.html`. `gaps` has the longest gaps, and `more` counts the rest. If the
     gaps cannot be read, there is only `problem`, the error message."""

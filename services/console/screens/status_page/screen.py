@@ -9,7 +9,6 @@ from fastapi import Query
 
 from garant.choices import Language
 from garant.client import quote_path
-from garant.client.reading import takes_json
 from garant.client.status.page import PageResponse
 from services.console.pages.forms import Form
 from services.console.people import Role
@@ -53,7 +52,6 @@ def address_of(incident: str) -> str:
     return f"/status-page/incidents/{quote_path(incident)}"
 
 
-@takes_json
 def name_components(request: RequestContext, page: PageResponse) -> dict[str, str]:
     """The name of each component in this person's language, by its id."""
     return {one.component: pick(request, one.name) or one.component for one in page.components}
@@ -64,7 +62,6 @@ def pick(request: RequestContext, texts: dict[Language, str]) -> str:
     return texts.get(request.locale.language) or next(iter(texts.values()), "")
 
 
-@takes_json
 def form_values(request: RequestContext, page: PageResponse, written: Sequence[str] = ()) -> dict[str, Any]:
     """Returns the template values for a post's form. It has a tab for each of the vendor's languages and each
     language already `written`. The person's language opens first if it has a tab, unless an existing post has

@@ -9,7 +9,6 @@ from typing import Any, Literal
 
 from msgspec import Struct
 
-from garant.client.reading import takes_json
 from garant.client.status.checks import CheckResponse
 from garant.client.status.targets import TargetResponse
 from garant.events import MAX_CHECKS
@@ -60,7 +59,6 @@ def format_page(check: ParsedCheck) -> str:
     return (f":{check.port}" if check.port else "") + check.path
 
 
-@takes_json
 def saved_checks(target: TargetResponse | None) -> dict[str, CheckResponse]:
     """A target's checks by the prefix of their fields."""
     saved, pages = {}, 0
@@ -74,7 +72,6 @@ def saved_checks(target: TargetResponse | None) -> dict[str, CheckResponse]:
     return saved
 
 
-@takes_json
 def first_values(target: TargetResponse | None) -> dict[str, str]:
     """Returns the initial values of the check fields that are always visible."""
     saved = saved_checks(target)
@@ -87,7 +84,6 @@ def first_values(target: TargetResponse | None) -> dict[str, str]:
     return values | {field: kind if f"{kind}-" in saved else "" for kind, field in CHECKBOXES.items()}
 
 
-@takes_json
 def read_checks(form: Form, target: TargetResponse | None, interval_s: int) -> list[dict[str, Any]]:
     """Reads the checks from the form, in the format of the status service's API."""
     saved = saved_checks(target)
@@ -118,7 +114,6 @@ def read_checks(form: Form, target: TargetResponse | None, interval_s: int) -> l
     return [{name: value for name, value in one.items() if value != {}} for one in checks]
 
 
-@takes_json
 def list_folds(form: Form, target: TargetResponse | None) -> list[Fold]:
     """Returns the form's collapsible sections. The last section for a web page is always empty."""
     saved, values = saved_checks(target), form.values

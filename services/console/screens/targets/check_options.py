@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from garant.client.reading import takes_json
 from garant.client.status.checks import CheckResponse, OptionsResponse
 from garant.time import SECOND
 from services.console.pages.forms import Form
@@ -20,7 +19,6 @@ from shared.targets.address import read_host
 _REDIRECTS = {"": None, "yes": True, "no": False}
 
 
-@takes_json
 def format_options(check: CheckResponse | None) -> dict[str, str]:
     """Returns the form values for a saved check's options, by field name without the prefix."""
     if check is None or (options := check.options) is None:
@@ -40,7 +38,6 @@ def format_options(check: CheckResponse | None) -> dict[str, str]:
     }
 
 
-@takes_json
 def list_options(locale: Locale, check: CheckResponse) -> list[tuple[str, str]]:
     """The label and value of each option that a check has."""
     fields = format_options(check)
@@ -53,7 +50,6 @@ def list_options(locale: Locale, check: CheckResponse) -> list[tuple[str, str]]:
     return lines
 
 
-@takes_json
 def read_check(
     form: Form, prefix: str, name: str, before: CheckResponse | None, interval_s: int
 ) -> dict[str, Any]:

@@ -7,7 +7,6 @@ from collections.abc import Iterable, Iterator
 from msgspec import Struct
 
 from garant.client import quote_path
-from garant.client.reading import takes_json
 from garant.client.status.targets import LocationResponse, ResultResponse
 from garant.time import MINUTE, SECOND, parse_instant
 from services.console.screens.targets.reasons import explain_reason
@@ -36,7 +35,6 @@ class Finding(Struct, frozen=True):
     advice: str = ""
 
 
-@takes_json
 def summarize_results(locale: Locale, results: Iterable[ResultResponse]) -> Iterator[Finding]:
     """Yields one finding for each location, from the result of its worst check."""
     by_location: dict[str, list[ResultResponse]] = {}
@@ -52,7 +50,6 @@ def _badness(result: ResultResponse) -> tuple[int, bool, float]:
     return rank, not result.warning, -(result.rtt_ms or 0)
 
 
-@takes_json
 def describe_result(locale: Locale, result: ResultResponse) -> Finding:
     outcome, rtt = result.outcome, result.rtt_ms
     # An older status service puts the warning of a successful result into `error`.

@@ -8,7 +8,6 @@ from datetime import date
 from typing import Any
 
 from garant.client import RequestRefused, ServiceClient
-from garant.client.reading import takes_json
 from garant.client.status.terms import CHECK_SUBSCRIPTIONS, TermsResponse
 from shared.terms.drafts.preview import find_version_on, terms_in
 
@@ -20,7 +19,6 @@ def is_zone_fixed(status: ServiceClient) -> bool:
     return _is_refused(status, date.min, {"zone": "UTC"}, "zone")
 
 
-@takes_json
 def is_plan_in_use(status: ServiceClient, versions: list[TermsResponse], plan: str, day: date) -> bool:
     """Whether subscriptions need `plan`, so that terms beginning on `day` cannot remove or rename it."""
     version = find_version_on(versions, day)

@@ -26,8 +26,6 @@ from shared.terms.fields.lookup import field_at
 PLANS_MOST = field_at("plans").max_length
 _HIDDEN = re.compile(r"base|follows|open_plan|own_account|own_plan|plan-\d+|.*_exact")
 
-Hours = list[tuple[str, str]]
-
 
 def write_fields(
     terms: dict[str, Any], plan: str | None = None, followed: Followed | None = None, spare: Terms = BUILT_IN

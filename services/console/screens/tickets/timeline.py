@@ -7,7 +7,6 @@ from typing import Literal
 
 from msgspec import Struct
 
-from garant.client.reading import takes_json
 from garant.client.support.inbox import Attachment
 from garant.client.support.tickets import TicketDetails
 from shared.user_input.quoted_history import Passage, QuotedHistory, join_passages
@@ -58,7 +57,6 @@ class Entry(Struct, frozen=True):
     passages: Sequence[tuple[str, bool]] = ()
 
 
-@takes_json
 def read_timeline(ticket: TicketDetails, letterhead: str = "") -> list[Entry]:
     """Returns a ticket's timeline, oldest first. `letterhead` is the vendor's name at the top of our HTML
     emails. That line is ignored when a customer's quote is matched with the earlier emails."""
@@ -138,9 +136,3 @@ def _changes(ticket: TicketDetails) -> Iterator[Entry]:
             name="Assigned",
             value=ticket.assignee or "",
         )
-
-
-def split_quote(text: str) -> tuple[str, str]:
-    """Splits an email's text into (own words, quotes), without comparing it to a ticket's earlier emails."""
-    passages = QuotedHistory([text]).fold(text)
-    return join_passages(passages, is_folded=False), join_passages(passages, is_folded=True)

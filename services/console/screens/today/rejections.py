@@ -7,7 +7,6 @@ from urllib.parse import urlencode
 
 from msgspec import Struct
 
-from garant.client import ServiceAway
 from garant.client.reading import read
 from garant.client.support.rejections import LIST_REJECTIONS, Rejection
 from services.console.lookups.batch import Batch
@@ -42,25 +41,15 @@ _REMEDIES = {
 _OTHERWISE = Remedy("system", None, Role.OPERATIONS)
 
 
-def read_rejections(request: RequestContext, limit: int) -> list[RejectionWithRemedy]:
-    """The oldest open rejections that this person can act on. Raises RequestRefused."""
-    with Batch(request, request.support) as support:
-        wait = ask_for_rejections(request, support, limit)
-    rejections, name = wait(), request.support.name
-    if name in request.away:
-        raise ServiceAway(f"{name} does not answer", name)
-    return rejections
-
-
 def ask_for_rejections(
     request: RequestContext, support: Batch, limit: int
 ) -> Callable[[], list[RejectionWithRemedy]]:
-    """Like `read_rejections`, but adds the requests to the batch `support`, and returns a function that waits
-    for the result. The result is empty if an older support service lacks the route."""
+    """Asks, in the batch `support`, for the oldest open rejections that this person can act on. Returns a
+    function that waits for them."""
     topics: list[str | None] = [topic for topic, one in _REMEDIES.items() if request.person.has(one.role)]
     if request.person.has(Role.OPERATIONS):
         topics = [None]
-    asked = [support.call(LIST_REJECTIONS, unless=(404,), topic=one, limit=limit) for one in topics]
+    asked = [support.call(LIST_REJECTIONS, topic=one, limit=limit) for one in topics]
 
     def wait() -> list[RejectionWithRemedy]:
         rows = sorted((row for one in asked for row in one() or ()), key=lambda row: row.rejection)

@@ -8,7 +8,6 @@ from msgspec import Struct
 
 from garant.client.billing.overview import Overview
 from garant.client.billing.seller import SellerResponse
-from garant.client.reading import takes_json
 from garant.client.status.terms import TermsResponse
 from garant.client.support.setup import SetupResponse
 from garant.time import DAY, parse_instant
@@ -34,7 +33,6 @@ class Step(Struct, frozen=True):
     wording: str = ""
 
 
-@takes_json
 def has_demo_terms(terms: Sequence[TermsResponse] | None) -> bool:
     """Whether the demonstration's terms apply, or are about to."""
     return any(one.version in DEMO_VERSIONS and one.state in ("in force", "coming") for one in terms or ())
@@ -48,7 +46,6 @@ def lacks_history(overview: Overview | None, monitored_since: str | None, now: i
     return now - since < _MOVING_IN_MS and overview.first_starts_on < local_date(since, zone)
 
 
-@takes_json
 def list_steps(
     *,
     terms: Sequence[TermsResponse] | None,

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from garant.client import quote_path
 from garant.client.billing.overview import BlockedInvoices, Dependents, ImportedInvoices
-from garant.client.reading import read, takes_json
+from garant.client.reading import read
 from services.console.pages.invoicing_words import word_blocked
 from services.console.staff.request import RequestContext
 from services.console.staff.task import Task
@@ -19,7 +19,6 @@ class Unmeasured(Dependents):
     reason: str
 
 
-@takes_json
 def find_unmeasured(dependents: Sequence[Dependents], measuring: Mapping[str, str]) -> list[Unmeasured]:
     """The `dependents` whose target nobody measures, those with the most subscriptions first."""
     unmeasured = (
@@ -30,7 +29,6 @@ def find_unmeasured(dependents: Sequence[Dependents], measuring: Mapping[str, st
     return sorted(unmeasured, key=lambda one: (-one.subscriptions, one.target or ""))
 
 
-@takes_json
 def unmeasured_tasks(request: RequestContext, unmeasured: Sequence[Unmeasured]) -> Iterator[Task]:
     """Yields a task for each unmeasured target. The task links to the target's page if the target exists, and
     otherwise to the first affected customer."""
@@ -51,7 +49,6 @@ def unmeasured_tasks(request: RequestContext, unmeasured: Sequence[Unmeasured]) 
         )
 
 
-@takes_json
 def blocked_tasks(request: RequestContext, blocked: Sequence[BlockedInvoices]) -> Iterator[Task]:
     """Yields a task for each group of invoices that billing cannot issue, with a link to fix the cause."""
     locale = request.locale
@@ -72,7 +69,6 @@ def blocked_tasks(request: RequestContext, blocked: Sequence[BlockedInvoices]) -
         yield Task("invoices", title, url, detail, tone="warn", id=f"{reason}-{one.currency}")
 
 
-@takes_json
 def imported_tasks(request: RequestContext, imported: ImportedInvoices | None) -> Iterator[Task]:
     """Yields one task for all invoices that wait for a decision after an import, if there are any."""
     if imported and imported.invoices:
