@@ -101,9 +101,6 @@ class ServiceSettings(Settings):
         service = str(self.model_config["env_prefix"]).split("_")[1].lower()
         return self.database_url.get_secret_value() or f"sqlite:///{home.absolute() / service}.db"
 
-    def service_url(self) -> str:
-        return self.url.rstrip("/") or f"http://127.0.0.1:{self.port}"
-
 
 class DatabaseSettings(Settings):
     """Database settings that all services share, from the environment variables `GARANT_DATABASE_...`."""

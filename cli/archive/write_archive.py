@@ -27,7 +27,7 @@ from cli.archive.manifest import (
     write_manifest,
 )
 from cli.archive.partition_writer import PartitionWriter
-from cli.archive.record_files import EMPTY_DIGEST, ArchivedRecord, extend_digest
+from cli.archive.record_files import EMPTY_DIGEST, extend_digest
 from cli.archive.repair_archive import FileRepair, adopt_files, list_record_files, read_unchecked
 from cli.archive.storage import ArchiveDamaged, Storage
 from garant.errors import OperatorError
@@ -43,7 +43,6 @@ from shared.topics import (
     TICKET_EVENTS,
     TOPICS,
     UPTIME_CHANGES,
-    Topic,
 )
 
 HISTORY = tuple(topic for topic in TOPICS if not topic.compacted)
@@ -230,12 +229,3 @@ def _different_log(at: KafkaPartition, end: int) -> DifferentLog:
         f"{at.name} does not have the records that the archive has up to offset {end}: the broker was "
         "restored to another state, or it is another broker. Use a new location."
     )
-
-
-def read_range(
-    settings: KafkaSettings, consumer: OffsetLookup, topic: Topic, partition: int, start: int, end: int
-) -> Iterator[ArchivedRecord]:
-    """Yields the committed records from offset `start` up to, but not including, `end`. It ignores `consumer`
-    and opens its own connection. Raises the same errors as `read_topic`."""
-    del consumer
-    return KafkaPartition(settings, topic, partition, start, end).read(start, end)

@@ -152,7 +152,7 @@ def _replay_file(
                 )
             out.write(totals.describe().encode())
         else:
-            out.writelines(data + b"\n" for data in _replay_lines(projection, progress.count(lines), facts))
+            out.writelines(data + b"\n" for data in replay_lines(progress.count(lines), projection, facts))
         late = find_late_facts(facts, projection.history) if facts else []
     out.write(b"\n" if as_totals and late else b"")
     out.flush()
@@ -165,22 +165,20 @@ def count_lines(file: Path) -> int:
         return sum(block.count(b"\n") for block in iter(lambda: content.read(1024 * 1024), b""))
 
 
-def replay_lines(lines: Iterable[bytes]) -> Iterator[bytes]:
-    """Yields the JSON of every event that the history in `lines` causes, in order. Raises InvalidLine."""
-    return _replay_lines(SlaProjection(History()), lines)
-
-
 def late_facts_of_file(lines: Iterable[bytes]) -> list[LateFact]:
     """Returns the late facts of the history in `lines`. Raises InvalidLine."""
     projection, facts = SlaProjection(History()), Facts()
-    deque(_replay_lines(projection, lines, facts), 0)
+    deque(replay_lines(lines, projection, facts), 0)
     projection.history.terms = projection.history.terms.as_promised()  # as the portal shows them
     return find_late_facts(facts, projection.history)
 
 
-def _replay_lines(
-    projection: SlaProjection, lines: Iterable[bytes], facts: Facts | None = None
+def replay_lines(
+    lines: Iterable[bytes], projection: SlaProjection | None = None, facts: Facts | None = None
 ) -> Iterator[bytes]:
+    """Yields the JSON of every event that the history in `lines` causes, in order. The history is applied to
+    `projection`, or else to a new one. Raises InvalidLine."""
+    projection = projection or SlaProjection(History())
     for offset, (entry, decoded, _) in enumerate(_entries(lines, facts)):
         for _, data in projection.apply(offset, entry, decoded):
             yield data

@@ -11,7 +11,6 @@ from cli.terminal.options import SEVERITIES, json_option
 from cli.terminal.output import format_time, one_line, print_fields, print_json, print_table, print_text
 from cli.terminal.typed_values import DATE, INSTANT, SENDER
 from garant.client import SUPPORT
-from garant.client.reading import takes_json
 from garant.client.support.inbox import (
     COUNT_SKIPPED_EMAILS,
     DISCARD_EMAIL,
@@ -171,7 +170,6 @@ def erase_email(email: int) -> None:
         )
 
 
-@takes_json
 def print_text_record(record: MessageWithFiles | EmailWithText, as_json: bool) -> None:
     """Prints a received or sent email: its fields and then its text, or everything as JSON."""
     if as_json:

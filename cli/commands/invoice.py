@@ -42,7 +42,6 @@ from garant.client.billing.invoices import (
 )
 from garant.client.billing.seller import GET_SELLER
 from garant.client.endpoint import Endpoint
-from garant.client.reading import takes_json
 from garant.errors import OperatorError
 from shared.figures.report_csv import CSV_FORMATS
 from shared.locales.locale import Language
@@ -382,7 +381,6 @@ def resend_invoice(number: str) -> None:
     click.echo(f"{number} will be sent to {answer.to}")
 
 
-@takes_json
 def print_invoices(invoices: list[InvoiceResponse], as_json: bool = False) -> None:
     print_table(
         invoices,

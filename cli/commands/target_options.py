@@ -9,7 +9,6 @@ from typing import Any, TypeVar
 import click
 
 from cli.terminal.typed_values import SECONDS, TypedValue
-from garant.client.reading import takes_json
 from garant.client.status.checks import CheckResponse
 from garant.errors import OperatorError
 from garant.time import SECOND
@@ -140,7 +139,6 @@ def apply_options(checks: list[dict[str, Any]], settings: dict[str, Any], unset:
             check.setdefault("options", {})[name] = value
 
 
-@takes_json
 def describe_options(check: CheckResponse) -> str:
     """The options of a check in one line, including those that only a newer service knows."""
     words = [f"path {check.path}"] if check.path else []

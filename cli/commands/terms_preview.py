@@ -63,7 +63,7 @@ def list_differences(published: TermsResponse, draft: TermsPublished) -> list[st
 def list_warnings(warnings: Iterable[Finding], document: Document | None) -> Iterator[tuple[str, str]]:
     """Yields the name and the printable line of each warning: first the document's own, then `warnings`."""
     if document:
-        yield from ((document.warning_names.get(line, ""), one_line(line)) for line in document.warnings)
+        yield from ((name, one_line(line)) for name, line in document.warnings)
     for one, others in merge_warnings(warnings):
         place = f"{document.name}:{find_line(document.root, one.draft_path)[0]}: " if document else ""
         yield one.code, format_warning(one, place, others)

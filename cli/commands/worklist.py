@@ -9,7 +9,6 @@ from rich.table import Table
 from rich.text import Text
 
 from cli.terminal.output import format_time, one_line
-from garant.client.reading import takes_json
 from garant.client.support.contacts import RemainingQuota
 from garant.client.support.tickets import Ticket
 from garant.client.support.worklist import Worklist
@@ -19,7 +18,6 @@ _STYLES = {"overdue": "bold red", "missed": "bold red", "at-risk": "bold yellow"
 _SUBJECT_WIDTH = 60
 
 
-@takes_json
 def format_worklist(worklist: Worklist) -> RenderableType:
     now = worklist.now
     parts: list[RenderableType] = [Text(f"Support, {format_time(now)}", style="bold")]
@@ -35,7 +33,6 @@ def format_worklist(worklist: Worklist) -> RenderableType:
     return Group(*parts)
 
 
-@takes_json
 def format_sla_status(ticket: Ticket) -> str:
     """Returns the ticket's SLA status for display. If the customer's terms promise no response time, the
     status reads "without-support" instead of "uncovered"."""

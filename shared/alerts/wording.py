@@ -126,12 +126,6 @@ def _write_alert(alert: StaffAlert, language: Language) -> AlertText:
     return AlertText(title, list(rows), path, writer.text("console"))
 
 
-def describe_expiry(certificate: str, at: int, now: int, zone: str, language: Language) -> str:
-    """Returns a sentence saying that the named certificate expires, or has expired, at `at` (ms)."""
-    locale, key = alert_locale(language), "certificate_expires" if at > now else "certificate_expired"
-    return locale.text(key, name=certificate, at=locale.instant(at, zone))
-
-
 def name_customer(account: str, names: Mapping[str, str], locale: Locale) -> str:
     """Returns the customer's name, or else the account id. The `NO_SLA` account reads "no customer"."""
     return locale.text("no_customer") if account == NO_SLA else _short(names.get(account, account))

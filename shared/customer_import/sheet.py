@@ -106,12 +106,6 @@ class SheetOptions(Struct, frozen=True):
     currency: str = ""
 
 
-def read_sheet(data: bytes, has_plans: Callable[[], bool] = lambda: False) -> Sheet:
-    """Reads a CSV or xlsx file, guessing its columns. If there is a plan column, `has_plans` is called, and
-    the column is read only if the terms have plans. Raises TableUnreadable."""
-    return read_mapped_sheet(SheetColumns(data, has_plans), SheetOptions())
-
-
 def read_mapped_sheet(columns: SheetColumns, options: SheetOptions, *, is_reviewed: bool = False) -> Sheet:
     """Reads the rows of a file. `is_reviewed` means that a person sees the guessed columns before anything is
     imported. Raises TableUnreadable."""

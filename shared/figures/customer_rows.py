@@ -136,10 +136,3 @@ def cut_customer_page(
         is_first=not start,
         has_more=start + limit < len(ordered),
     )
-
-
-def sort_rows(rows: Iterable[CustomerRow], column: str, is_descending: bool) -> list[CustomerRow]:
-    """Sorts the rows by `column`. Ties are sorted by name, and rows without a value come last."""
-    found = {row.account: row for row in rows}
-    names = {account: row.name for account, row in found.items()}
-    return [found[one] for one in sort_accounts(names, found, column, is_descending)]

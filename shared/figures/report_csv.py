@@ -9,7 +9,6 @@ from typing import Any, get_args
 
 from garant.choices import Severity
 from garant.client.billing.credits import GoodwillSums
-from garant.client.reading import takes_json
 from garant.client.status.report import Report
 from shared.user_input.sheets.spreadsheet_output import as_text_cell
 
@@ -24,7 +23,6 @@ _UPTIME_COLUMNS = (
 _Json = Mapping[str, Any]
 
 
-@takes_json
 def write_report_csv(
     report: Report, by: str, names: Mapping[str, str], csv_format: str, goodwill: GoodwillSums | None = None
 ) -> bytes:

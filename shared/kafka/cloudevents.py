@@ -30,12 +30,6 @@ def author_of(headers: Iterable[tuple[str, bytes | None]]) -> str | None:
     return "".join(one if one.isprintable() else "\ufffd" for one in text) or None
 
 
-def source_topic_of(headers: Iterable[tuple[str, bytes]]) -> str:
-    """Reads from a journal entry's headers which topic its event came from. Raises ValueError or KeyError if
-    the record is not a journal entry."""
-    return source_of(headers).stream
-
-
 def source_of(headers: Iterable[tuple[str, bytes]]) -> Origin:
     """Reads the origin of a journal entry's event from the entry's headers. Raises ValueError or KeyError."""
     return parse_origin(dict(headers)["ce_id"].decode())

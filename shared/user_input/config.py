@@ -68,12 +68,6 @@ def parse_model(
     return found
 
 
-def read_untyped(document: Document) -> dict[str, Any]:
-    """The values of a document with the types that YAML guesses."""
-    values: dict[str, Any] = _Reader(document, {}).read(document.root, {}, ())
-    return values
-
-
 @cache
 def _schema_of(model: type[BaseModel]) -> _Schema:
     return model.model_json_schema()

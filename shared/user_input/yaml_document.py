@@ -39,17 +39,15 @@ class Document(Struct):
     anchor_holders: set[str]
     """The top-level keys that contain an anchor which is used under another key."""
     mistakes: set[tuple[int, str]] = set()
-    warnings: list[str] = []
-    """A line for each value that was read, but may not mean what its author thinks."""
-    warning_names: dict[str, str] = {}
-    """Maps each line in `warnings` to the name with which a user can accept that warning."""
+    warnings: list[tuple[str, str]] = []
+    """The name and the line of a warning for each value that was read, but may not mean what its author
+    thinks."""
 
     def warn(self, at: Sequence[str | int], reason: str, name: str = "") -> None:
         """Records a warning about the value at the path `at`. A user can accept the warning by its `name`."""
         line, path = find_line(self.root, at)
         warning = f"warning: {self.name}:{line}: {format_path(path)}: {reason}{name and f' [{name}]'}"
-        self.warnings.append(warning)
-        self.warning_names[warning] = name
+        self.warnings.append((name, warning))
 
     def refuse(self, at: Sequence[str | int], reason: str, *, missing: bool = False) -> None:
         """Records a mistake at the path `at`. For a `missing` key, reports the enclosing mapping's line."""

@@ -18,9 +18,10 @@ from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.store import Invoice, read_invoice
 from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
+from shared.customer_import.mapping import SheetColumns
 from shared.customer_import.report import Report
 from shared.customer_import.run_import import Services, apply_import, preview_import
-from shared.customer_import.sheet import read_sheet
+from shared.customer_import.sheet import SheetOptions, read_mapped_sheet
 from shared.terms.plan_names import fetch_plans
 from tests.billing.helper import Billing
 from tests.billing.seller import rules_with_seller
@@ -36,7 +37,8 @@ MUSTER = "Muster AG,8000,Zürich,billing@muster.example"
 
 
 def _read(lines):
-    return read_sheet("\n".join(lines).encode(), lambda: bool(fetch_plans(BILLING)))
+    columns = SheetColumns("\n".join(lines).encode(), lambda: bool(fetch_plans(BILLING)))
+    return read_mapped_sheet(columns, SheetOptions())
 
 
 class Vendor:

@@ -53,9 +53,9 @@ def server() -> Iterator[str]:
 
 
 def test_services_are_looked_for_where_they_are_by_default(home: Path) -> None:
-    assert BILLING.url == BillingSettings().service_url()
-    assert SUPPORT.url == SupportSettings().service_url()
-    assert STATUS.url == StatusSettings().service_url()
+    assert BILLING.url == f"http://127.0.0.1:{BillingSettings().port}"
+    assert SUPPORT.url == f"http://127.0.0.1:{SupportSettings().port}"
+    assert STATUS.url == f"http://127.0.0.1:{StatusSettings().api_port}"
 
 
 def test_a_service_is_found_at_its_setting_s_port_or_url(

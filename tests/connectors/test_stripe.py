@@ -8,7 +8,6 @@ import pytest
 from msgspec.structs import replace
 from pydantic import SecretStr
 
-from cli.audit.checks.deductions import compare_deductions
 from garant.money import Amount
 from services.billing.transfers.connectors.connector import (
     CreditLine,
@@ -21,7 +20,7 @@ from services.billing.transfers.connectors.stripe.connector import StripeConnect
 from services.billing.transfers.connectors.stripe.settings import StripeSettings
 from tests.billing.customer_year import bill_year
 from tests.billing.helper import Billing
-from tests.billing.transfers.test_connectors import transfer
+from tests.billing.transfers.test_connectors import check_with, transfer
 from tests.connectors.stripe_account import StripeAccount
 from tests.connectors.stripe_openapi import find_departures
 
@@ -157,4 +156,5 @@ def test_a_year_with_stripe(billing: Billing, stripe_url: str) -> None:
         stripe = connect(url)
         bill_year(billing, Bookkeeping(billing, account, stripe))
         assert len(account.stored["credit_notes"]) == 1
-        assert list(compare_deductions(billing.engine, stripe)) == []
+        checked = check_with(billing, stripe)
+        assert (checked.differences, checked.unchecked) == ([], [])

@@ -71,6 +71,9 @@ def test_the_earlier_system_is_still_asked_or_verify_says_that_it_cannot(
     assert [one.kind for one in check_deductions(billing.engine, "garant").differences] == [
         "changed-deduction"
     ]
+    stripe.stored["invoiceitems"].clear()
+    (missing,) = check_deductions(billing.engine, "stripe").differences
+    assert missing.id == f"missing-deduction:{CREDIT}#1"
 
     monkeypatch.delenv("GARANT_BILLING_STRIPE_KEY")
     (sentence,) = check_deductions(billing.engine, "garant").unchecked

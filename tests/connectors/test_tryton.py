@@ -17,7 +17,6 @@ import requests
 from msgspec.structs import replace
 from pydantic import SecretStr
 
-from cli.audit.checks.deductions import compare_deductions
 from cli.local.ports import free_port
 from garant.money import Amount
 from garant.time import Instant
@@ -31,7 +30,7 @@ from services.billing.transfers.store import list_transfers
 from tests.billing.credits.test_late_and_capped_credits import TEXTS, by_amount, capped_terms, november
 from tests.billing.customer_year import bill_year
 from tests.billing.helper import Billing, credit
-from tests.billing.transfers.test_connectors import transfer
+from tests.billing.transfers.test_connectors import check_with, transfer
 from tests.connectors.conftest import TRYTON_SERIES
 from tests.connectors.tryton_books import Books, Customer
 
@@ -141,7 +140,8 @@ def test_a_draft_credit_note_follows_corrections(
 
 def test_a_year_with_tryton(billing: Billing, tryton: TrytonConnector, books: Books) -> None:
     bill_year(billing, Bookkeeping(billing, tryton, books))
-    assert list(compare_deductions(billing.engine, tryton)) == []
+    checked = check_with(billing, tryton)
+    assert (checked.differences, checked.unchecked) == ([], [])
 
 
 def test_a_new_draft_gets_its_credit_in_the_next_round(

@@ -20,7 +20,7 @@ from services.console.screens.customers import customer_list
 from services.support.api import build_api as build_support
 from services.support.settings import SupportSettings
 from shared.figures import customer_rows
-from shared.figures.customer_rows import build_rows, sort_rows
+from shared.figures.customer_rows import build_rows, sort_accounts
 from tests.billing.helper import RULES, billing_database, started
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import find_accessibility_problems, signed_in
@@ -82,9 +82,8 @@ def test_rows_sort_both_ways_with_empty_ones_last(column, orders):
     ]
     names = {"a": "Zeta", "b": "beta", "c": "Gamma", "d": "Älpli"}
     rows = build_rows(names, subscriptions, [uptime("100.000"), uptime("99.000", "c")], TODAY)
-    assert [
-        "".join(one.account for one in sort_rows(rows, column, way)) for way in (False, True)
-    ] == orders.split()
+    by_account = {row.account: row for row in rows}
+    assert ["".join(sort_accounts(names, by_account, column, way)) for way in (False, True)] == orders.split()
 
 
 @pytest.fixture
@@ -191,7 +190,8 @@ def test_the_pages_together_have_the_order_of_all_rows(tmp_path, customers, monk
         for search, column in ("", "name"), ("", "plan"), ("", "price"), ("", "uptime"), ("Müller", "price"):
             names = Customers(BILLING, SUPPORT).find_all(search)
             for sign in "", "-":
-                rows = sort_rows(build_rows(names, *figures, TODAY), column, bool(sign))
+                built = {row.account: row for row in build_rows(names, *figures, TODAY)}
+                rows = [built[one] for one in sort_accounts(names, built, column, bool(sign))]
                 twins = [one for one in rows if [*names.values()].count(one.name) > 1]
                 assert read_pages(visitor, {"q": search, "sort": sign + column}) == (
                     [one.account for one in rows],

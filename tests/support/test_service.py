@@ -116,7 +116,7 @@ async def test_an_email_opens_a_ticket_and_its_deadline_reaches_the_sender(
         consumed, *_ = await until(lambda: collector.find("consume ResponseDue"))
         trace = await until(lambda: collector.find_complete_trace(consumed))
         metrics = await asyncio.to_thread(
-            httpx.get, f"{settings.service_url()}/metrics", trust_env=False, timeout=60
+            httpx.get, f"http://127.0.0.1:{settings.port}/metrics", trust_env=False, timeout=60
         )
         signal.raise_signal(signal.SIGTERM)
         await service

@@ -7,12 +7,13 @@ import unicodedata
 
 import pytest
 import yaml
+from pydantic import RootModel
 
 from services.billing.customers.parties import read_seller
 from services.probe.configuration import agents_file as probes
 from services.status.site import config as page_config
+from shared.user_input.config import parse_model
 from shared.user_input.yaml_text import MAX_FILE_BYTES, MAX_LINE_LENGTH, ConfigurationInvalid
-from shared.yaml_files import parse_mapping
 
 SELLER = """\
 name: Bäckerei Müller AG
@@ -44,6 +45,10 @@ def seller(tmp_path, data):
     file = tmp_path / "seller.yaml"
     file.write_bytes(data if isinstance(data, bytes) else data.encode())
     return read_seller(file)
+
+
+def untyped(text):
+    return parse_model(RootModel[dict], text, "f", "").root
 
 
 def mistakes(text):
@@ -94,7 +99,7 @@ def test_a_file_is_read_however_an_editor_saved_it(tmp_path, how):
 
 def test_quotes_and_non_breaking_spaces_inside_a_text_stay():
     name = "“Shop” et “Caisse”\u00a0:\u00a0l’accès"
-    assert parse_mapping(f"name: {name}", "f", "").data == {"name": name}
+    assert untyped(f"name: {name}") == {"name": name}
 
 
 def test_a_file_in_an_unknown_encoding_is_refused(tmp_path):
@@ -145,7 +150,7 @@ targets:
   - {confirm_up: 3, <<: *first, target: b}
 """
     plain = yaml.safe_load(text)
-    assert parse_mapping(text, "f", "").data == plain
+    assert untyped(text) == plain
     del plain["x-defaults"]
     assert probes.parse(text, "f") == probes.parse(json.dumps(plain, indent="\t"), "f")
     assert "did you mean `allow`?" in mistakes("alow: &a [private]\nlocations: *a")[0]

@@ -190,16 +190,6 @@ def _find_stranded(systems: _Systems, transfer: Row[Any], amount: Amount, but: s
         yield Difference(kind, f"{kind}:{system}:{transfer.reference}", f"credit {transfer.credit}", detail)
 
 
-def compare_deductions(billing: Engine, connector: Connector) -> Iterator[Difference]:
-    """Yields a difference for each deduction in the ledger that the other system does not have exactly once,
-    on the same document and with the same amount. The connector's errors propagate."""
-    with read_transaction(billing) as connection:
-        deducted = list_deducted(connection)
-    connector = _read_sparingly(connector, len({one.account for one in deducted}))
-    for transfer in deducted:
-        yield from _compare(transfer, connector.find(_credit_line(transfer, transfer.deducted)))
-
-
 def _compare(transfer: Row[Any], placed: Sequence[PlacedCredit]) -> Iterator[Difference]:
     amount, there = transfer.deducted, _describe(placed)
     if not placed:

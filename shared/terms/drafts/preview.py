@@ -101,11 +101,6 @@ class Preview(Struct, frozen=True):
     plans_without_holidays: list[str] = []
     """The plans that list no holiday for a checked year. Empty if the base terms have such a gap too."""
 
-    def __post_init__(self) -> None:
-        # Other programs pass the versions as plain JSON.
-        structs.force_setattr(self, "old", read(TermsResponse, self.old))
-        structs.force_setattr(self, "following", read(TermsResponse, self.following))
-
     @property
     def changes(self) -> int:
         """How many fields and holidays differ. A section that is gone counts once."""

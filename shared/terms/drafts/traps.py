@@ -13,7 +13,6 @@ from msgspec import UNSET, to_builtins
 from msgspec.structs import asdict, replace
 
 from garant.client.billing.subscriptions import SubscriptionResponse
-from garant.client.reading import takes_json
 from garant.terms import (
     BUILT_IN,
     BUILT_IN_UPTIME,
@@ -68,7 +67,6 @@ def find_traps(
     ]
 
 
-@takes_json
 def find_currency_traps(
     terms: Terms, day: date, subscriptions: Iterable[SubscriptionResponse]
 ) -> list[Finding]:

@@ -2,11 +2,13 @@
 
 import pytest
 
-from shared.customer_import.sheet import Sheet, read_sheet
+from shared.customer_import.mapping import SheetColumns
+from shared.customer_import.sheet import Sheet, SheetOptions, read_mapped_sheet
 
 
 def read(header: str, row: str) -> Sheet:
-    return read_sheet(f"subscription,{header}\nS-1,{row}".encode())
+    columns = SheetColumns(f"subscription,{header}\nS-1,{row}".encode(), lambda: False)
+    return read_mapped_sheet(columns, SheetOptions())
 
 
 @pytest.mark.parametrize(

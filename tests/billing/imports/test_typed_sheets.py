@@ -9,7 +9,6 @@ from garant.client.support.profile import Brand
 from garant.terms import BUILT_IN
 from services.billing.tables import BRANDS
 from shared.customer_import.period_prices import find_period, guess_period_price
-from shared.customer_import.sheet import read_sheet
 from tests.billing.customer_imports import SOLD, codes, open_vendor
 from tests.billing.helper import Billing, billing_database
 from tests.billing.imports.test_import_mapping import SHEETS, read, stored
@@ -318,9 +317,7 @@ def test_losing_all_targets_is_warned_of(vendor):
 
 def test_a_contact_without_an_address_is_not_dropped_in_silence():
     header = "Firma;Ansprechpartner;AP Email;PO #;Betrag netto;Abrechnung;Beginn"
-    sheet = read_sheet(
-        f"{header}\nWeiß KG;Anja Weiß;ap@weiss.example;PO-1;89,90;monatlich;15.06.2026".encode()
-    )
+    sheet = read(f"{header}\nWeiß KG;Anja Weiß;ap@weiss.example;PO-1;89,90;monatlich;15.06.2026")
     values = sheet.rows[0].values
     assert (values["price"], values["email"], values["reference"]) == ("89.90", "ap@weiss.example", "PO-1")
     assert [(one.code, one.values["count"]) for one in sheet.warnings] == [("contact_without_email", "1")]

@@ -14,13 +14,15 @@ from datetime import date
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 from pydantic import SecretStr
 from sqlalchemy import delete, text
 
-from cli.audit.checks.deductions import compare_deductions
+from cli.audit.checks.deductions import DeductionCheck, check_deductions
 from cli.audit.checks.verification import WHAT_TO_DO
+from garant.errors import OperatorError
 from garant.money import parse_amount
 from garant.time import HOUR, Instant
 from services.billing.credits.ledger import read_entries
@@ -50,6 +52,18 @@ def transfer(billing: Billing, connector: Connector) -> str | None:
     transfer_credits(billing.engine, connector, "Europe/Zurich", billing.clock)
     waiting = billing.read(list_transfers, 0, 100, waiting=True)
     return next((one.problem for one in waiting if one.problem), None)
+
+
+def check_with(billing: Billing, connector: Connector) -> DeductionCheck:
+    """The nightly check, in an installation that has settings for `connector` and for no other system."""
+
+    def open_connector(system: str) -> Connector:
+        if system != connector.name:
+            raise OperatorError("it has no settings")
+        return connector
+
+    with patch("cli.audit.checks.deductions.open_connector", open_connector):
+        return check_deductions(billing.engine, connector.name)
 
 
 class Spreadsheet:
@@ -200,19 +214,19 @@ def test_the_nightly_check_names_what_was_changed_later_in_the_other_system(
     for month in range(1, 6):
         billing.book(credit(f"{month}.00", period=f"2025-{month:02}"))
     spreadsheet.issue_invoice(date(2026, 1, 15))
-    assert list(compare_deductions(billing.engine, spreadsheet.connector)) == []
+    assert check_with(billing, spreadsheet.connector) == DeductionCheck([], {"csv": 5}, [])
 
     header, deleted, copied, changed, moved, untouched = spreadsheet.file.read_text("utf-8-sig").splitlines()
     changed, moved = changed.replace("3.00", "2.50"), moved.replace("R-2026-01-15", "R-2")
     spreadsheet.file.write_text("\n".join([header, copied, copied, changed, moved, untouched]))
-    differences = list(compare_deductions(billing.engine, spreadsheet.connector))
-    assert [(one.id, one.detail) for one in differences] == [
-        ("missing-deduction:S-1/uptime/2025-01#1", ""),
+    checked = check_with(billing, spreadsheet.connector)
+    assert checked.unchecked[0].endswith("no longer has the row.")
+    assert [(one.id, one.detail) for one in checked.differences] == [
         ("repeated-deduction:S-1/uptime/2025-02#1", "there are 2.00 on R-2026-01-15, 2.00 on R-2026-01-15"),
         ("changed-deduction:S-1/uptime/2025-03#1", "2.50 on R-2026-01-15, by the ledger 3.00"),
         ("changed-deduction:S-1/uptime/2025-04#1", "4.00 on R-2, by the ledger 4.00"),
     ]
-    assert {one.kind for one in differences} <= WHAT_TO_DO.keys()
+    assert {one.kind for one in checked.differences} <= WHAT_TO_DO.keys()
     assert deleted.startswith("S-1/uptime/2025-01")
 
 

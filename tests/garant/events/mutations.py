@@ -1,5 +1,5 @@
-"""Seeded histories of damaged events, and what they lead to. It needs only msgspec and tzdata, so that a
-release can run it on any Python: `PYTHONPATH=RELEASE python tests/garant/events/mutations.py HISTORIES`."""
+"""Seeded histories of damaged events, and what they lead to. It needs only msgspec and tzdata, so that
+release 0.6.0 can run it on any Python: `PYTHONPATH=RELEASE python tests/garant/events/mutations.py COUNT`."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
-from shared.events.codec import encode_entry, line_as_entry, type_of
-from shared.time import DAY, format_instant
+from garant.events.codec import encode_entry, line_as_entry, type_of
+from garant.time import DAY, format_instant
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 
 _EXAMPLES = (Path(__file__).parent / "examples_for_mutations.jsonl").read_text("utf-8").splitlines()
 _START = 1_795_000_000_000

@@ -11,6 +11,7 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from cli.commands.terms_preview import merge_warnings
+from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS
 from garant.events import TermsPublishedV3
 from garant.terms import BUILT_IN, WEEKDAYS, Allowances, Cap, Termination, Week
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
@@ -169,6 +170,8 @@ def test_only_the_first_use_of_a_feature_is_warned_of(read):
 
 def test_subscriptions_in_a_currency_that_is_not_listed_are_warned_of(read):
     sold = {"price": "9000.00", "term": "year", "ends_on": None, "coming": []}
-    listed = [sold | {"subscription": one, "currency": one} for one in ("CHF", "JPY")]
+    listed = LIST_SUBSCRIPTIONS.read(
+        [sold | {"subscription": one, "currency": one} for one in ("CHF", "JPY")]
+    )
     [trap] = find_currency_traps(read(TERMS).terms, date.min, listed)
     assert (trap.code, trap.values["currency"]) == ("currency_without_quota", "JPY")
