@@ -9,10 +9,11 @@ from itertools import chain
 from typing import IO
 
 from shared.topics import MAX_RECORD_BYTES
-from shared.user_input.text_files import BOM, TextUnreadable, find_encoding
+from shared.user_input.text_files import TextUnreadable, find_encoding
 
 MAX_LINE_BYTES = MAX_RECORD_BYTES
 """The maximum length of a line, since no topic accepts a longer event."""
+_BOM = "\ufeff"
 
 
 def read_lines(file: IO[bytes]) -> Iterator[bytes]:
@@ -20,7 +21,7 @@ def read_lines(file: IO[bytes]) -> Iterator[bytes]:
     that are already UTF-8 keep their exact bytes, and so their digest. Raises TextUnreadable."""
     lines = iter(partial(file.readline, MAX_LINE_BYTES + 1), b"")
     first = next(lines, b"")
-    encoding = find_encoding(first[:4])
+    encoding = find_encoding(first)
     if encoding.startswith(("utf-16", "utf-32")):
         lines = _as_utf8(chain([first], lines), encoding)
     else:
@@ -37,10 +38,10 @@ def _as_utf8(pieces: Iterator[bytes], encoding: str) -> Iterator[bytes]:
     try:
         for text in codecs.iterdecode(pieces, encoding):
             *whole, rest = (rest + text).split("\n")
-            yield from (f"{line.removeprefix(BOM)}\n".encode() for line in whole)
+            yield from (f"{line.removeprefix(_BOM)}\n".encode() for line in whole)
             if len(rest) > MAX_LINE_BYTES:
                 break
     except UnicodeDecodeError:
         raise TextUnreadable("is cut off or damaged; save it again as UTF-8") from None
     if rest:
-        yield rest.removeprefix(BOM).encode()
+        yield rest.removeprefix(_BOM).encode()

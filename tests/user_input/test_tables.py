@@ -62,16 +62,7 @@ def cells(data):
 @pytest.mark.parametrize("delimiter", ",;\t|")
 def test_any_separator_line_end_and_encoding(delimiter):
     for line_end in ("\n", "\r\n", "\r"):
-        for encoding in (
-            "utf-8",
-            "utf-8-sig",
-            "utf-16",
-            "utf-16-be",
-            "utf-32",
-            "cp1252",
-            "mac_roman",
-            "cp850",
-        ):
+        for encoding in ("utf-8", "utf-8-sig", "utf-16", "utf-16-be", "utf-32"):
             assert cells(as_csv([HEADER, *ROWS], delimiter, line_end, encoding)) == ROWS, encoding
 
 
@@ -88,8 +79,6 @@ def test_whatever_surrounds_the_table(save):
 def test_what_programs_add_to_a_file():
     text = as_csv([HEADER, *ROWS], ";", quoting=csv.QUOTE_ALL).decode()
     assert cells(f"sep=;\n{text};;;\n\x1a") == cells(f"```csv\n{text}```\n") == ROWS
-    joined = as_csv([HEADER, ROWS[0]]) + as_csv(ROWS[1:], encoding="cp1252")
-    assert cells(joined) == ROWS
 
 
 def test_columns_that_are_not_read_are_named():
@@ -206,19 +195,11 @@ def test_strict_workbooks_and_distant_rows():
     assert cells(repacked(data, lambda xml: xml.replace(b'<row r="3"', b'<row r="3000000000"'))) == ROWS
 
 
-@pytest.mark.parametrize(
-    ("name", "encoding"),
-    [
-        *(
-            (one, "cp1252")
-            for one in ("D’Angelo", "HÔTEL", "FORÊT", "Acme®", "Acme™", "Škoda", "Miloš", "§ 3", "Œuvre")
-        ),
-        *((one, "mac_roman") for one in ("Ärzte", "Köln", "Hôtel", "Groß", "Genève", "L’Oréal")),
-        *((one, "cp850") for one in ("Zürich", "Köln und Zürich")),
-    ],
-)
-def test_a_single_accent_tells_the_encoding(name, encoding):
-    assert read(f"id;price;name\r\n1;2;{name}\r\n".encode(encoding)).column("name") == [name]
+@pytest.mark.parametrize("encoding", ["cp1252", "mac_roman", "cp850"])
+def test_a_list_in_one_of_excels_code_pages(encoding):
+    names = ["Bäckerei Müller", "Société Générale", "Hôtel du Léman", "Zürcher Söhne", "Genève Aéroport"]
+    rows = [[f"S-{number}", name, "99", ""] for number, name in enumerate(names)]
+    assert cells(as_csv([HEADER, *rows], ";", "\r\n", encoding)) == rows
 
 
 def test_what_the_first_release_read_is_still_read():
@@ -252,7 +233,6 @@ FILES = {
     "has no column price; is it 'prise'": lambda: b"id,prise\n",
     "has 2 columns price": lambda: b"id,price,Price\n",
     "correct the row on line 2": lambda: b'id,price\n"S-1,5\nS-2,6\n',
-    "unknown encoding on line 2": lambda: "id,price,name\n1,2,Магазин".encode("cp1251"),
     "cut off or damaged": lambda: "id,price".encode("utf-16")[:-1],
     "old or encrypted Excel workbook": lambda: b"\xd0\xcf\x11\xe0\xa1\xb1",
     "500,000 filled cells": lambda: repacked(

@@ -21,9 +21,9 @@ _ROOT = Path(__file__).parents[3]
 _OWN_PACKAGES = ("cli", "garant", "services", "shared")
 _DATA_FILES = ("services/probe/conditions.toml", "shared/conditions/conditions.toml")
 _LIBRARIES = (
-    *("certifi", "click", "cryptography", "dnspython", "h2", "httpcore", "httptools", "idna", "msgspec"),
-    *("prometheus-client", "pydantic", "pydantic-settings", "pyyaml", "requests", "starlette", "structlog"),
-    *("tzdata", "uvicorn"),
+    *("certifi", "chardet", "click", "cryptography", "dnspython", "h2", "httpcore", "httptools", "idna"),
+    *("msgspec", "prometheus-client", "pydantic", "pydantic-settings", "pyyaml", "requests", "starlette"),
+    *("structlog", "tzdata", "uvicorn", "webencodings"),
 )
 """The libraries that an agent imports. The wheel pins them to the versions that the receiver runs with."""
 

@@ -2,6 +2,7 @@
 
 import csv
 import io
+from contextlib import suppress
 from datetime import date
 
 import pytest
@@ -210,3 +211,12 @@ def test_a_document_that_staff_have_booked_with_another_date_does_not_wait_for_g
     save_date(sheet, "2025-12-03")
     assert transfer(billing, sheet.connector) is None
     assert booked_dates(billing) == [date(2025, 12, 4)]
+
+
+@pytest.mark.parametrize("saved_as", ["cp1252", "mac_roman", "cp850"])
+def test_a_reference_with_an_accent_gets_no_second_row_if_the_code_page_is_misread(sheet, saved_as):
+    odd = line(reference="S-1/response/Groß#1")
+    sheet.file.write_bytes(f"{HEADER}\r\n{row(document='', reference=odd.reference)}\r\n".encode(saved_as))
+    with suppress(CreditWaits):
+        sheet.connector.put_on_next_invoice(odd, None)
+    assert sheet.file.read_bytes().count(b"S-1/response/Gro") == 1

@@ -68,7 +68,7 @@ class StatuspageIncident(Struct, frozen=True):
 def is_json(data: bytes) -> bool:
     """Whether the file begins like JSON. A table that begins with a title such as "[Outages]" does not."""
     head = data[:1_000].decode(find_encoding(data[:1_000]), "ignore")
-    return bool(re.match(r'[\s\ufeff]*(\{\s*["}]|\[\s*[\[\]{])', head))
+    return bool(re.match(r'\s*(\{\s*["}]|\[\s*[\[\]{])', head))
 
 
 def read_incidents(data: bytes) -> tuple[list[StatuspageIncident], datetime | None]:

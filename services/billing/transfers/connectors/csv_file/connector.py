@@ -85,7 +85,10 @@ class CsvConnector:
         because adding a second row would deduct the credit twice."""
         if rows := sheet.by_first_column.get(credit.reference.strip()):
             return rows
-        mention = re.compile(rf"(?<![\w.:-]){re.escape(credit.reference)}(?!\.?\d)", re.IGNORECASE)
+        reference = re.escape(credit.reference)
+        if not sheet.encoding.startswith("utf"):  # the code page is a guess, so accents may be misread
+            reference = re.sub(r"[^\0-\x7f]+", lambda _: r"[^\0-\x7f]+", reference)
+        mention = re.compile(rf"(?<![\w.:-]){reference}(?!\.?\d)", re.IGNORECASE)
         for row in sheet.rows:
             if mention.search(row.text):
                 raise CreditWaits(

@@ -19,7 +19,7 @@ from shared.user_input.numbers import read_amount
 from shared.user_input.sheets.csv_rows import CsvRow, find_header, split_lines, split_rows
 from shared.user_input.sheets.headers import KnownColumns
 from shared.user_input.sheets.spreadsheet_output import as_text_cell, from_text_cell
-from shared.user_input.text_files import BOM, find_encoding
+from shared.user_input.text_files import find_encoding
 
 SheetRow = CsvRow
 SheetUnreadable = TableUnreadable
@@ -94,9 +94,8 @@ def parse_sheet(data: bytes, columns: Sequence[str], optional: Sequence[str] = (
         )  # bytes that mean nothing are written back as they are
     except UnicodeDecodeError:
         raise SheetUnreadable("is cut off or damaged; save it again as CSV") from None
-    bom, text = BOM if text.startswith(BOM) else "", text.removeprefix(BOM)
     if not text.strip():
-        bom, text, encoding = BOM, ";".join([*columns, *optional]) + "\r\n", "utf-8"
+        text, encoding = ";".join([*columns, *optional]) + "\r\n", "utf-8-sig"
     lines, known = split_lines(text), KnownColumns(dict.fromkeys(columns, ()))
     found = find_header(lines, lambda cells: known.count(cells) == len(columns), len(lines), enough=1)
     if found is None:
@@ -107,7 +106,7 @@ def parse_sheet(data: bytes, columns: Sequence[str], optional: Sequence[str] = (
     header, *rows = split_rows(lines, start, delimiter)
     known = KnownColumns(dict.fromkeys([*columns, *optional], ()))
     places = {name: column.place for name, column in known.find(header.cells).items()}
-    head = bom + "".join(lines[:start]) + header.text
+    head = "".join(lines[:start]) + header.text
     sheet = Sheet(head, rows, places, len(header.cells), delimiter, encoding)
     for row in rows:
         sheet.by_first_column.setdefault(sheet.cell(row, columns[0]), []).append(row)
