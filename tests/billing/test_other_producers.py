@@ -4,6 +4,7 @@ transactions."""
 from __future__ import annotations
 
 import asyncio
+import re
 from concurrent.futures import ThreadPoolExecutor, wait
 from datetime import date
 from pathlib import Path
@@ -29,6 +30,7 @@ from tests.billing.service import run_service, wait_for
 from tests.billing.test_service import publish
 from tests.databases import recorded_statements
 from tests.librdkafka import Raw
+from tests.source_files import ROOT
 from tests.waiting import WITHIN_S
 
 
@@ -165,3 +167,18 @@ def test_a_change_that_is_read_a_batch_before_its_start_is_not_lost(
         store_published(billing.engine, batch, billing.clock, topics)
         assert billing.read(read_events, "S-1") == expected
     assert billing.read(read_events, "S-2") == [started("S-2")]
+
+
+async def test_the_manuals_producer_starts_a_subscription(topics, tmp_path):
+    (program,) = re.findall(
+        r"```python\n(.*?)```", (ROOT / "docs/how-to/other-producers.md").read_text(), re.S
+    )
+    program = program.replace("127.0.0.1:29092", topics.bootstrap)
+    program = program.replace('"subscription.events"', f'"{topics.prefix}subscription.events"')
+    async with run_service(
+        topics, f"sqlite:///{tmp_path / 'billing.db'}", tmp_path, invoiced_by="api"
+    ) as service:
+        await wait_for(service.is_ready)
+        await asyncio.to_thread(exec, program, {})
+        (subscription,) = await wait_for(lambda: service.request("GET", "/subscriptions"))
+        assert (subscription["subscription"], subscription["price"]) == ("S-1", "1200.00")

@@ -27,7 +27,14 @@ from sqlalchemy import make_url
 from tests.garant_up import Garant, new_environment, running
 from tests.postgres_server import find_programs
 from tests.upgrade.answers import Answers, list_questions, read_answers
-from tests.upgrade.releases import FIXTURES, ROOT, checksum_migrations, database_settings, empty_databases
+from tests.upgrade.releases import (
+    FIXTURES,
+    RELEASES,
+    ROOT,
+    checksum_migrations,
+    database_settings,
+    empty_databases,
+)
 from tests.upgrade.story import live_through_story
 from tests.waiting import eventually
 
@@ -54,9 +61,9 @@ def digest_replay(program: str, archive: Path) -> str:
     return sha256(events).hexdigest()
 
 
-def print_surface(python: str, *options: str) -> str:
+def print_surface(python: str) -> str:
     """That of the Garant which `python` imports."""
-    command = [python, str(Path(__file__).with_name("surface.py")), *options]
+    command = [python, str(Path(__file__).with_name("surface.py"))]
     return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
 
 
@@ -149,6 +156,7 @@ def write_fixture(version: str, checkout: Path) -> None:
         }
         (fixture / "answers.json.xz").write_bytes(lzma.compress(json.dumps(answers, indent=1).encode()))
         shutil.copytree(fixture, FIXTURES / version)
+    (FIXTURES / RELEASES[-1] / "surface.txt").unlink()
 
 
 if __name__ == "__main__":

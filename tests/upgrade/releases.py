@@ -5,7 +5,7 @@
 | home.tar.xz | the folder of `garant up`: Kafka's disk, the SQLite databases, the agents' folders |
 | archive.tar.xz, SERVICE.sql.xz | the backup of an installation on PostgreSQL |
 | answers.json.xz | what the services of both said in the end, and the digest of the archive's replay |
-| surface.txt | what programs can rely on, see `surface.py` |
+| surface.txt | what programs can rely on, see `surface.py`; only the last release keeps this file |
 | migrations.sha256 | the checksums of its migrations |
 """
 
@@ -30,6 +30,9 @@ ROOT = Path(__file__).resolve().parents[2]
 FIXTURES = Path(__file__).parent / "fixtures"
 RELEASES = sorted(path.name for path in FIXTURES.glob("*") if path.is_dir())
 DATABASES = ("billing", "support", "status")
+
+BREAKS = {}
+"""What the last release offered and this work tree does not, with the name that the changelog must have."""
 
 
 def unpack(release: str, name: str, folder: Path) -> Path:
@@ -58,8 +61,9 @@ def recorded_answers(release: str) -> dict[str, Any]:
     return json.loads(lzma.decompress((FIXTURES / release / "answers.json.xz").read_bytes()))
 
 
-def recorded_surface(release: str) -> Surface:
-    return parse_surface((FIXTURES / release / "surface.txt").read_text())
+def recorded_surface() -> Surface:
+    """What the last release offered."""
+    return parse_surface((FIXTURES / RELEASES[-1] / "surface.txt").read_text())
 
 
 def list_migrations(root: Path) -> list[Path]:

@@ -1,7 +1,6 @@
 """What programs can rely on: commands, routes, settings, metrics, chart values, topics, events, and the
-public names of the Python packages. Run as a script, it prints that of the Garant which its Python imports.
-So it imports nothing of the tests: a release's Python runs it, too, and it names modules by their oldest
-paths.
+Python names that the manual shows. Run as a script, it prints that of the Garant which its Python imports.
+So it imports nothing of the tests: a release's Python runs it, too.
 
 A line has a thing, a tab, and its features. A later version must have each thing with each feature. Features
 that begin with `!` are what a caller must give: those may go away, but none may be added.
@@ -9,17 +8,15 @@ that begin with `!` are what a caller must give: those may go away, but none may
 
 from __future__ import annotations
 
-import ast
 import inspect
 import re
 import sys
 import tempfile
-from collections.abc import Callable, Iterable, Iterator
-from enum import Enum
+from collections.abc import Iterable, Iterator
 from importlib import import_module
 from pathlib import Path
 from types import ModuleType
-from typing import Any, Protocol
+from typing import Any, get_args
 from unittest.mock import MagicMock
 
 import click
@@ -35,6 +32,16 @@ Surface = dict[str, set[str]]
 Things = Iterator[tuple[str, Iterable[str]]]
 
 PACKAGES = ("cli", "garant", "services", "shared")
+_NAMED_IN_TEXT = {
+    "garant.client": "BILLING SUPPORT STATUS ServiceAway",
+    "garant.client.fields": "Money MoneyText Time TimeText",
+    "garant.client.support.contacts": "NO_CUSTOMER",
+    "garant.events.codec": "Undecodable decode_emitted_event",
+    "garant.events.repeats": "HistoryRewound",
+    "garant.replay": "ReplayFailed replay_journal",
+    "shared.topics": "CREDITS DEADLINES JOURNAL MONTHS NOTICES QUOTA REJECTED",
+}
+"""The Python names that the manual shows without importing them in an example."""
 
 
 def find_breaks(released: Surface, now: Surface) -> list[str]:
@@ -63,17 +70,11 @@ def gather(things: Iterable[tuple[str, Iterable[str]]]) -> Surface:
     return surface
 
 
-def read_surface(*, with_imports: bool) -> Surface:
-    """A release promises the names that a module defines. `with_imports` adds those that it imports and
-    the old paths, because what has moved keeps the promise in these ways."""
+def read_surface() -> Surface:
     root = Path(import_module("shared").__path__[0]).parent
     files = sorted(file for name in PACKAGES for file in (root / name).rglob("*.py"))
     names = (file.relative_to(root).with_suffix("").parts for file in files if "migrations" not in file.parts)
-    paths = [".".join(parts).removesuffix(".__init__") for parts in names]
-    if with_imports:
-        moved = import_module("shared.old_paths.table")
-        paths += sorted({*moved.MODULES, *moved.NAMES} - set(paths))
-    modules = [import_module(path) for path in paths]
+    modules = [import_module(".".join(parts).removesuffix(".__init__")) for parts in names]
     return gather(
         [
             *_commands(import_module("cli.main").app, "garant"),
@@ -82,7 +83,7 @@ def read_surface(*, with_imports: bool) -> Surface:
             *_metrics(modules),
             *_chart_values(root / "deploy" / "chart"),
             *_topics(),
-            *(thing for path in paths for thing in _python_names(path, with_imports)),
+            *_python_names(modules, root / "docs"),
         ]
     )
 
@@ -108,8 +109,8 @@ def _routes() -> Things:
     status_routes = [
         _build(f"services.status.{name}")
         for name in (
-            *("targets.routes:target_routes", "maintenance_api:maintenance_routes"),
-            *("terms_api:terms_routes", "preview:preview_routes"),
+            *("targets.routes:target_routes", "maintenance.api:maintenance_routes"),
+            *("terms.api:terms_routes", "writing.api:preview_routes"),
         )
     ]
     kafka = import_module("shared.settings").KafkaSettings()
@@ -131,7 +132,8 @@ def _routes() -> Things:
         routes = iter_route_contexts(app.routes) if isinstance(app, FastAPI) else app.routes
         for route in routes:
             for method in getattr(route, "methods", None) or {"GET"}:
-                yield _route_name(service, method, route.path), ()
+                if method == "GET" or service != "console":  # emails link to its pages, but not to its forms
+                    yield _route_name(service, method, route.path), ()
     for path, _ in _build("services.sla.app:build_app", settings=sla, kafka=kafka).routes:
         yield _route_name("sla", "GET", path), ()
 
@@ -167,7 +169,7 @@ _LATER_ALERTS = [
     {"$ref": f"#/components/schemas/{one}"}
     for one in ("IbanChanged", "EmailsQuarantined", "TerminationRightsGained", "ConditionChanged")
 ]
-"""The alternatives of a union are merged. These are kept apart: no older program has to send their fields."""
+"""The alternatives of a union are merged. These are kept apart: other alerts do not need their fields."""
 
 
 def _fields(
@@ -199,12 +201,12 @@ def _settings(modules: list[ModuleType]) -> Things:
             if inspect.isclass(kind) and issubclass(kind, BaseSettings) and kind.model_config["env_prefix"]:
                 for name in kind.model_fields:
                     yield f"setting {(kind.model_config['env_prefix'] + name).upper()}", ()
-    yield f"setting {import_module('shared.logs').LEVEL}", ()  # read before the others
+    yield f"setting {import_module('shared.runtime.logs').LEVEL}", ()  # read before the others
 
 
 def _metrics(modules: list[ModuleType]) -> Things:
     registry = CollectorRegistry()
-    import_module("shared.metrics").register_process_metrics(registry, "any")
+    import_module("shared.runtime.metrics").register_process_metrics(registry, "any")
     owners = [*modules, import_module("services.probe.metrics").Metrics()]
     for metric in (*(one for owner in owners for one in vars(owner).values()), *registry._collector_to_names):
         if isinstance(metric, MetricWrapperBase):
@@ -243,7 +245,7 @@ def _topics() -> Things:
         for record in topic.records:
             yield from fields(msgspec.inspect.type_info(record))
     # `TermsPublishedV3` decodes its terms itself, so its type does not lead to them.
-    yield from fields(msgspec.inspect.type_info(import_module("shared.terms").Terms))
+    yield from fields(msgspec.inspect.type_info(import_module("garant.terms").Terms))
 
 
 def _parts(info: Any) -> list[Any]:
@@ -256,81 +258,34 @@ def _literals(info: Any) -> list[Any]:
     return [*getattr(info, "values", ()), *(value for part in _parts(info) for value in _literals(part))]
 
 
-def _python_names(path: str, with_imports: bool) -> Things:
-    module = import_module(path)
-    is_package = hasattr(module, "__path__")  # its imports are there to be used
-    names = set(dir(module)) if with_imports else set(_defined_names(module, is_package))
-    public = sorted(name for name in names if not name.startswith("_") and hasattr(module, name))
-    yield f"python {path}", public
-    for name in public:
-        value, thing = getattr(module, name), f"python {path}.{name}"
-        if not _is_ours(value):
-            continue
-        if inspect.isclass(value):
-            yield from _class_members(thing, value)
-        elif inspect.isfunction(inspect.unwrap(value)):
-            yield f"{thing}()", _arguments(value)
+def _python_names(modules: list[ModuleType], manual: Path) -> Things:
+    """The names in the manual, the client's endpoints with their response classes, and the events' classes.
+    The fields of these classes are those of the routes and events."""
+    shown = [(path, names.split()) for path, names in _NAMED_IN_TEXT.items()]
+    for page in manual.rglob("*.md"):
+        for path, names in re.findall(r"^from ((?:garant|shared)[\w.]*) import (.*)", page.read_text(), re.M):
+            shown.append((path, names.split(", ")))
+    loaded = {module.__name__: vars(module) for module in modules}
+    for path, names in shown:
+        if path in loaded:  # the examples also import the reader's own modules
+            yield f"python {path}", loaded[path].keys() & names
+    for path, values in loaded.items():
+        for name, value in values.items():
+            if path.startswith("garant.client.") and isinstance(value, loaded["garant.client"]["Endpoint"]):
+                yield f"python {path}", [name]
+                yield from ((f"python {one.__module__}", [one.__name__]) for one in _classes(value.answer))
+            elif path == "garant.events" and inspect.isclass(value) and issubclass(value, msgspec.Struct):
+                yield f"python {path}", [name]
 
 
-def _defined_names(module: ModuleType, is_package: bool) -> Iterator[str]:
-    for node in ast.parse(Path(module.__file__).read_text()).body:
-        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
-            yield node.name
-        elif isinstance(node, ast.Assign | ast.AnnAssign):
-            for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
-                yield from (one.id for one in ast.walk(target) if isinstance(one, ast.Name))
-        elif is_package and isinstance(node, ast.ImportFrom) and (node.module or "").startswith(PACKAGES):
-            yield from (one.asname or one.name for one in node.names)
-
-
-def _is_ours(value: Any) -> bool:
-    return str(getattr(value, "__module__", "")).split(".")[0] in PACKAGES
-
-
-def _class_members(thing: str, kind: type) -> Things:
-    ours = [base for base in kind.__mro__ if _is_ours(base)]
-    names = {name for base in ours for name in (*vars(base), *inspect.get_annotations(base))}
-    public = sorted(name for name in names if not name.startswith(("_", "model_")))
-    caught_as = [f"is:{base.__name__}" for base in kind.__mro__[1:-3] if issubclass(kind, Exception)]
-    yield thing, [*public, *caught_as]
-    has_own_init = any("__init__" in vars(base) for base in ours)
-    is_builtin = issubclass(kind, BaseException | Enum | dict | int | str)
-    if (has_own_init or not is_builtin) and Protocol not in kind.__bases__:
-        yield f"{thing}()", _arguments(kind)
-    for name in public:
-        if inspect.isfunction(method := getattr(kind, name, None)) or inspect.ismethod(method):
-            yield f"{thing}.{name}()", _arguments(method)
-
-
-def _arguments(function: Callable[..., Any]) -> Iterator[str]:
-    """`name` can be given by its name, `0:name` in that place."""
-    yield from ["async"] if inspect.iscoroutinefunction(function) else []
-    for place, one in enumerate(_parameters(function)):
-        if one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD):
-            yield "*" if one.kind is one.VAR_POSITIONAL else "**"
-        elif not one.name.startswith("_"):
-            yield from [one.name] if one.kind is not one.POSITIONAL_ONLY else []
-            yield from [f"{place}:{one.name}"] if one.kind is not one.KEYWORD_ONLY else []
-            yield from [f"!{one.name}"] if one.default is one.empty else []
-
-
-def _parameters(function: Any) -> Iterator[inspect.Parameter]:
-    if not (inspect.isclass(function) and issubclass(function, msgspec.Struct)):
-        yield from inspect.signature(function).parameters.values()
-        return
-    # A struct's signature evaluates its annotations, and fails on what is imported for type checks only.
-    defaults = dict(
-        zip(reversed(function.__struct_fields__), reversed(function.__struct_defaults__), strict=False)
-    )
-    for name in function.__struct_fields__:
-        is_placed, default = name in function.__match_args__, defaults.get(name, msgspec.NODEFAULT)
-        yield inspect.Parameter(
-            name,
-            inspect.Parameter.POSITIONAL_OR_KEYWORD if is_placed else inspect.Parameter.KEYWORD_ONLY,
-            default=inspect.Parameter.empty if default is msgspec.NODEFAULT else default,
-        )
+def _classes(kind: Any) -> Iterator[type]:
+    """The client's classes in a type like `list[Credit]`."""
+    if inspect.isclass(kind) and kind.__module__.startswith("garant.client."):
+        yield kind
+    for part in get_args(kind):
+        yield from _classes(part)
 
 
 if __name__ == "__main__":
-    for thing, features in sorted(read_surface(with_imports="--with-imports" in sys.argv).items()):
+    for thing, features in sorted(read_surface().items()):
         sys.stdout.write(f"{thing}\t{' '.join(sorted(features))}".rstrip() + "\n")

@@ -1,4 +1,4 @@
-"""A program that was written against a release keeps working: nothing that the release offered goes away."""
+"""A program that follows the manual of the last release keeps working, unless the changelog says otherwise."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.upgrade.installation import print_surface
-from tests.upgrade.releases import RELEASES, ROOT, recorded_surface
+from tests.upgrade.releases import BREAKS, RELEASES, ROOT, recorded_surface
 from tests.upgrade.surface import PACKAGES, Surface, find_breaks, parse_surface
 
 pytestmark = pytest.mark.usefixtures("clean_environment")
@@ -71,28 +71,16 @@ CHANGES = [
         "event SubscriptionStarted: has lost language",
     ),
     (
-        "cli/local/ports.py",
-        r"\nLOWEST, HIGHEST",
-        "\nLOWEST, _HIGHEST",
-        "python cli.local.ports: has lost HIGHEST",
+        "garant/client/status/subscribers.py",
+        "LIST_SUBSCRIBERS =",
+        "READ_SUBSCRIBERS =",
+        "python garant.client.status.subscribers: has lost LIST_SUBSCRIBERS",
     ),
     (
-        "cli/local/ports.py",
-        "host: str = HOST",
-        "host: str",
-        "python cli.local.ports.accepts(): now requires host",
-    ),
-    (
-        "cli/local/jars.py",
-        "lock: Path, console: Console",
-        "console: Console, lock: Path",
-        "python cli.local.jars.fetch_jars(): has lost 0:lock",
-    ),
-    (
-        "cli/local/local_kafka.py",
-        r"def alive\(",
-        "def runs(",
-        "python cli.local.local_kafka.LocalKafka: has lost alive",
+        "garant/replay.py",
+        "def replay_journal",
+        "def replay_kafka",
+        "python garant.replay: has lost replay_journal",
     ),
 ]
 """In which file what is replaced by what, and what must be said about it."""
@@ -100,28 +88,30 @@ CHANGES = [
 
 def read_surface_now() -> Surface:
     """In a process of its own, which may import another copy of the packages."""
-    return parse_surface(print_surface(sys.executable, "--with-imports"))
+    return parse_surface(print_surface(sys.executable))
 
 
 @pytest.mark.slow
-def test_everything_that_a_release_offered_is_still_there() -> None:
-    """If this fails, put it back: what has moved stays importable where it was."""
-    now = read_surface_now()
-    assert "0.1.0" in RELEASES
-    breaks = [f"{one}: {text}" for one in RELEASES for text in find_breaks(recorded_surface(one), now)]
-    assert not breaks, "\n".join(breaks)
+def test_the_last_release_has_lost_only_the_listed_breaks() -> None:
+    """If this fails, put back what has gone. Add it to BREAKS only if users gain from the change."""
+    assert set(find_breaks(recorded_surface(), read_surface_now())) == BREAKS.keys()
+
+
+def test_the_changelog_names_each_break() -> None:
+    since_release, _ = (ROOT / "CHANGELOG.md").read_text().split(f"\n## {RELEASES[-1]} ")
+    assert [name for name in BREAKS.values() if f"`{name}`" not in since_release] == []
 
 
 @pytest.mark.slow
 def test_a_removal_of_each_kind_is_noticed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    for folder in (*PACKAGES, "deploy/chart"):
+    for folder in (*PACKAGES, "deploy/chart", "docs"):
         shutil.copytree(ROOT / folder, tmp_path / folder)
     for name, old, new, _ in CHANGES:
         text, count = re.subn(old, new, (tmp_path / name).read_text())
         assert count, f"{name} no longer has {old}"
         (tmp_path / name).write_text(text)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
-    breaks = find_breaks(recorded_surface("0.1.0"), read_surface_now())
+    breaks = find_breaks(recorded_surface(), read_surface_now())
     assert [said for *_, said in CHANGES if said not in breaks] == []
 
 

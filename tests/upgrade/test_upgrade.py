@@ -22,6 +22,7 @@ from tests.garant_up import GARANT, Garant, garant_in, new_environment, running
 from tests.upgrade.answers import Answers, find_losses, read_answers
 from tests.upgrade.installation import digest_replay, in_environment
 from tests.upgrade.releases import (
+    BREAKS,
     RELEASES,
     database_settings,
     empty_databases,
@@ -55,7 +56,7 @@ def test_garant_up_goes_on_from_the_folder_of_a_release(release: str, tmp_path: 
     with in_environment(environment):
         with running(environment) as garant:
             assert list(find_losses(before, read_answers(before))) == []
-            check_routes_are_served(release)
+            check_routes_are_served()
             check_that_it_goes_on(garant, before)
             left = read_answers(one for one in before if one.endswith(("/ledger", "/credit-notes")))
         with running(environment | _ISSUING) as garant:  # and from what this version has made of it
@@ -149,11 +150,11 @@ def check_the_rise_stays_waived(garant: Garant) -> None:
     assert BILLING.get(f"/subscriptions/{WAIVED_RISE}/next-invoice") is None
 
 
-def check_routes_are_served(release: str) -> None:
+def check_routes_are_served() -> None:
     """test_surface.py builds the applications itself, and would miss routes that a service leaves out."""
     for client in (BILLING, SUPPORT, STATUS):
         served = gather(api_routes(client.name, client.get("/openapi.json")))
         prefix = f"route {client.name} "
-        released = {name: one for name, one in recorded_surface(release).items() if name.startswith(prefix)}
+        released = {name: one for name, one in recorded_surface().items() if name.startswith(prefix)}
         assert released
-        assert find_breaks(released, served) == []
+        assert set(find_breaks(released, served)) <= BREAKS.keys()
