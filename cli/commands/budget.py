@@ -20,11 +20,9 @@ from garant.client.status.budgets import (
     BudgetCause,
     Stake,
 )
-from garant.errors import OperatorError
 from garant.money import format_amount
 from garant.time import format_instant
 from shared.locales.durations import format_downtime
-from shared.web.refusals import ignore_refusal
 
 _Row = TypeVar("_Row", Budget, BudgetCause)
 
@@ -69,11 +67,9 @@ def budget(
 
 
 def _read(endpoint: Endpoint[list[_Row]], query: dict[str, Any], shows_all: bool) -> list[_Row]:
-    with ignore_refusal(404):
-        if shows_all:
-            return STATUS.read_all(endpoint, **query)
-        return STATUS.call(endpoint, **query, limit=_SHOWN_MOST + 1)
-    raise OperatorError("This status service has no error budgets yet. Upgrade it.")
+    if shows_all:
+        return STATUS.read_all(endpoint, **query)
+    return STATUS.call(endpoint, **query, limit=_SHOWN_MOST + 1)
 
 
 def _print_causes(causes: list[BudgetCause], shows_all: bool) -> None:

@@ -363,8 +363,7 @@ def settle_credit(
     A credit that was written off can still be paid out. The amount 0 corrects a document's date.
     """
     body = {"settlement": key, "credit": credit, "amount": amount, "reason": reason, "document": document}
-    body |= {"document_date": document_date} if document_date else {}  # release 0.5.0 refuses the field
-    BILLING.call(SETTLE_CREDIT, _subscription_of(credit), body=body)
+    BILLING.call(SETTLE_CREDIT, _subscription_of(credit), body=body | {"document_date": document_date})
     click.echo(f"settled: {amount} of {credit}")
 
 

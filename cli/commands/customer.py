@@ -16,7 +16,6 @@ from garant.client.billing.statements import DISMISS_CORRECTIONS, LIST_OUTDATED_
 from garant.client.support.contacts import GET_DOMAINS, REMOVE_DOMAIN
 from garant.client.support.notifications import ERASE_INVOICE_EMAILS
 from services.billing.invoices.documents.printable import PRINTED_AS
-from shared.web.refusals import ignore_refusal
 
 app = click.Group(help="Manage the billing details of your customers.")
 
@@ -144,7 +143,6 @@ def forget_customer(account: str) -> None:
     """
     BILLING.call(DELETE_CUSTOMER, account)
     SUPPORT.call(ERASE_INVOICE_EMAILS, account)
-    with ignore_refusal(404):  # an older support service has no domains
-        for domain in SUPPORT.call(GET_DOMAINS, account).added:
-            SUPPORT.call(REMOVE_DOMAIN, account, domain)
+    for domain in SUPPORT.call(GET_DOMAINS, account).added:
+        SUPPORT.call(REMOVE_DOMAIN, account, domain)
     click.echo(f"forgotten: {account}")

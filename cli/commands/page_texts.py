@@ -52,7 +52,7 @@ until_option = click.option(
 
 def notify_options(command: Callable[..., None]) -> Callable[..., None]:
     """Adds --no-notify and --notify-customers, under the names of the API's fields. A flag that is not given
-    is None, so its field is not sent. A status service of an earlier release would refuse the field."""
+    is None, so its field is not sent."""
     for flag, field, value, help in (
         ("--no-notify", "notify_subscribers", False, "Notify nobody, or with --notify-customers only them."),
         ("--notify-customers", "notify_customers", True, "Also email the affected customers' contacts."),

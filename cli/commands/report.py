@@ -24,7 +24,6 @@ from garant.client.status.report import (
     ReportResponses,
 )
 from garant.client.tokens import TokenMissing
-from garant.errors import OperatorError
 from shared.figures.report_csv import CSV_FORMATS, SEVERITIES, write_report_csv
 from shared.locales.durations import format_minutes
 
@@ -62,7 +61,8 @@ def report(
     if as_json and as_csv:
         raise click.UsageError("Choose either --json or --csv.")
     lists_customers = by == "customer" or as_json
-    found = _read_report({"from": first, "to": last, "limit": None if lists_customers else 0}, account)
+    query: dict[str, Any] = {"from": first, "to": last, "limit": None if lists_customers else 0}
+    found = STATUS.call(GET_REPORT, account=account, **query)
     if found.is_updating:
         click.echo("warning: the latest changes are still being added; try again in a minute", err=True)
     names = _read_names(account) if found.customers else {}
@@ -80,15 +80,6 @@ def report(
         _print_report(found, by, names)
         for currency, amount in goodwill.total.items():
             click.echo(f"Goodwill, which is not among these credits: {currency} {amount}")
-
-
-def _read_report(query: dict[str, Any], account: str | None) -> Report:
-    try:
-        return STATUS.call(GET_REPORT, account=account, **query)
-    except RequestRefused as refusal:
-        if refusal.status == 404 and str(refusal) == "Not Found":
-            raise OperatorError("The status service is too old for reports. Upgrade it.") from None
-        raise
 
 
 def _read_names(account: str | None) -> dict[str, str]:

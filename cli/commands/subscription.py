@@ -13,7 +13,7 @@ from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitor
 from cli.terminal.options import DEPLOYMENTS, LANGUAGES, account_option, json_option, key_option
 from cli.terminal.output import is_interactive, print_json, print_table
 from cli.terminal.typed_values import AMOUNT, CURRENCY, DATE
-from garant.choices import TERM_MONTHS, V2_TERMS, V2_TERMS_WARNING
+from garant.choices import TERM_MONTHS
 from garant.client import BILLING, STATUS, SUPPORT, RequestRefused
 from garant.client.billing.imports import GET_WAITING_SUMMARY
 from garant.client.billing.seller import GET_CURRENCIES
@@ -92,7 +92,7 @@ def show_subscription(subscription: str, as_json: bool) -> None:
     type=click.Choice(list(TERM_MONTHS)),
     default="year",
     show_default=True,
-    help="The billing period. Finish any upgrade before you use quarter or half-year.",
+    help="The billing period.",
 )
 @click.option("--language", type=LANGUAGES, help="Of its invoices. Default: that of your settings, or fr.")
 @click.option(
@@ -109,14 +109,7 @@ def start_subscription(**subscription: Any) -> None:
         raise click.UsageError("Missing option '--target': this subscription has a promise of uptime.")
     if not subscription.get("currency") and is_interactive():
         subscription["currency"] = _choose_currency()
-    region = GET_REGION.read({})
-    with suppress(RequestRefused):  # an older billing has no such route
-        region = BILLING.call(GET_REGION)
-    subscription["language"] = subscription.get("language") or region.language or "fr"
-    if subscription.get("term") in V2_TERMS and region.needs_upgrade_warning:
-        click.echo(f"warning: {V2_TERMS_WARNING}.", err=True)
-        if is_interactive():
-            click.confirm("Start it now?", default=True, abort=True, err=True)
+    subscription["language"] = subscription.get("language") or BILLING.call(GET_REGION).language or "fr"
     started = BILLING.call(START_SUBSCRIPTION, body=subscription)
     _print(started)
     _warn_of_entry(started.subscription, subscription, starts_on)
@@ -382,7 +375,7 @@ def cancel_subscription(
         _print_credits({"type": "SubscriptionCancelled", **ids, **body})
     else:
         _print(BILLING.call(CANCEL_SUBSCRIPTION, subscription, body=body, key=key))
-        with suppress(RequestRefused):  # an older billing has no such route
+        with suppress(RequestRefused):  # the command has done its work, and must not fail now
             if (preview := BILLING.call(CHECK_CANCELLATION, subscription, body=body)).lapsing:
                 click.echo(f"warning: {_describe_lapsing(subscription, preview)}", err=True)
 

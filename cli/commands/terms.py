@@ -331,7 +331,7 @@ def _print_published(published: TermsResponse) -> None:
             "version": published.version,
             "effective_on": published.effective_on,
             "state": published.state,
-            "verdict": _read_verdict(published),
+            "verdict": published.verdict,
         }
     )
     if published.state == "rejected":
@@ -373,13 +373,8 @@ def list_terms(as_json: bool) -> None:
     )
 
 
-def _read_verdict(terms: TermsResponse) -> str | None:
-    """The SLA service's decision on the terms, such as "rejected". None from an older status service."""
-    return terms.verdict if "verdict" in terms.model_fields_set else None
-
-
 def _describe_verdict(terms: TermsResponse) -> str:
-    verdict = _read_verdict(terms) or ""
+    verdict: str = terms.verdict
     if verdict == "partly rejected":
         verdict += f" (in partitions {', '.join(map(str, terms.rejected_in))})"
     return f"{verdict}, because {terms.reason}" if terms.reason else verdict

@@ -21,8 +21,6 @@ def find_repeated(
     replaced by different terms. Reverting a file in git must not seem to revert the terms.
     """
     versions = [version for version in listed if version.effective_on and version.verdict != "rejected"]
-    if any(version.built_in_applied is None for version in versions):
-        raise OperatorError("The status service is too old for --if-changed. Finish the upgrade first.")
     # The first terms settle `built_in_applied` for all versions, often at a prompt and not in their file.
     settled = all(version.built_in_applied for version in versions)
     contradicts = states_built_in and draft.built_in_applied != settled

@@ -7,7 +7,7 @@ from typing import BinaryIO, Literal
 import click
 
 from cli.terminal.options import account_option, column_option, json_option
-from cli.terminal.output import is_interactive, one_line, print_rows
+from cli.terminal.output import one_line, print_rows
 from cli.terminal.typed_values import AMOUNT, MONTH
 from garant.client import BILLING
 from garant.client.billing.usage import (
@@ -16,7 +16,6 @@ from garant.client.billing.usage import (
     LIST_USAGE,
     USAGE_NOTE,
     USAGE_PROBLEMS,
-    USAGE_WARNING,
 )
 
 app = click.Group(help=f"Enter and list usage fees.\n\n{USAGE_NOTE}.")
@@ -35,7 +34,7 @@ def set_usage(**row: str) -> None:
     """
     if row["amount"].startswith("-"):
         raise click.ClickException("A usage fee cannot be negative. Give the month's whole usage fee, or 0.")
-    _warn()
+    click.echo(f"{USAGE_NOTE}.", err=True)
     print_rows(map(dict, BILLING.call(ENTER_USAGE, body={"rows": [row]}).rows), _ENTERED)
 
 
@@ -75,20 +74,12 @@ def import_usage(
     for row in rows:
         if row.rounded_from:
             click.echo(f"line {row.line}: {row.rounded_from} is rounded to {row.body['amount']}", err=True)
-    _warn(asks=not dry_run)
+    click.echo(f"{USAGE_NOTE}.", err=True)
     if dry_run:
         click.echo("Nothing was changed.", err=True)
     else:
         send_usage(rows, BILLING)
     print_rows((dict(row.fee) for row in rows if row.fee), _ENTERED, as_json)
-
-
-def _warn(*, asks: bool = True) -> None:
-    click.echo(f"{USAGE_NOTE}.", err=True)
-    if not BILLING.call(LIST_USAGE, limit=1):
-        click.echo(f"warning: {USAGE_WARNING}.", err=True)
-        if asks and is_interactive():
-            click.confirm("Enter it now?", default=True, abort=True, err=True)
 
 
 @app.command("list")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from cli.terminal.options import LANGUAGES, json_option, key_option
-from cli.terminal.output import is_interactive, print_fields, print_json, print_table
+from cli.terminal.output import print_fields, print_json, print_table
 from cli.terminal.typed_values import URL
 from garant.client import STATUS
 from garant.client.status.webhooks import (
@@ -17,7 +17,6 @@ from garant.client.status.webhooks import (
     WebhookResponse,
     hide_signature,
 )
-from garant.errors import OperatorError
 from shared.alerts.kinds import parse_kinds
 
 app = click.Group(help="Post the status page's announcements, and alerts for staff, to other systems.")
@@ -62,14 +61,6 @@ def add_webhook(
     language: str | None = None,
 ) -> None:
     """Add a webhook and show its secret, which is not shown again."""
-    if form == "teams" and all(webhook.format != "teams" for webhook in STATUS.call(LIST_WEBHOOKS)):
-        click.echo(
-            "warning: If you are upgrading Garant, finish that first. Programs of your own that list "
-            "webhooks must know the new format `teams`.",
-            err=True,
-        )
-        if is_interactive():
-            click.confirm("Add it now?", default=True, abort=True, err=True)
     body = {
         "url": url,
         "components": components or None,
@@ -79,9 +70,6 @@ def add_webhook(
         "language": language,
     }
     added = STATUS.call(ADD_WEBHOOK, body=body, key=key)
-    if "format" not in dict(added) and (alerts or form != "json"):  # an older service ignores these options
-        STATUS.call(REMOVE_WEBHOOK, added.hook)
-        raise OperatorError("the status service is too old for --alerts and --format; upgrade it first")
     click.echo(f"webhook: {added.hook}")
     if added.warning:
         click.echo(f"warning: {added.warning}", err=True)

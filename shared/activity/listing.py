@@ -40,9 +40,9 @@ def read_activity(limit: int, **query: str | None) -> tuple[list[Activity], str 
         try:
             changes += LIST_ACTIVITY.read(call.result().json())
         except (RequestRefused, TokenMissing) as error:
-            if (status := getattr(error, "status", 0)) == 422:
+            if getattr(error, "status", 0) == 422:
                 raise
-            missing[service] = "It has no activity log yet: upgrade it." if status == 404 else str(error)
+            missing[service] = str(error)
     changes.sort(key=lambda one: one.position, reverse=True)
     return changes[:limit], changes[limit - 1].position if len(changes) > limit else None, missing
 

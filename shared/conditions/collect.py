@@ -78,13 +78,11 @@ def _ask_instance(name: str, url: str) -> list[ActiveCondition]:
         response = send_request("GET", f"{url}/conditions", timeout_s=_TIMEOUT_S)
         if response.status == 200:
             return [ActiveCondition.model_validate(one) for one in response.json()]
-        if response.status != 404:  # an earlier release answers 404
-            # A 403 means that a proxy is in between.
-            why = response.text[:300].strip() if response.status == 403 else ""
-            raise ConnectionError(f"it answered {response.status}. {why}".strip())
+        # A 403 means that a proxy is in between.
+        why = response.text[:300].strip() if response.status == 403 else ""
+        raise ConnectionError(f"it answered {response.status}. {why}".strip())
     response = send_request("GET", f"{url}/ready", timeout_s=_TIMEOUT_S)
-    problems = "; ".join(dict(response.json()).get("wrong", ())) if name in _DECLARING else ""
-    return [] if response.status == 200 else _describe("not_ready", name, problems)
+    return [] if response.status == 200 else _describe("not_ready", name, "")
 
 
 def _describe(condition: str, service: str, detail: str) -> list[ActiveCondition]:

@@ -146,8 +146,7 @@ class _Import:
         rows = match_subscriptions(sheet.rows, services.billing)
         self._rows, self._warnings = [prepare_row(row) for row in rows], list(sheet.warnings)
         for row in self._rows:
-            # Earlier releases of billing refuse these fields, so they are sent only if they are set.
-            row.body |= {name: value for name, value in choices._asdict().items() if value}
+            row.body |= choices._asdict()
         self._find_targets(known_targets)
         self._read_standard_plans()
         self._find_accounts()

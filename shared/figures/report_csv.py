@@ -33,7 +33,7 @@ def write_report_csv(
     writer = csv.writer(text, delimiter=delimiter)
     head = ("month", "provisional") if by == "month" else ("account", "name")
     # With thousands of rows, reading the JSON is several times quicker than reading the typed fields.
-    data: _Json = report if isinstance(report, dict) else report.model_dump()
+    data = dict(report)
     columns = _figures(data["total"], data["total"])
     currencies = sorted(goodwill.total) if goodwill else []
     given = dict(goodwill.months if by == "month" else goodwill.accounts) if goodwill else {}
@@ -58,7 +58,7 @@ def write_report_csv(
 
 
 def _figures(row: _Json, total: _Json) -> dict[str, str | int | None]:
-    """The value of each column, by its name. Some fields are read with `get`, as older services omit them."""
+    """The value of each column, by its name."""
     uptime, quota = row["uptime"], row["quota"]
     columns = {name: uptime[name] for name in _UPTIME_COLUMNS}
     columns["measured_seconds"] = uptime["measured_ms"] // 1_000
@@ -76,12 +76,12 @@ def _figures(row: _Json, total: _Json) -> dict[str, str | int | None]:
     for name in ("used_minutes", "included_minutes", "years_exceeded"):
         columns[f"quota_{name}"] = quota[name]
     # Add all of these columns or none, so that each keeps its position.
-    has_late_credits = any(one.get("late_credits") for one in total["credits"])
-    if total.get("resolutions") or total["uptime"].get("termination_rights") or has_late_credits:
-        columns["termination_rights"] = uptime.get("termination_rights", 0)
-        _add_outcomes(columns, "resolutions", row.get("resolutions"))
+    has_late_credits = any(one["late_credits"] for one in total["credits"])
+    if total["resolutions"] or total["uptime"]["termination_rights"] or has_late_credits:
+        columns["termination_rights"] = uptime["termination_rights"]
+        _add_outcomes(columns, "resolutions", row["resolutions"])
         for currency, one in credits.items():
-            columns[f"late_credits_{currency}"] = one and (one.get("late_credits") or "0.00")
+            columns[f"late_credits_{currency}"] = one and (one["late_credits"] or "0.00")
     return columns
 
 

@@ -5,14 +5,11 @@ from __future__ import annotations
 from garant.client import ServiceClient
 from garant.client.billing.subscriptions import GET_UPTIME_PROMISE, LIST_PLANS
 from shared.terms.plans import is_own_plan
-from shared.web.refusals import ignore_refusal
 
 
 def fetch_plans(billing: ServiceClient) -> list[str]:
     """Returns the plan names in the current and future terms. Raises RequestRefused and TokenMissing."""
-    with ignore_refusal(404):  # billing runs an older release without plans
-        return [one.plan for one in billing.call(LIST_PLANS)]
-    return []
+    return [one.plan for one in billing.call(LIST_PLANS)]
 
 
 def sells_plans(billing: ServiceClient) -> bool:
@@ -23,6 +20,4 @@ def sells_plans(billing: ServiceClient) -> bool:
 def promises_uptime(billing: ServiceClient, plan: str | None, day: str) -> bool:
     """Whether `plan` promises uptime on `day`. A `plan` of None means the base terms. Raises like
     `fetch_plans`."""
-    with ignore_refusal(404):
-        return billing.call(GET_UPTIME_PROMISE, plan=plan, on=day).promised_percent is not None
-    return True
+    return billing.call(GET_UPTIME_PROMISE, plan=plan, on=day).promised_percent is not None

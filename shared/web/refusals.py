@@ -1,4 +1,4 @@
-"""Lets a caller go on after a refusal that it expects, such as the 404 of a service that is not upgraded."""
+"""Lets a caller go on after a refusal that it expects, such as the 404 for an unknown customer."""
 
 from __future__ import annotations
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import pytest
-from fastapi import FastAPI
 
 from tests.commands.helper import garant, garant_json, refusal, serve_api
 from tests.figures.budgets import ServedBudgets, mistyped_target, tight_november
@@ -59,11 +58,6 @@ def test_a_long_list_is_cut_unless_all_of_it_is_asked_for():
     with serve_api(ServedBudgets(story).api, "status"):
         assert garant("budget --target app").count("2026-11") == 30
         assert garant("budget --target app --all").count("2026-11") == 40
-
-
-def test_an_older_service_is_named_as_the_reason():
-    with serve_api(FastAPI(), "status"):
-        assert "Upgrade it" in refusal("budget")
 
 
 def test_a_target_that_nobody_measures_is_named_beside_the_breach():

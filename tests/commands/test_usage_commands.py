@@ -22,10 +22,9 @@ def amounts():
     return [one["amount"] for one in garant_json("usage list")]
 
 
-def test_only_the_first_usage_fee_warns_of_the_new_event():
-    first, second = (run("usage set S-1 11/2025", amount).stderr for amount in ("5", "6,50"))
-    assert ("UsageCharged" in first, "UsageCharged" in second) == (True, False)
-    assert "do not charge" in second
+def test_a_usage_fee_replaces_the_earlier_one_and_is_said_not_to_be_charged():
+    for amount in ("5", "6,50"):
+        assert "do not charge" in run("usage set S-1 11/2025", amount).stderr
     assert (amounts(), garant_json("usage missing")) == (["6.50"], [])
 
 

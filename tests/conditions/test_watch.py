@@ -114,16 +114,13 @@ class TestCollecting:
             ("imported_invoices", ["billing"], 2),
         ]
 
-    def test_an_earlier_release_is_asked_whether_it_is_ready_and_a_public_process_words_nothing(self):
-        old = FastAPI()
-        old.add_api_route("/ready", lambda: JSONResponse({"wrong": ["Kafka is away"]}, 503))
-        with serve_api(old, "sla"):
-            [found] = collect_conditions([("sla", SLA.url), ("portal", SLA.url)])
+    def test_a_public_process_is_asked_whether_it_is_ready_and_words_nothing(self):
+        public = FastAPI()
+        public.add_api_route("/ready", lambda: JSONResponse({"wrong": ["Kafka is away"]}, 503))
+        with serve_api(public, "sla"):
+            [found] = collect_conditions([("portal", SLA.url)])
         assert found.name == "not_ready"
-        assert [(one.subject, one.detail) for one in found.cases] == [
-            ("portal", ""),
-            ("sla", "Kafka is away"),
-        ]
+        assert [(one.subject, one.detail) for one in found.cases] == [("portal", "")]
 
     @pytest.mark.parametrize("answer", ["text", {"ok": True}, [{"name": 1}], None])
     def test_another_program_at_the_address_does_not_count_as_well(self, answer):

@@ -131,7 +131,6 @@ def test_a_new_installation_is_told_what_to_do(console, story, on_screen, printe
 def test_an_older_status_service_is_named(console):
     with serve_status():
         assert "newer status service" in console.get("/reports?account=A-1").text
-        assert "Upgrade it" in str(run().exception)
 
 
 def test_the_command_prints_months_or_customers_with_one_total(services):

@@ -9,11 +9,6 @@ from garant.client.endpoint import Endpoint
 from garant.client.fields import MoneyText
 
 USAGE_NOTE = "Usage fees count for credits and caps. Garant's own invoices do not charge them"
-USAGE_WARNING = (
-    "Before the first usage fee, finish any upgrade of Garant, and make sure that your own programs that "
-    "read subscription.events know the event UsageCharged. Earlier releases cannot read it. Your SLA page "
-    "mentions usage fees only if you add a clause to the terms"
-)
 USAGE_PROBLEMS = {
     "unknown": "there is no such subscription; check the subscription, customer and product",
     "several": "several subscriptions fit; name the product or the subscription",

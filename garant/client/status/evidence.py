@@ -64,7 +64,5 @@ def wait_for_evidence(status: ServiceClient, endpoint: Endpoint[T | None], accou
     except RequestRefused as error:
         if error.status == 409:
             raise OperatorError(str(error)) from None
-        if error.status == 404:
-            raise RequestRefused("It has no route for evidence yet: upgrade it.", status.name, 404) from None
         raise
     return answer

@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 from msgspec import UNSET
 from pydantic import BaseModel, Field, StringConstraints
 
-from garant.choices import V2_TERMS_WARNING, Language, Term
+from garant.choices import Language, Term
 from garant.client.fields import Id
 from garant.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionStarted, start_event_type
 from garant.money import parse_amount
@@ -36,7 +36,7 @@ class StartSubscription(RequestBody):
     targets: Targets
     price: Money
     currency: Annotated[str, StringConstraints(pattern=r"^[A-Z]{3}$")] = "CHF"
-    term: Term = Field(description=f"The billing period. {V2_TERMS_WARNING}")
+    term: Term = Field(description="The billing period")
     starts_on: Day
     language: Language
     plan: PlanName | None = Field(default=None, description="A plan of the terms; without it, their base")

@@ -24,8 +24,7 @@ class NewWebhook(BaseModel):
     )
     format: WebhookFormat = Field(
         default="json",
-        description="slack: for Slack and Mattermost. teams: for Microsoft Teams; earlier releases do not "
-        "know this value, so finish an upgrade first",
+        description="slack: for Slack and Mattermost. teams: for Microsoft Teams",
     )
     language: Language | None = Field(default=None, description="Of chat messages; left out: the page's")
 

@@ -143,18 +143,10 @@ TRAPS = {
     "follow the base, add `targets: base`",
     "language_missing": "is missing in the language {language}, whose readers see it in another one. Texts "
     "that lack this language: {count}",
-    "needs_upgrade": "these terms need the event TermsPublishedV3. If you are upgrading Garant, finish "
-    "that everywhere first: an older SLA service rejects them for good",
+    "needs_upgrade": "these terms use a field that is new in this release. If you are upgrading Garant, "
+    "finish that everywhere first: an older SLA service rejects them for good",
     "needs_request_counts": "needs counts from a Prometheus location with `requests`, or RequestsCounted "
     "events from `garant publish`. Without counts, the probes decide",
-    "new_credit_cause": "these credits have the cause `response`. Programs of your own that read credits "
-    "have to know it first; those written for Garant 0.2.0 refuse it",
-    "new_yearly_period": "programs of your own that read credits or closed months have to know periods like "
-    "2027, and the field `year` of MonthClosed, first",
-    "new_resolution_events": "programs of your own that read deadlines from Kafka have to know the events "
-    "ResolutionDue, ResolutionAtRisk, ResolutionMet, ResolutionMissed and DeadlineLifted first",
-    "new_deadline_event": "a severity has no deadline, so programs of your own that read deadlines from "
-    "Kafka have to know the event DeadlineLifted first",
 }
 """The English warnings about terms, by code. The code `tiers_with_same_threshold` is in CONTRADICTIONS, but
 for some terms it is only a warning."""

@@ -27,7 +27,6 @@ from shared.terms.fields import kinds
 from shared.terms.fields.lookup import fields_along, fields_of
 from shared.terms.versions import no_terms
 from shared.user_input.holiday_lines import date_and_hours
-from shared.web.refusals import ignore_refusal
 
 _TIMEOUT_S = 10
 
@@ -220,8 +219,7 @@ def compare_terms(old: Terms, new: Terms) -> tuple[list[Row], list[HolidayChange
 
 def check_terms(draft: TermsPublished, status: ServiceClient) -> None:
     """Raises RequestRefused, with the reason, if the status service would refuse to publish the draft."""
-    with ignore_refusal(404, 405):  # an older service checks only when it publishes
-        status.call(CHECK_TERMS, body=request_body(draft))
+    status.call(CHECK_TERMS, body=request_body(draft))
 
 
 def request_body(draft: TermsPublished) -> dict[str, Any]:

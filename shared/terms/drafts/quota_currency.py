@@ -58,6 +58,6 @@ def fetch_quota_mismatch(
     """Asks billing for the quota mismatch, if any, that `subscription` (a request body) would have from the
     date `on`. Raises RequestRefused and TokenMissing."""
     query = {name: subscription.get(name) for name in ("price", "currency", "term", "starts_on", "plan")}
-    with ignore_refusal(404, 422):  # an older billing, or values that saving will refuse
+    with ignore_refusal(422):  # values that saving will refuse
         return billing.call(GET_QUOTA_MISMATCH, **query, on=on)
     return None

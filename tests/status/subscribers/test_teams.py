@@ -167,14 +167,13 @@ def api(engine):
         yield
 
 
-def test_the_command_warns_of_the_first_webhook_and_never_shows_the_signature(engine, api):
-    first, second = (run("webhook add", URL, "--format", "teams", "--language", "fr") for _ in range(2))
-    assert "must know the new format `teams`" in first.stderr
-    assert second.stderr == ""
-    listed, _ = garant_json("webhook list")
+def test_the_command_never_shows_the_signature(engine, api):
+    added = run("webhook add", URL, "--format", "teams", "--language", "fr")
+    assert added.stderr == ""
+    [listed] = garant_json("webhook list")
     assert (listed["format"], listed["language"], listed["warning"]) == ("teams", "fr", None)
     assert listed["url"] == URL.replace(QUERY, "?...")
-    assert "hush" not in first.output + garant(f"webhook show {listed['hook']} --json")
+    assert "hush" not in added.output + garant(f"webhook show {listed['hook']} --json")
     assert {row.url for row in rows(engine, webhooks)} == {URL}
 
 

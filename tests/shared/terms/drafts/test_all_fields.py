@@ -153,19 +153,16 @@ def test_plans_that_keep_the_hours_of_earlier_terms_share_one_warning(read):
 
 def test_only_the_first_use_of_a_feature_is_warned_of(read):
     terms = read(TERMS).terms
-    messages = " ".join(one.message for one in find_first_uses(terms, [BUILT_IN]))
-    for name in (
-        "TermsPublishedV3",
-        "`response`",
-        "ResolutionDue",
-        "event DeadlineLifted",
-        "RequestsCounted",
-    ):
-        assert name in messages
-    assert [one.code for one in find_first_uses(terms, [replace(terms, plans={})])] == [
-        "needs_request_counts"
-    ]
+    assert [one.code for one in find_first_uses(terms, [])] == ["needs_request_counts"]
+    assert find_first_uses(terms, [terms]) == []
     assert find_first_uses(BUILT_IN, []) == []
+
+
+def test_a_form_that_the_previous_release_lacks_is_warned_of_once(read, monkeypatch):
+    monkeypatch.setattr("shared.terms.drafts.first_use._KNOWN_FORM", 2)
+    terms = read(TERMS).terms
+    assert "needs_upgrade" in [one.code for one in find_first_uses(terms, [BUILT_IN])]
+    assert find_first_uses(terms, [terms]) == []
 
 
 def test_subscriptions_in_a_currency_that_is_not_listed_are_warned_of(read):

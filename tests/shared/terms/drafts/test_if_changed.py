@@ -161,7 +161,6 @@ def test_a_repeat_that_only_publishing_notices_is_unchanged(published, read, mon
         ([{"verdict": "partly rejected"}], "published already"),
         ([{"verdict": "rejected"}, {"major": True}], "major: true -> false"),
         ([{}, {"major": True}], "major: true -> false"),
-        ([{"built_in_applied": None}], "too old"),
     ],
 )
 def test_a_rejected_or_doubtful_version_is_not_unchanged(read, clean_environment, versions, reason):

@@ -129,7 +129,7 @@ def test_terms_with_plans_are_published_fetched_and_published_again(published, w
     assert ["outage", "promised", "no", "promise"] in changes(shown)
     assert ["plans.enterprise.support.always_open", "none", "down,", "serious"] in changes(shown)
     assert "fix the time zone for good: Pacific/Auckland" in shown
-    assert shown.count("warning") == shown.count("need the event TermsPublishedV3") == 1
+    assert "warning" not in shown
     assert type(published[0]) is TermsPublishedV3
     assert garant("terms show 2025-01-01") == garant("terms template plans --yaml --effective-on 2025-01-01")
     assert json.loads(garant("terms show 2025-01-01 --json")) == json.loads(
@@ -166,11 +166,10 @@ def test_traps_are_warned_of_and_do_not_stop_publishing(published, write):
     warnings = STATUS.post("/terms/warnings", body)
     assert [(one["code"], one["path"]) for one in warnings] == [
         ("longer_outage_pays_less", ["terms", "outage"]),
-        ("needs_upgrade", ["terms"]),
         ("built_in_terms_apply_before", ["effective_on"]),
     ]
     shown = garant("terms publish --dry-run", file)
-    assert f"warning: {file}:2: effective_on: {warnings[2]['message']}" in shown
+    assert f"warning: {file}:2: effective_on: {warnings[1]['message']}" in shown
     assert "24 h 0 min earns 750.00, and one that lasts a minute more only 100.07" in shown
     assert STATUS.post("/terms", body)["warnings"] == warnings
     assert len(published) == 1
@@ -263,10 +262,3 @@ def test_first_terms_that_only_drop_the_quota_are_warned_of_the_built_in_one(pub
     draft = terms_event("1", date(2099, 1, 1), False, replace(BUILT_IN, quota=None))
     warnings = STATUS.post("/terms/warnings", request_body(draft))
     assert "built_in_terms_apply_before" in [one["code"] for one in warnings]
-
-
-def test_terms_are_not_listed_as_accepted_where_an_older_service_gives_no_verdict(clean_environment):
-    older = FastAPI()
-    older.get("/terms")(lambda: [{"version": "v1", "effective_on": "2025-01-01", "state": "coming"}])
-    with serve_api(older, "status"):
-        assert garant("terms list").splitlines()[-1].split() == ["v1", "2025-01-01", "coming"]
