@@ -31,24 +31,18 @@ def load_command(source: str) -> click.Command:
 class LazyGroup(click.Group):
     """Lists its commands by section, and imports a command only when it is called.
 
-    `sections` has the location ("module:name") and a one-line description of each command. `unlisted` has the
-    locations of commands that neither help nor suggestions name.
+    `sections` has the location ("module:name") and a one-line description of each command.
     """
 
-    def __init__(
-        self,
-        sections: dict[str, dict[str, tuple[str, str]]],
-        unlisted: dict[str, str] | None = None,
-        **settings: Any,
-    ) -> None:
-        self.sections, self.unlisted = sections, unlisted or {}
+    def __init__(self, sections: dict[str, dict[str, tuple[str, str]]], **settings: Any) -> None:
+        self.sections = sections
         self.sources = {name: source for part in sections.values() for name, (source, _) in part.items()}
         placeholders = {name: click.Command(name) for name in self.sources}  # for "Did you mean ...?"
         super().__init__(commands=placeholders, **settings)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         del ctx
-        source = self.sources.get(cmd_name) or self.unlisted.get(cmd_name)
+        source = self.sources.get(cmd_name)
         return None if source is None else load_command(source)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:

@@ -9,7 +9,6 @@ from typing import NoReturn
 
 import click
 
-from cli.format1.successors.dispatch import run_command_line
 from cli.lazy_group import LazyGroup
 from cli.terminal.options import default_author
 from garant.client.author import escape_author, set_author
@@ -120,7 +119,6 @@ app = _Garant(
             "platform": ("cli.platform.commands:app", "Prepare and check an installation."),
         },
     },
-    unlisted={"old-names": "cli.format1.successors.listing:old_names"},
     name="garant",
     callback=_name_author,
     help="Garant keeps the promises of a software vendor's SLA page.",
@@ -136,7 +134,7 @@ def run() -> None:
     """Runs the command line. An error that an operator can mend ends it with a message and exit status 1."""
     try:
         load_settings_file()
-        run_command_line(app, sys.argv[1:])
+        app(prog_name="garant")
     except OperatorError as error:
         _exit_with(str(error))
     except OSError as error:

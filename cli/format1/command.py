@@ -194,9 +194,10 @@ def _print_outcome(plan: Plan, outcome: Outcome, as_json: bool) -> None:
         else "\nEverything is there, with the same totals. Nothing is emailed or paid again.",
         "Digests begin anew: only the old version confirms an earlier one, on the old data.",
         f"Kafka keeps probe results for a shorter time now. All of them are in {plan.archive}: keep it.",
-        "Programs that read the old APIs need GARANT_FORMAT1_ANSWERS=true, and CHF totals are now rounded.",
+        "Many settings, commands and routes have new names, and CHF totals are now rounded.",
         link_docs("All that is different: docs/operations/upgrade-from-format-1.md"),
-        "\nStart Garant with these settings, and then run `garant verify`:",
+        "\nRename your settings as that page says, because an old name is ignored.",
+        "Then start Garant with these settings as well, and run `garant verify`:",
         *(f"  export {name}={shlex.quote(value)}" for name, value in settings.items()),
         *(
             f"  # and the new {service} database in {_setting(service)}"

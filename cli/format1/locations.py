@@ -15,14 +15,14 @@ def readable_archive(context: click.Context, _: click.Parameter, location: str |
     """A click callback that returns `location`, or a converted copy's location if it is a format 1 backup."""
     if location is None or context.resilient_parsing or not is_old_backup(location):
         return location
-    return convert_backup(context, Path(location))
+    return _convert_backup(context, Path(location))
 
 
 archive_option = partial(click.option, "--archive", metavar="LOCATION", callback=readable_archive)
 """The `--archive` option of the commands that read an archive. Call it with the command's own `help`."""
 
 
-def convert_backup(context: click.Context, folder: Path, cut: str | None = None) -> str:
+def _convert_backup(context: click.Context, folder: Path) -> str:
     """Converts a backup to a temporary archive, deleted when the command ends, and returns its location."""
     # Only the archive needs pyarrow.
     from cli.archive.storage import Storage
@@ -30,7 +30,7 @@ def convert_backup(context: click.Context, folder: Path, cut: str | None = None)
     from cli.format1.converted_history import convert_history
     from cli.format1.old_backup import OldBackup
 
-    backup = OldBackup(folder, cut)
+    backup = OldBackup(folder)
     click.echo(f"{folder} is a backup of format 1: reading a converted copy. Digests begin anew.", err=True)
     location = context.find_root().with_resource(TemporaryDirectory(prefix="garant-"))
     write_converted_archive(convert_history(backup), Storage(location), backup.began_at, lambda _: None)

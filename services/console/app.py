@@ -48,7 +48,6 @@ from shared.service import health
 from shared.settings import KafkaSettings
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 from shared.web.api import add_health
-from shared.web.api_wrapper import wrap_api
 
 log = structlog.get_logger()
 
@@ -65,7 +64,7 @@ async def serve(settings: ConsoleSettings, kafka: KafkaSettings, home: Path) -> 
     health.check_port(settings.host, settings.port, "GARANT_CONSOLE_PORT")
     larger = {"/tickets/(new|[^/]+/(reply|notes))": _REPLY_BYTES, "/.+/import": _IMPORT_BYTES}
     larger["/settings"] = _REPLY_BYTES  # so that the form itself can refuse a large logo
-    app = wrap_api("console", build_app(settings, kafka, home))
+    app = build_app(settings, kafka, home)
     await health.serve(app, settings.host, settings.port, larger)
 
 

@@ -36,7 +36,6 @@ from shared.security.certificate_watch import report_expiring
 from shared.security.proxies import refuse_public
 from shared.service import health
 from shared.settings import KafkaSettings
-from shared.web.api_wrapper import wrap_api
 
 _IDLE_EVERY_S = 0.25
 _STUCK_AFTER_S = 30.0
@@ -159,4 +158,4 @@ async def serve(settings: SlaSettings, kafka: KafkaSettings) -> None:
     await asyncio.to_thread(ensure_topics, kafka, ACCESS["sla"])
     app = build_app(settings, kafka)
     sys.setswitchinterval(_SWITCH_EVERY_S)
-    await health.serve(wrap_api("sla", app), settings.host, settings.port)
+    await health.serve(app, settings.host, settings.port)

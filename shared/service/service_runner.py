@@ -14,7 +14,6 @@ from shared.database import DatabaseConfig, translate_database_errors
 from shared.kafka.connection import KafkaConnection
 from shared.runtime.stop_signal import on_stop_signal
 from shared.service.health import serve_until_cancelled
-from shared.web.api_wrapper import wrap_api
 
 log = structlog.get_logger()
 
@@ -46,7 +45,7 @@ async def run_service(
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(_THREADS))
     stop_requested = asyncio.Event()
     on_stop_signal(lambda _: stop_requested.set())
-    running = {"http": asyncio.create_task(serve_http(wrap_api(config.name, api), address))}
+    running = {"http": asyncio.create_task(serve_http(api, address))}
     running |= {name: asyncio.create_task(task) for name, task in tasks.items()}
     running |= {
         name: asyncio.create_task(_run_then_wait(task)) for name, task in (startup_tasks or {}).items()

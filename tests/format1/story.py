@@ -15,10 +15,10 @@ from typing import Any
 
 from kafka import KafkaProducer
 
+from garant.terms import BUILT_IN
+from garant.time import HOUR, MINUTE, format_instant
 from shared.calendar import add_months, local_date, month_of
-from shared.database import wall_clock
-from shared.terms.model import BUILT_IN
-from shared.time import HOUR, MINUTE, format_instant
+from shared.clock import wall_clock
 from tests.format1.old_release import ZAMMAD_SECRET, OldRelease
 from tests.waiting import eventually
 

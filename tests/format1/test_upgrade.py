@@ -62,6 +62,7 @@ def test_garant_up_goes_on_from_a_converted_folder(tmp_path):
     printed = old(*UPGRADE)
     for text in ("with the same totals", "Digests begin anew", f"export GARANT_HOME={new_home}\n"):
         assert text in printed
+    assert "Rename your settings" in printed
     assert contents(home) == stored
 
     emails = outbox(new_home)
@@ -79,6 +80,8 @@ def test_garant_up_goes_on_from_a_converted_folder(tmp_path):
                 assert email[2:] == emails[id][2:]
             elif id not in waiting:
                 assert email == emails[id]
+        (refused,) = [id for id, (_, _, state, _) in emails.items() if state == "refused"]
+        assert f"{refused} is cancelled" in garant("outbox", "give-up", refused)
         assert len(SUPPORT.get_all("/tickets")) == len(before["support /tickets"]) + 1
         totals = {one["number"]: one["total"] for one in BILLING.get_all("/invoices")}
         assert totals == {one["number"]: one["total"] for one in before["billing /invoices"]}
