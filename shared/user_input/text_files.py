@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import re
 from itertools import islice
-
-from msgspec import Struct
+from typing import NamedTuple
 
 _UNICODE = ("utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32", "utf-32-le", "utf-32-be")
 _CODE_PAGES = {"cp1252": "Windows-1252", "mac-roman": "Mac OS Roman", "cp850": "DOS 850"}
@@ -17,7 +16,7 @@ class TextUnreadable(ValueError):
     """The file is not readable text. Print the file's name before the message, which includes advice."""
 
 
-class CodePage(Struct, frozen=True):
+class CodePage(NamedTuple):
     """The encoding that was guessed for a file, with its first words that have accents, as they are read.
     Previews show both, because the guess can be wrong, mostly for short files."""
 

@@ -1,4 +1,4 @@
-"""A program that follows the manual of the last release keeps working, unless the changelog says otherwise."""
+"""A program that follows the last release's manual keeps working, unless the changelog says otherwise."""
 
 from __future__ import annotations
 
