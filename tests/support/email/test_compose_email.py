@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from garant.email_address import InvalidAddress
 from services.support.email.reading.parse_email import parse_email
 from services.support.email.writing.compose_email import (
+    AttachedFile,
     HeaderInjection,
     compose_email,
     has_own_form,
@@ -146,6 +147,45 @@ def test_sanitized_text_can_stand_in_a_header(text: str) -> None:
     value = sanitize_header(text)
     assert len(value) <= 300
     compose_email(replace(EMAIL, subject=value, sender_name=value, to_name=value, headers=(("X-A", value),)))
+
+
+@pytest.mark.parametrize("local", ["a" * 230, "=?utf-8?q?a?=", 'a,b;(c)"d'])
+def test_message_ids_are_written_as_they_are(local: str) -> None:
+    own, first, last = (f"<{local}@{number}.example>" for number in range(3))
+    data = compose_email(replace(EMAIL, message_id=own, references=(*[first] * 20, last)))
+    assert f"\r\nMessage-ID: {own}\r\nIn-Reply-To: {last}\r\nReferences: {first}".encode() in data
+    assert f"References:{f' {first}' * 20} {last}\r\n".encode() in data.replace(b"\r\n ", b" ")
+    assert max(len(line) for line in data.split(b"\r\n")) <= 998
+
+
+@pytest.mark.parametrize("length", [100, 880])
+def test_a_link_to_unsubscribe_is_written_as_it_is(length: int) -> None:
+    link = f"<https://a.example/?a=1,2;{'b' * length}>"
+    data = compose_email(replace(EMAIL, headers=(("List-Unsubscribe", link),)))
+    assert f"\r\nList-Unsubscribe: {link}\r\n".encode() in data
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "=?utf-8?q?Anna?=",
+        "Müller =?utf-8?b?QQ==?= AG",
+        "Meier, Anna <eve@evil.example>, " * 8 + "AG",
+        'Müller, "Zoë" (Einkauf); ' * 10 + "AG",
+        '"\\' * 450,
+        "日本語" * 80,
+    ],
+)
+def test_subjects_names_and_file_names_stay_text(text: str) -> None:
+    data = compose_email(replace(EMAIL, subject=text, to_name=text, attachments=(AttachedFile(text, b"a"),)))
+    assert data.isascii()
+    assert max(len(line) for line in data.split(b"\r\n")) <= 998
+    read = BytesParser(policy=policy.default).parsebytes(data)
+    assert read["subject"] == text
+    (to,) = read["to"].addresses
+    # Python's parser puts a space between the encoded words of a name.
+    assert (to.display_name.replace(" ", ""), to.addr_spec) == (text.replace(" ", ""), EMAIL.to)
+    assert [one.get_filename() for one in read.iter_attachments()] == [text]
 
 
 def test_long_texts_stay_in_short_lines() -> None:
