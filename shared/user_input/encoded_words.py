@@ -128,15 +128,3 @@ def sanitize_header(text: str, most: int = 300) -> str:
     if "=?" in text and contains_control(text):
         text = text.replace("=?", "= ?")[:most].strip()
     return text
-
-
-def encode_words(text: str) -> list[str]:
-    """Encode `text` as words of at most 64 characters each, in UTF-8 and base64."""
-    out, chunk = [], b""
-    for character in text:
-        piece = character.encode("utf-8", "replace")
-        if len(chunk) + len(piece) > 39:
-            out.append(chunk)
-            chunk = b""
-        chunk += piece
-    return [f"=?utf-8?b?{binascii.b2a_base64(part, newline=False).decode()}?=" for part in [*out, chunk]]

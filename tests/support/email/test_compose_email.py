@@ -67,8 +67,8 @@ def test_an_email_reads_back_as_it_was_composed() -> None:
     assert read["references"].split() == list(EMAIL.references)
     assert read["auto-submitted"] == "auto-replied"
     plain, html = read.iter_parts()
-    assert plain.get_content().replace("\r\n", "\n") == EMAIL.text.rstrip("\n")
-    assert html.get_content() == "<p>Guten Tag</p>"
+    assert plain.get_content().replace("\r\n", "\n") == EMAIL.text
+    assert html.get_content() == "<p>Guten Tag</p>\r\n"
     assert (plain.get_content_type(), html.get_content_type()) == ("text/plain", "text/html")
 
 
@@ -78,10 +78,10 @@ def test_the_same_email_always_has_the_same_bytes() -> None:
         b"Date: Wed, 31 Dec 2025 23:59:59 +0000\r\n"
         b'From: "Garant, Support" <support@garant.example>\r\n'
         b"To: =?utf-8?b?Wm/DqyAiWiIgTydIYXJh?= <zoe@demo.example>\r\n"
-        b"Subject: =?utf-8?b?SWhyZSBBbmZyYWdlIFQtMTogU3TDtnJ1bmcg4oCTIGdlbWVsZGV0?=\r\n"
+        b"Subject: =?utf-8?q?Ihre_Anfrage_T-1=3A_St=C3=B6rung_=E2=80=93_gemeldet?=\r\n"
         b"Message-ID: <reply.T-1@garant.example>\r\n"
         b"In-Reply-To: <x1@demo.example>\r\n"
-        b"References: <x0@demo.example> <x1@demo.example>\r\n"
+        b"References: <x0@demo.example>\r\n <x1@demo.example>\r\n"
         b"Auto-Submitted: auto-replied\r\n"
         b"X-Ticket: T-1\r\n"
         b"MIME-Version: 1.0\r\n"

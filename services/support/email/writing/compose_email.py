@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-import base64
-import binascii
 import re
-from datetime import UTC, datetime, timedelta
-from email.utils import format_datetime
+from base64 import encodebytes
+from binascii import b2a_qp
+from datetime import UTC, datetime
+from email.header import Header
+from email.message import Message
+from email.policy import compat32
+from email.utils import format_datetime, formataddr
 from hashlib import sha256
 from mimetypes import guess_type
 from urllib.parse import quote
@@ -14,19 +17,18 @@ from urllib.parse import quote
 from msgspec import Struct
 
 from garant.email_address import normalize_address
-from shared.user_input.encoded_words import contains_control, encode_words
+from shared.user_input.encoded_words import contains_control
 
-_PLAIN = re.compile(r"[!-~]{1,70}(?: [!-~]{1,70})*")
-_ATOMS = re.compile(r"[A-Za-z0-9!#$%&'*+/=?^_`{|}~-]+(?: [A-Za-z0-9!#$%&'*+/=?^_`{|}~-]+)*")
+_POLICY = compat32.clone(linesep="\r\n", max_line_length=None)
+"""Writes header values as they are. The newer policies decode `=?...?=` in people's text, and encode long
+Message-IDs and links, which mail programs then do not recognise."""
+_PLAIN = re.compile(r"(?:[!-~]+(?: [!-~]+)*)?")
 _ID = re.compile(r"<[!-;=?-~]{1,250}>")
-_LINK = re.compile(r"<https?://[!-;=?-~]{1,900}>")
 _KEY = re.compile(r"(?!_)[A-Za-z0-9/+=_-]+(?:\.[A-Za-z0-9/+=_-]+)*")
 _OURS = re.compile(r"<[a-z][a-z0-9-]*\.[A-Za-z0-9/+=_.-]{1,60}@([A-Za-z0-9.-]{1,200})>")
 _BODY_CONTROL = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f]")
 _FILE_NAME = re.compile(r"[A-Za-z0-9 ._()-]{1,60}")
-_LINE = 76
 LOGO_DOMAIN = "@logo.garant.invalid"
-_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 class HeaderInjection(ValueError):
@@ -71,64 +73,84 @@ def compose_email(email: Email) -> bytes:
 
     Raises HeaderInjection, InvalidAddress.
     """
-    date = format_datetime(_EPOCH + timedelta(seconds=email.date_ms // 1_000))
-    headers = [
-        ("Date", date.split(" ")),
-        ("From", _mailbox("From", email.sender_name, email.sender)),
-        ("To", _mailbox("To", email.to_name, email.to)),
-        ("Subject", _unstructured("Subject", email.subject)),
-        ("Message-ID", [_id("Message-ID", email.message_id)]),
-    ]
+    message = Message()
+    message["Date"] = format_datetime(datetime.fromtimestamp(email.date_ms // 1_000, UTC))
+    message["From"] = _mailbox("From", email.sender_name, email.sender)
+    message["To"] = _mailbox("To", email.to_name, email.to)
     if email.cc:
-        headers.insert(3, ("Cc", ", ".join(map(normalize_address, email.cc)).split(" ")))
+        message["Cc"] = ",\n ".join(map(normalize_address, email.cc))
+    message["Subject"] = _encode("Subject", email.subject)
+    message["Message-ID"] = _id("Message-ID", email.message_id)
     if email.references:
-        references = [_id("References", one) for one in email.references]
-        headers += [("In-Reply-To", references[-1:]), ("References", references)]
-    headers += [(name, _unstructured(name, value)) for name, value in email.headers]
-    headers.append(("MIME-Version", ["1.0"]))
-    body = _body(email, headers)
-    return b"".join(_folded(name, tokens) for name, tokens in headers) + b"\r\n" + body
+        message["In-Reply-To"] = _id("In-Reply-To", email.references[-1])
+        message["References"] = "\n ".join(_id("References", one) for one in email.references)
+    for name, value in email.headers:
+        message[name] = _encode(name, value)
+    message["MIME-Version"] = "1.0"
+    body = _body(email)
+    for name, value in body.items():
+        message[name] = value
+    message.set_payload(body.get_payload())
+    return message.as_bytes(policy=_POLICY)
 
 
-def _body(email: Email, headers: list[tuple[str, list[str]]]) -> bytes:
-    """Return the encoded body, and append its content type and transfer encoding to `headers`."""
-    if not email.attachments:
-        return _body_with_logo(email, headers)
-    of_text: list[tuple[str, list[str]]] = []
-    text = _body_with_logo(email, of_text)
-    boundary = "=_a" + sha256(email.message_id.encode()).hexdigest()[:40]
-    headers.append(("Content-Type", ["multipart/mixed;", f'boundary="{boundary}"']))
-    start = f"--{boundary}\r\n".encode()
-    parts = [start, *(_folded(name, tokens) for name, tokens in of_text), b"\r\n", text]
-    for one in email.attachments:
-        parts += [
-            start,
-            _folded("Content-Type", [media_type(one.name)]),
-            _folded("Content-Disposition", _disposition(one.name)),
-            _folded("Content-Transfer-Encoding", ["base64"]),
-            b"\r\n",
-            base64.encodebytes(one.content).replace(b"\n", b"\r\n"),
-        ]
-    return b"".join([*parts, f"--{boundary}--\r\n".encode()])
+def _body(email: Email) -> Message:
+    body = _text("plain", email.text)
+    if email.html is not None:
+        body = _multipart("alternative", body, _text("html", email.html))
+    if email.logo:
+        logo = _file("inline", AttachedFile("logo.png", email.logo))
+        logo["Content-ID"] = f"<{logo_id(email.logo)}>"
+        body = _multipart("related", body, logo)
+        body.set_param("type", "multipart/alternative")
+    if email.attachments:
+        body = _multipart("mixed", body, *(_file("attachment", one) for one in email.attachments))
+    return body
+
+
+def _multipart(subtype: str, *parts: Message) -> Message:
+    multipart = Message()
+    # "=_" cannot occur in quoted-printable or base64, so no line of a part can be the boundary.
+    multipart.add_header("Content-Type", f"multipart/{subtype}", boundary=f"=_{subtype}")
+    multipart.set_payload(list(parts))
+    return multipart
+
+
+def _part(kind: str, encoding: str, content: bytes) -> Message:
+    part = Message()
+    part["Content-Type"], part["Content-Transfer-Encoding"] = kind, encoding
+    part.set_payload(content.decode())
+    return part
+
+
+def _text(subtype: str, text: str) -> Message:
+    text = _BODY_CONTROL.sub("", re.sub(r"\r\n?", "\n", text)).rstrip("\n") + "\n"
+    quoted = b2a_qp(text.encode("utf-8", "replace"))
+    return _part(f"text/{subtype}; charset=utf-8", "quoted-printable", quoted)
+
+
+def _file(disposition: str, file: AttachedFile) -> Message:
+    part = _part(media_type(file.name), "base64", encodebytes(file.content))
+    part["Content-Disposition"] = f"{disposition}; {_file_name(file.name)}"
+    return part
+
+
+def _file_name(name: str) -> str:
+    """The parameter for a file name in any script and of any length (RFC 2231)."""
+    _reject_control_characters("Content-Disposition", name)
+    if _FILE_NAME.fullmatch(name):
+        return f'filename="{name}"'
+    parts = re.findall("(?s).{1,55}(?<!%)(?<!%.)", "utf-8''" + quote(name, safe=""))
+    if len(parts) == 1:
+        return f"filename*={parts[0]}"
+    return ";\n ".join(f"filename*{number}*={part}" for number, part in enumerate(parts))
 
 
 def media_type(file_name: str) -> str:
     kind, compression = guess_type(file_name, strict=False)
-    if kind is None or compression or kind.startswith("message/"):  # an email in an email cannot be base64
+    if kind is None or compression or kind.startswith(("message/", "multipart/")):  # these cannot be base64
         return "application/octet-stream"
     return kind
-
-
-def _disposition(file_name: str) -> list[str]:
-    """Content-Disposition for a name in any script and of any length (RFC 2231)."""
-    _reject_control_characters("Content-Disposition", file_name)
-    if _FILE_NAME.fullmatch(file_name):
-        return ["attachment;", f'filename="{file_name}"']
-    parts = re.findall("(?s).{1,55}(?<!%)(?<!%.)", "utf-8''" + quote(file_name, safe=""))
-    if len(parts) == 1:
-        return ["attachment;", f"filename*={parts[0]}"]
-    numbered = "; ".join(f"filename*{number}*={part}" for number, part in enumerate(parts))
-    return ["attachment;", *numbered.split(" ")]
 
 
 def logo_id(png: bytes) -> str:
@@ -136,68 +158,23 @@ def logo_id(png: bytes) -> str:
     return sha256(png).hexdigest()[:16] + LOGO_DOMAIN
 
 
-def _body_with_logo(email: Email, headers: list[tuple[str, list[str]]]) -> bytes:
-    if not email.logo:
-        return _text_body(email, headers)
-    of_text: list[tuple[str, list[str]]] = []
-    text = _text_body(email, of_text)
-    headers.append(
-        ("Content-Type", ["multipart/related;", 'type="multipart/alternative";', 'boundary="=_r"'])
-    )
-    image = (
-        f"--=_r\nContent-Type: image/png\nContent-ID: <{logo_id(email.logo)}>\n"
-        'Content-Disposition: inline; filename="logo.png"\nContent-Transfer-Encoding: base64\n\n'
-        f"{base64.encodebytes(email.logo).decode()}--=_r--\n"
-    ).replace("\n", "\r\n")
-    return b"".join([b"--=_r\r\n", *(_folded(*one) for one in of_text), b"\r\n", text, image.encode()])
-
-
-def _text_body(email: Email, headers: list[tuple[str, list[str]]]) -> bytes:
-    text = ("text/plain;", "charset=utf-8")
-    if email.html is None:
-        headers.append(("Content-Type", list(text)))
-        headers.append(("Content-Transfer-Encoding", ["quoted-printable"]))
-        return _quoted(email.text)
-    # "=_" cannot occur in quoted-printable, so no line of the text can be the boundary.
-    boundary = "=_" + sha256(email.message_id.encode()).hexdigest()[:40]
-    headers.append(("Content-Type", ["multipart/alternative;", f'boundary="{boundary}"']))
-    out = b""
-    for kind, content in (text, email.text), (("text/html;", "charset=utf-8"), email.html):
-        out += b"--" + boundary.encode() + b"\r\n" + _folded("Content-Type", list(kind))
-        out += _folded("Content-Transfer-Encoding", ["quoted-printable"]) + b"\r\n" + _quoted(content)
-    return out + b"--" + boundary.encode() + b"--\r\n"
-
-
-def _quoted(text: str) -> bytes:
-    text = _BODY_CONTROL.sub("", re.sub(r"\r\n?|\n", "\n", text)).rstrip("\n") + "\n"
-    return binascii.b2a_qp(text.replace("\n", "\r\n").encode("utf-8", "replace"), istext=True)
-
-
 def _reject_control_characters(name: str, value: str) -> None:
     if contains_control(value):
         raise HeaderInjection(f"{name} contains a line end or another control character")
 
 
-def _unstructured(name: str, value: str) -> list[str]:
-    _reject_control_characters(name, value)
-    if not value:
-        return []
-    if "=?" not in value and (_PLAIN.fullmatch(value) or _LINK.fullmatch(value)):
-        return value.split(" ")  # a link (List-Unsubscribe) is not encoded, however long: machines read it
-    return encode_words(value)
+def _encode(header: str, text: str, longest: int = 950) -> str:
+    """Return `text` as encoded words, unless it is plain ASCII of at most `longest` characters. The default
+    fits a line's 998 bytes, and leaves a link (List-Unsubscribe) readable for machines."""
+    _reject_control_characters(header, text)
+    if len(text) <= longest and "=?" not in text and _PLAIN.fullmatch(text):
+        return text
+    return Header(text.encode("utf-8", "replace"), "utf-8", 76, header).encode()
 
 
-def _mailbox(header: str, name: str, at: str) -> list[str]:
-    _reject_control_characters(header, name)
-    spec = f"<{normalize_address(at)}>" if name else normalize_address(at)
-    if not name:
-        return [spec]
-    if "=?" in name or not _PLAIN.fullmatch(name):
-        return [*encode_words(name), spec]
-    if _ATOMS.fullmatch(name):
-        return [*name.split(" "), spec]
-    quoted = name.replace("\\", "\\\\").replace('"', '\\"')
-    return [*f'"{quoted}"'.split(" "), spec]
+def _mailbox(header: str, name: str, address: str) -> str:
+    # Quoting may double a name's length, and the address shares its line.
+    return formataddr((_encode(header, name, longest=300), normalize_address(address)))
 
 
 def _id(header: str, value: str) -> str:
@@ -205,16 +182,6 @@ def _id(header: str, value: str) -> str:
     if not _ID.fullmatch(value):
         raise HeaderInjection(f"{header} is not a Message-ID")
     return value
-
-
-def _folded(name: str, tokens: list[str]) -> bytes:
-    lines, line = [], f"{name}:"
-    for token in tokens:
-        if len(line) + 1 + len(token) > _LINE and line != f"{name}:":
-            lines.append(line)
-            line = ""
-        line += f" {token}"
-    return "\r\n".join([*lines, line]).encode() + b"\r\n"
 
 
 def find_message_ids(text: str) -> list[str]:
