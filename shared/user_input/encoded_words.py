@@ -12,25 +12,17 @@ import re
 from collections.abc import Iterable
 from io import BytesIO
 
+import webencodings
+
 CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\u2028\u2029]")
 """The characters that no header may contain: control characters, and line and paragraph separators."""
 
 WORD = re.compile(r"=\?([^?]{1,60})\?([bBqQ])\?((?:[^?]|\?(?!=)){0,2000})\?=")
 _BETWEEN = re.compile(r"(\?=)[ \t\r\n]+(?==\?[^?]{1,60}\?[bBqQ]\?)")
-_CODECS = {
-    "iso8859-1": "cp1252",
-    "iso8859-9": "cp1254",
-    "iso8859-11": "cp874",
-    "tis-620": "cp874",
-    "gb2312": "gb18030",
-    "gbk": "gb18030",
-    "big5": "cp950",
-    "shift_jis": "cp932",
-    "euc_jp": "euc_jis_2004",
-    "iso2022_jp": "iso2022_jp_ext",
-    "euc_kr": "cp949",
-}
-"""Maps charsets that email programs declare to the codecs of the supersets that they really send."""
+_SUPERSETS = {"gbk": "gb18030", "big5": "cp950", "euc-jp": "euc_jis_2004", "iso-2022-jp": "iso2022_jp_ext"}
+"""The codecs for charsets in which email programs send characters, such as €, that webencodings lacks."""
+_NOT_AS_ON_THE_WEB = re.compile("ascii|ansi_x3|^unicode$|ucs|utf.?16|hkscs|2022-?(kr|cn)|hz")
+"""Matches the charsets that browsers refuse or read differently. An email in "us-ascii" is often UTF-8."""
 _CHARSET = re.compile("utf|iso|cp|koi|mac|gb|big5|shift|euc|hz|tis")
 """Matches the names of Python codecs that are real email charsets, unlike idna and rot13."""
 _NESTED = 8
@@ -54,12 +46,16 @@ def decode_text(data: bytes, charset: str) -> str:
 
 
 def _find_codec(charset: str) -> str | None:
-    name = re.sub("^(x-)?(windows-)?", lambda found: "cp" if found[2] else "", charset[:60].strip().lower())
+    name = re.sub(r"^windows-(\d+)$", r"cp\1", charset[:60].strip().lower().removeprefix("x-"))
     try:
-        codec = codecs.lookup(name.removesuffix("-i")).name  # iso-8859-8-i is Hebrew in its usual order
+        web = webencodings.lookup(name) or webencodings.lookup(codecs.lookup(name).name.replace("_", "-"))
+        if web is None or _NOT_AS_ON_THE_WEB.search(name):
+            codec = codecs.lookup(name).name
+        else:
+            codec = _SUPERSETS.get(web.name, web.codec_info.name)
     except (LookupError, ValueError):
         return None
-    return _CODECS.get(codec, codec) if _CHARSET.match(codec) else None
+    return codec if _CHARSET.match(codec) else None
 
 
 def decode_base64(data: bytes) -> bytes:

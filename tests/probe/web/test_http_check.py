@@ -340,6 +340,24 @@ def test_a_text_is_found_as_a_person_reads_it(data, content_type):
     assert "Grüße für 6 €" not in BodyText(data, content_type)
 
 
+@pytest.mark.parametrize(
+    ("label", "sent_as", "text"),
+    [
+        ("gb2312", "gb18030", "朱镕基 €"),
+        ("x-gbk", "gbk", "朱镕基"),
+        ("Shift_JIS", "cp932", "髙橋 ①"),
+        ("MS949", "cp949", "똠방각하"),
+        ("euckr", "cp949", "똠방각하"),
+        ("us-ascii", "cp1252", "für €"),
+        ("iso-2022-kr", "utf-8", "für €"),
+        ("x-user-defined", "utf-8", "für €"),
+        ("utf-7", "utf-8", "1+1 für €"),
+    ],
+)
+def test_a_page_is_read_in_the_charset_that_its_server_means(label, sent_as, text):
+    assert text in BodyText(text.encode(sent_as), f"text/html; charset={label}")
+
+
 def test_an_accent_is_joined_to_its_letter_anywhere_in_a_body():
     for before in range(300):
         assert "ü" in BodyText(("é" * before + "u\u0308").encode(), "text/plain")

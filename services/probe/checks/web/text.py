@@ -8,32 +8,19 @@ import json
 import re
 import unicodedata
 from collections.abc import Iterator
+from contextlib import suppress
 from functools import cached_property
 
-_MARKS = ((codecs.BOM_UTF8, "utf-8-sig"), (codecs.BOM_UTF16_LE, "utf-16"), (codecs.BOM_UTF16_BE, "utf-16"))
+import webencodings
+
 _CHARSET = re.compile(r"""charset\s*=[\s"']*([\w.:-]{1,40})""", re.IGNORECASE | re.ASCII)
 _DECLARATION = re.compile(
     r"""<(?:meta|\?xml)\s[^<>]{0,200}?(?:charset|encoding)\s*=\s*["']?([\w.:-]{1,40})""",
     re.IGNORECASE | re.ASCII,
 )
 _DECLARED_WITHIN = 8_192
-# Browsers read these labels as a larger character set (the WHATWG's Encoding Standard).
-_SUPERSETS = {
-    "ascii": "cp1252",
-    "iso8859-1": "cp1252",
-    "iso8859-9": "cp1254",
-    "tis-620": "cp874",
-    "gb2312": "gb18030",
-    "gbk": "gb18030",
-    "big5": "big5hkscs",
-    "shift_jis": "cp932",
-    "euc_kr": "cp949",
-    "utf-16": "utf-16-le",
-}
-_LABELS = {"windows-874": "cp874", "windows-31j": "cp932", "x-sjis": "cp932", "iso-8859-8-i": "iso8859-8"}
-_WEB_CODECS = re.compile(
-    r"utf-8|utf-16-.e|iso8859-\d+|cp(125\d|866|874|932|949)|koi8-.|mac-roman|gb18030|big5hkscs|euc_jp|iso2022_jp"
-)
+_WITHOUT_LABEL = re.compile("cp(874|932|949)|big5hkscs|iso2022_jp|iso8859-16|mac-roman|utf-16-.e")
+"""Matches the codecs of the web whose names in Python are not among the web's labels."""
 _BLOCK = re.compile(r"</?(?:br|p|div|li|d[dt]|t[dhr]|h[1-6]|title|section)\b[^<>]*>", re.IGNORECASE)
 _TAG = re.compile(r"<[a-zA-Z/!][^<>]*>")
 _ENDLESS_NUMBER = re.compile(r"&#[0-9]{100,}")
@@ -77,26 +64,29 @@ def _normalize(text: str) -> str:
 
 def _decode(data: bytes, content_type: str) -> str:
     """Decodes a body by its byte order mark, else the Content-Type's charset, else its own declaration."""
-    codec = next((codec for mark, codec in _MARKS if data.startswith(mark)), None)
-    codec = codec or _find_codec(_CHARSET.search(content_type))
-    if codec is None and "json" not in content_type.lower():
-        codec = _find_codec(_DECLARATION.search(data[:_DECLARED_WITHIN].decode("latin-1")))
-        if codec and codec.startswith("utf-16"):  # impossible: the declaration was readable as ASCII
-            codec = "utf-8"
-    if codec is not None:
-        return data.decode(codec, errors="replace")
-    try:
-        return codecs.getincrementaldecoder("utf-8")().decode(data)  # the last character may be cut off
-    except UnicodeDecodeError:
-        return data.decode("cp1252", errors="replace")
+    encoding = _find_encoding(_CHARSET.search(content_type))
+    if encoding is None and "json" not in content_type.lower():
+        encoding = _find_encoding(_DECLARATION.search(data[:_DECLARED_WITHIN].decode("latin-1")))
+        if encoding and encoding.name.startswith("utf-16"):  # impossible: it was declared in ASCII
+            encoding = webencodings.UTF8
+    if encoding is None:
+        try:
+            codecs.getincrementaldecoder("utf-8")().decode(data)  # the last character may be cut off
+        except UnicodeDecodeError:
+            encoding = webencodings.lookup("windows-1252")
+    return str(webencodings.decode(data, encoding or "utf-8")[0])
 
 
-def _find_codec(label: re.Match[str] | None) -> str | None:
+def _find_encoding(label: re.Match[str] | None) -> webencodings.Encoding | None:
     if label is None:
         return None
-    try:
-        name = codecs.lookup(_LABELS.get(label[1].lower(), label[1])).name
-    except LookupError:
+    encoding = webencodings.lookup(label[1])
+    if encoding is None:  # servers also send names such as MS949, and browsers then recognise the text
+        with suppress(LookupError):
+            codec = codecs.lookup(label[1])
+            if _WITHOUT_LABEL.fullmatch(codec.name):
+                return webencodings.Encoding(codec.name, codec)
+            encoding = webencodings.lookup(codec.name.replace("_", "-"))
+    if encoding is None or encoding.name in ("replacement", "x-user-defined"):
         return None
-    name = _SUPERSETS.get(name, name)
-    return name if _WEB_CODECS.fullmatch(name) else None
+    return webencodings.lookup("gb18030") if encoding.name == "gbk" else encoding  # as browsers decode it
