@@ -131,7 +131,7 @@ def _text(subtype: str, text: str) -> Message:
 
 def _file(disposition: str, file: AttachedFile) -> Message:
     part = _part(media_type(file.name), "base64", encodebytes(file.content))
-    part["Content-Disposition"] = f"{disposition}; {_file_name(file.name)}"
+    part["Content-Disposition"] = f"{disposition};\n {_file_name(file.name)}"
     return part
 
 
