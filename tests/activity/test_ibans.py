@@ -47,7 +47,7 @@ def test_a_stored_iban_alerts_people_once_also_if_support_was_away(engines, tmp_
     assert history() == [("anna", OLD, NEW), ("bruno", None, OLD)]
     assert {one["subject"] for one in garant_json("activity --by anna")} == {"CHF", None}
     assert "IBAN" in garant("alert list")
-    assert STATUS.get("/alerts") == []  # an older program would refuse their type
+    assert [one["about"]["type"] for one in STATUS.get("/alerts")] == ["iban.changed"] * 2
     browser = new_console(tmp_path, SetClock())
     sign_in(browser, "aude")
     assert f"<td>Anna</td><td>CHF</td><td>{OLD}</td><td>{NEW}</td>" in browser.get("/system/seller").text

@@ -26,7 +26,7 @@ async def ask_support(watch, url):
     task.cancel()
 
 
-def test_people_are_alerted_once_an_hour_and_programs_only_on_request(engine, support, monkeypatch):
+def test_people_are_alerted_once_an_hour_and_json_webhooks_never(engine, support, monkeypatch):
     monkeypatch.setattr(quarantine_alerts, "_ASK_EVERY_S", 0.02)
     program, chat = add(engine, alerts=ALERT_KINDS), add(engine, alerts=("ticket",), format="slack")
     here, inbox = Installation(engine), desk.Inbox(support, SetClock())
@@ -55,5 +55,5 @@ def test_people_are_alerted_once_an_hour_and_programs_only_on_request(engine, su
     assert "bait" not in f"{emails(support)[0]} {bodies(engine, chat)}".lower()
     api = FastAPI()
     api.include_router(alert_routes(engine, lambda: "UTC", "", here.clock))
-    for query, count in (("", 0), ("ibans=true", 0), ("also=iban.changed&also=ticket.quarantined", 2)):
-        assert len(TestClient(api).get(f"/alerts?{query}").raise_for_status().json()) == count
+    listed = TestClient(api).get("/alerts").raise_for_status().json()
+    assert [one["about"]["type"] for one in listed] == ["ticket.quarantined"] * 2

@@ -9,7 +9,7 @@ from typing import Annotated
 from fastapi import APIRouter, Body, Query
 from sqlalchemy import Engine
 
-from garant.client.status.alerts import LISTED_ON_REQUEST, SentAlert
+from garant.client.status.alerts import SentAlert
 from garant.client.support.staff_alerts import StaffAlert, TrialAlert
 from garant.errors import NotFound
 from services.status.alerts.alert_store import check_alert, list_alerts, queue_alert
@@ -22,16 +22,10 @@ def alert_routes(engine: Engine, zone: Callable[[], str], console_url: str, cloc
     routes = APIRouter(tags=["alerts"])
 
     @routes.get("/alerts")
-    def list_(
-        limit: Annotated[int, Query(ge=1, le=1_000)] = 50,
-        also: Annotated[tuple[str, ...], Query(description=", ".join(LISTED_ON_REQUEST))] = (),
-        ibans: Annotated[bool, Query(description="The same as `also=iban.changed`")] = False,
-    ) -> list[SentAlert]:
-        """The alerts to staff of the last 30 days, the newest first, and whom they reached. Types that
-        older programs do not know are listed only if `also` names them."""
-        wanted = (*also, "iban.changed") if ibans else also
+    def list_(limit: Annotated[int, Query(ge=1, le=1_000)] = 50) -> list[SentAlert]:
+        """The alerts to staff of the last 30 days, the newest first, and whom they reached."""
         with read_transaction(engine) as connection:
-            return list_alerts(connection, limit, without=set(LISTED_ON_REQUEST).difference(wanted))
+            return list_alerts(connection, limit)
 
     @routes.get("/alerts/{alert}")
     def show(alert: AnyId) -> SentAlert:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection
 
 import structlog
 from pydantic import ValidationError
@@ -46,18 +45,9 @@ def queue_alert(connection: Connection, alert: StaffAlert, console_url: str) -> 
     connection.execute(delete(alerts).where(alerts.c.at < alert.at - KEPT_MS))
 
 
-def list_alerts(
-    connection: Connection,
-    limit: int,
-    only: str | None = None,
-    *,
-    ibans: bool = True,
-    without: Collection[str] = (),
-) -> list[SentAlert]:
-    """The latest alerts, newest first, except the types in `without`. `only` selects one id."""
+def list_alerts(connection: Connection, limit: int, only: str | None = None) -> list[SentAlert]:
+    """The latest alerts, newest first. `only` selects one id."""
     query = select(alerts).order_by(alerts.c.at.desc(), alerts.c.alert).limit(limit)
-    for left_out in without if ibans else (*without, "iban.changed"):
-        query = query.where(~alerts.c.body.contains(f'"type":"{left_out}"'))
     rows = connection.execute(query if only is None else query.where(alerts.c.alert == only)).all()
     c, calls = webhook_calls.c, defaultdict[str, list[AlertCall]](list)
     theirs = select(c.announcement, c.hook, c.state, c.reason).order_by(c.hook)

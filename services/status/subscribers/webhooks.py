@@ -11,7 +11,6 @@ from typing import Any
 import msgspec
 from sqlalchemy import ColumnElement, Connection, Row, delete, func, insert, select, update
 
-from garant.client.status.alerts import LISTED_ON_REQUEST
 from garant.client.status.webhooks import (
     WebhookCallResponse,
     WebhookResponse,
@@ -41,6 +40,11 @@ KEPT_MS = 30 * DAY
 ALERT_PREFIX = "alert/"
 """The prefix of a call's `announcement` key if the call carries an alert to staff."""
 TEST_PREFIX = "test/"
+_ONLY_FOR_PEOPLE = (
+    *("iban.changed", "ticket.quarantined", "budget.may_terminate"),
+    *("condition.began", "condition.ended"),
+)
+"""The types of alerts that go to chats and emails, but not to JSON webhooks."""
 _CALLS_SHOWN = 50
 _SECRET_BYTES = 32
 _NOT_FOR_TEAMS = (
@@ -181,8 +185,8 @@ def queue_alert_calls(connection: Connection, alert: StaffAlert, console_url: st
     """Queues a call to each webhook that subscribes to this kind of alert, in the caller's transaction."""
     key, now = f"{ALERT_PREFIX}{alert.alert}", Instant(alert.at)
     for hook in connection.execute(_ACTIVE).all():
-        if hook.format == "json" and alert.about.type in LISTED_ON_REQUEST:
-            continue  # a program gets only the types that it has asked for
+        if hook.format == "json" and alert.about.type in _ONLY_FOR_PEOPLE:
+            continue
         if alert.is_among(hook.alerts or ()):
             text = describe_alert(alert, hook.language)
             url = console_url + text.path if console_url else None
