@@ -10,14 +10,14 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from services.sla.audit.evidence.replay_file import make_evidence
-from services.sla.projections.history import History
-from services.sla.projections.rules_version import RULES_VERSION
-from services.sla.projections.sla_projection import SlaProjection
-from services.sla.sla_snapshots import Snapshot
-from shared.events.codec import encode_entry, encode_state
 from shared.kafka.blocking_reader import Record
-from shared.time import parse_instant
+
+if __name__ == "__main__":  # release 0.3.0 has these two in other modules
+    from shared.events.codec import encode_entry
+    from shared.time import parse_instant
+else:
+    from garant.events.codec import encode_entry
+    from garant.time import parse_instant
 
 FOLDER = Path(__file__).parent / "golden" / "python314"
 TERMS, START, *_ = (json.loads(line)["event"] for line in (FOLDER / "hour-24.jsonl").read_text().splitlines())
@@ -86,6 +86,14 @@ class JournalEntries(list[bytes]):
 
 
 if __name__ == "__main__":
+    from services.sla.projections.history import History
+    from services.sla.projections.sla_projection import SlaProjection
+    from services.sla.sla_snapshots import Snapshot
+    from shared.events.codec import encode_state
+
+    from services.sla.audit.evidence.replay_file import make_evidence
+    from services.sla.projections.rules_version import RULES_VERSION
+
     assert (RULES_VERSION, sys.version_info[:2]) == (6, (3, 14))
     for name, entries in HISTORIES.items():
         projection = SlaProjection(History())

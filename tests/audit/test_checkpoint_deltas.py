@@ -9,7 +9,6 @@ from hypothesis import strategies as st
 
 from services.sla.checkpoints.contents import credit_state, decode_timeline, name_values, pack_interval
 from services.sla.checkpoints.deltas import PastValues, find_deltas
-from services.sla.checkpoints.deprecated import pack_checkpoint, unpack_state
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from tests.audit.test_checkpoints import RECORDS
@@ -59,8 +58,3 @@ def test_a_day_of_observation_changes_no_subscription_and_no_timeline():
     assert (
         decode_timeline(after.timelines["shop"], "shop", pack_interval(after, [])) == history.targets["shop"]
     )
-
-
-def test_a_whole_state_can_still_be_packed():
-    state = credit_state(replayed(40))
-    assert unpack_state(pack_checkpoint(state, [])) == state

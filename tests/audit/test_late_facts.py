@@ -23,9 +23,10 @@ from garant.time import HOUR, MINUTE, parse_instant
 from services.sla.audit.evidence.results import Results
 from services.sla.figures.responses import response_outcome
 from services.sla.late_facts import rebuild
-from services.sla.late_facts.deprecated import is_deadline_missed
 from services.sla.late_facts.facts import Facts
 from services.sla.late_facts.finder import find_late_facts
+from services.sla.late_facts.outcomes import ticket_outcome
+from services.sla.late_facts.tickets import rebuild_ticket
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.engine.tickets import Tickets
@@ -524,14 +525,14 @@ def test_a_result_without_words_is_shown_by_its_name():
     assert effect.endswith("may_escalate: – instead of True.")
 
 
-def test_a_released_program_still_rebuilds_a_ticket():
+def test_a_ticket_that_is_rebuilt_without_its_response_misses_the_deadline():
     story = ticket_story(("11:00 as of 09:30", RESPONSE))
     true, facts = story.projection.history, Facts()
     for offset, entry in enumerate(story.entries):
         facts.add(offset, decode_entry_with_event(entry))
     own, terms = facts.of_account("A-1")[1:], Tickets(true).terms_of(true.tickets["T-1"])
-    missed = [is_deadline_missed(own, withheld, terms, story.now) for withheld in ((), {own[1].offset})]
-    assert missed == [False, True]
+    rebuilt = [rebuild_ticket(own, withheld, terms, story.now) for withheld in ((), {own[1].offset})]
+    assert [ticket_outcome(one, ()).is_missed for one in rebuilt] == [False, True]
 
 
 def test_a_replay_file_says_which_states_are_not_the_probes():

@@ -5,7 +5,7 @@ from collections import defaultdict
 from copy import deepcopy
 from dataclasses import dataclass, field
 
-from shared.kafka import read_topic
+from shared.kafka.blocking_reader import read_topic
 from shared.topics import JOURNAL
 from tests.oracle.clock import later, parse, show
 from tests.oracle.credits import SubscriptionView, money

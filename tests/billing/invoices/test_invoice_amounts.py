@@ -7,13 +7,15 @@ from random import Random
 
 from msgspec.structs import replace
 
+from garant.client.billing.seller import SWISS_RATES, RateFrom
 from garant.money import Amount
 from services.billing.credits.balances import CreditBalance
-from services.billing.customers.vat import NO_SWISS_VAT, sum_vat, total_with_vat
-from services.billing.deprecated import SWISS_VAT
+from services.billing.customers.vat import NO_SWISS_VAT, VatRate, sum_vat, total_with_vat
 from services.billing.invoices.draft import InvoiceDraft, PriceChange, draft_invoice
 from shared.calendar import add_months
 from tests.effort import tries
+
+SWISS_VAT = tuple(VatRate(one.since, one.percent) for one in map(RateFrom.model_validate, SWISS_RATES))
 
 INVOICES = 10_000
 
