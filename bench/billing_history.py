@@ -32,7 +32,7 @@ from garant.events.codec import encode
 from garant.money import Amount
 from garant.time import Instant
 from services.billing.credits.holds.store import store_closed_months
-from services.billing.credits.ledger import book_credit
+from services.billing.credits.ledger import ReceivedCredit, book_credits
 from services.billing.customers.seller.store import store_seller
 from services.billing.customers.store import put_customer
 from services.billing.invoices.credit_notes import issue_credit_notes
@@ -184,7 +184,8 @@ class _Year:
             calculation={},
             journal=JournalPosition(0, next(self._offsets), 0, "0" * 64),
         )
-        book_credit(self._engine, credit, encode(credit), "sla.credits/0/0/0", self._clock, self._limits)
+        received = ReceivedCredit(credit, encode(credit), "sla.credits/0/0/0")
+        book_credits(self._engine, [received], self._clock, self._limits)
 
     def _settle_elsewhere(self, index: int) -> None:
         """The other system deducts what was planned, where a term begins."""

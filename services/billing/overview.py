@@ -9,7 +9,6 @@ from fastapi import APIRouter
 from sqlalchemy import Connection, Engine, select
 
 from garant.client.billing.overview import BlockedInvoices, Dependents, Overview, Reason
-from garant.time import Instant
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import has_seller, with_chosen_issuer
 from services.billing.features import read_features
@@ -61,13 +60,6 @@ def overview_routes(
         return found + ["batches"] * has_batches + ["connector"] * has_connector
 
     return routes
-
-
-def read_overview(
-    connection: Connection, rules: InvoicingRules, now: Instant, cache: ChangeCache[Summaries] | None = None
-) -> Overview:
-    """Returns the overview as of `now`. A given `cache` is used instead of the routes' shared cache."""
-    return _describe_overview(connection, read_summaries(connection, rules, now, cache), None)
 
 
 def _describe_overview(connection: Connection, summaries: Summaries, known: Promises | None) -> Overview:

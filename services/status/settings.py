@@ -107,7 +107,3 @@ class StatusSettings(ServiceSettings):
     def snapshot_path(self, home: Path) -> Path:
         """Where the projection is saved between runs."""
         return home / "status.snapshot"
-
-    def service_url(self) -> str:
-        """The URL of the staff's API."""
-        return self.url or f"http://127.0.0.1:{self.api_port}"

@@ -505,7 +505,7 @@ ticket_message_ids = Table(
 )
 """Maps the SHA-256 of each received or sent email's Message-ID to its ticket, for matching replies."""
 
-desk_tickets = zammad_tickets = Table(
+desk_tickets = Table(
     "zammad_tickets",
     metadata,
     Column("ticket", ForeignKey("tickets.ticket"), primary_key=True),

@@ -7,7 +7,7 @@ from cli.audit.credit_totals import CreditTotals
 from garant.events.codec import decode_event, decode_line
 from garant.events.count_batches import batch_counts
 from garant.time import MINUTE, SECOND
-from services.sla.audit.evidence.comparison import find_changes
+from services.sla.audit.evidence.comparison import compare_files
 from services.sla.audit.evidence.replay_file import make_evidence
 from services.sla.audit.explain.credit_proof import explain_from_checkpoints
 from services.sla.audit.explain.explanation import explain_credit
@@ -80,7 +80,7 @@ def test_a_batch_that_grows_in_later_evidence_is_no_rewriting():
     story.at(story.now + MINUTE).record(changed("2026-11-01", targets=("a", "b", "secret")))
     later = evidence(story.entries)
     assert b'"size":4' in later
-    assert find_changes(earlier, earlier) == find_changes(earlier, read(later)) == []
+    assert compare_files(earlier, earlier) == compare_files(earlier, read(later)) == []
 
 
 def test_a_batch_is_one_late_fact_and_none_while_it_is_held():

@@ -18,7 +18,7 @@ from cli.main import app
 from garant.events.codec import encode, encode_entry
 from garant.events.terms import terms_event
 from garant.terms import BUILT_IN, Plan
-from services.sla.audit.evidence.comparison import find_changes
+from services.sla.audit.evidence.comparison import compare_files
 from services.sla.audit.evidence.replay_file import make_evidence
 from services.sla.audit.evidence.signed_files import read_signed_file
 from services.sla.figures.monthly_list import list_month
@@ -106,7 +106,7 @@ def test_an_ongoing_outage_cannot_lose_its_observations():
     earlier = read(signed_list(story.projection.history))
     story.pass_time("2026-12-01 01:00")
     later = read(evidence([one for one in story.entries if b"Observed" not in one]))
-    assert find_changes(earlier, later) == [MISSING[0].replace("12 h", "494 h")]
+    assert [one.text for one in compare_files(earlier, later)] == [MISSING[0].replace("12 h", "494 h")]
 
 
 def test_lines_that_change_no_figure_yet_are_compared_too():
@@ -123,7 +123,7 @@ def test_lines_that_change_no_figure_yet_are_compared_too():
         (evidence(with_old_event(entries, announced(*OUTAGE))), 'old date: "maintenance announced"'),
         (evidence(with_old_event(entries, changed("2027-02-01", price="0.00"))), "Inserted"),
     ):
-        assert expected in find_changes(read(evidence(entries)), read(later))[0]
+        assert expected in compare_files(read(evidence(entries)), read(later))[0].text
 
 
 @pytest.mark.parametrize(
@@ -150,7 +150,7 @@ def test_an_erasure_cannot_pass_for_the_probes_own(story):
     earlier = read(signed_list(story.projection.history))
     story.at("2027-01-10 09:00").record(state(OUTAGE[0], "up"))
     forged = make_evidence(Entries(story.entries), "A-1").content.replace(b'"stated":true', b'"stated":false')
-    [change] = find_changes(earlier, read(sign(forged, KEY)))
+    [change] = (one.text for one in compare_files(earlier, read(sign(forged, KEY))))
     assert change.startswith('Passed off as measured: "server-1 up", recorded Sun 10 Jan 2027')
 
 
@@ -169,7 +169,7 @@ def test_an_honest_vendor_is_never_accused(random_history, seed):
         if offset in ends and any(one.account == "A-1" for one in past.subscriptions.values()):
             later = read(evidence(entries[: offset + 1], stated))
             kept.append(read(signed_list(past, None)))
-            assert [change for earlier in kept for change in find_changes(earlier, later)] == []
+            assert [change for earlier in kept for change in compare_files(earlier, later)] == []
             kept.append(later)
 
 

@@ -215,7 +215,9 @@ def test_a_restore_does_not_turn_a_paid_restatement_into_a_debt(
         with write_transaction(upgraded.billing) as connection:
             [credit] = compute_balances(read_entries(connection, "regains"))
             paid = {"kind": "settlement", "note": "paid", "author": "rita", "settlement_key": "k"}
-            record_use(connection, SetClock()(), "bank", credit, Amount(-credit.open), **paid)
+            record_use(
+                connection, SetClock()(), "bank", credit, Amount(-credit.open), purpose="payment", **paid
+            )
             lost = connection.execute(select(credit_events).where(credit_events.c.sequence > dumped)).all()
         with write_transaction(dump) as connection:
             for row in lost:

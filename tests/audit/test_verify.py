@@ -23,7 +23,6 @@ from cli.main import app
 from garant.events import CreditGranted, EmittedEvent, JournalPosition, TermsPublished
 from garant.events.codec import encode
 from garant.terms import BUILT_IN
-from services.billing.credits.ledger import book_credit
 from services.billing.credits.quarantine import quarantine_credit, resolve_quarantined
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
@@ -33,7 +32,7 @@ from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, MONTHS, NOTICES, TOPIC_OF
 from tests.audit.conftest import Publish
 from tests.audit.example_journal import emitted_events, journal, october_with_outages
-from tests.billing.helper import DEFAULT_LIMITS
+from tests.billing.helper import DEFAULT_LIMITS, book_credit
 from tests.databases import SetClock
 
 DOCS = Path(__file__).parents[2] / "docs"

@@ -19,7 +19,6 @@ from cli.main import app
 from garant.events import ClockAdvanced, CreditSettled, Source, TargetStateChanged
 from garant.events.codec import decode_probe_event, encode, encode_entry
 from garant.money import Amount
-from services.billing.credits.ledger import book_credit
 from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX
 from services.sla.audit.explain.probe_evidence import Vote, find_evidence
@@ -52,7 +51,7 @@ from tests.audit.test_verify import (
     publish_all,
     verify,
 )
-from tests.billing.helper import DEFAULT_LIMITS
+from tests.billing.helper import DEFAULT_LIMITS, book_credit
 from tests.commands.helper import TOKEN, serve_api
 from tests.databases import SetClock, empty_url
 from tests.faults.two_outages import delete_records

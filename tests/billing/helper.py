@@ -31,7 +31,7 @@ from services.billing.credits.balances import compute_balances
 from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.holds.decisions import decide_declines
 from services.billing.credits.holds.release import HeldCredit, list_held_credits, release_credit
-from services.billing.credits.ledger import book_credit, read_entries
+from services.billing.credits.ledger import ReceivedCredit, book_credits, read_entries
 from services.billing.credits.limits import CreditLimits
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.issue import issue_final_invoice, issue_through, void_invoice
@@ -59,6 +59,13 @@ T = TypeVar("T")
 def billing_database(kind: str, directory: Path) -> AbstractContextManager[Engine]:
     """A new database with billing's empty tables."""
     return migrated_database(kind, directory, BILLING_DATABASE)
+
+
+def book_credit(
+    engine: Engine, credit: Credit, record: bytes, origin: str, clock: Clock, limits: CreditLimits
+) -> str:
+    """Books one credit, which arrived as the bytes `record`."""
+    return book_credits(engine, [ReceivedCredit(credit, record, origin)], clock, limits)[0]
 
 
 def book(

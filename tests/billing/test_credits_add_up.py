@@ -16,7 +16,8 @@ from garant.time import DAY, MINUTE
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.limits import CreditLimits
-from services.billing.credits.roll_forward.store import compute_roll_forward
+from services.billing.credits.roll_forward.rows import sum_rows
+from services.billing.credits.roll_forward.store import read_rows
 from services.billing.invoices.settlements import list_undoable, undo_settlement
 from services.billing.transfers.batches.store import cancel_batch, make_batch, settle_batch
 from shared.calendar import local_date
@@ -91,7 +92,7 @@ class History:
             self.paid += entry.amount
 
     def figures(self, first, last):
-        figures = self.vendor.read(compute_roll_forward, first, last, RULES.zone, self.vendor.clock())
+        figures = sum_rows(self.vendor.read(read_rows, first, last, RULES.zone, self.vendor.clock()))
         return Counter(figures.get("CHF"))
 
     def roll_forward(self, first, last):

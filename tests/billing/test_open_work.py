@@ -15,7 +15,7 @@ from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import find_credits
 from services.billing.gauges import read_ledger_figures
 from services.billing.invoices.final_invoices import find_final_invoice
-from services.billing.invoices.import_holds import has_waiting_terms
+from services.billing.invoices.import_holds import read_holds
 from services.billing.invoices.price_settlement import read_price_changes
 from services.billing.invoices.schedule import find_pending_places, list_pending_invoices, next_term
 from services.billing.invoices.store import list_invoices
@@ -44,7 +44,8 @@ def plain_unsettled(connection, credits_only):
         one, ledger, ended, changes, late = declared.get(id), read_entries(connection, id), False, [], []
         if one is not None:
             ended = next_term(connection, one) is None
-            ended = ended and (credits_only or not has_waiting_terms(connection, one))
+            hold = read_holds(connection, [id]).get(id)
+            ended = ended and (credits_only or hold is None or not hold.waiting_terms(one))
             changes = read_price_changes(connection, one, ledger)
             valid = list_invoices(connection, id, voided=False)
             late = [each for each in valid if not each.is_final and not one.runs_on(each.term_start)]

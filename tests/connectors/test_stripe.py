@@ -37,14 +37,13 @@ def line() -> CreditLine:
     return CreditLine("S/x#1", "cus_1", "sub_1", "S/x", "Outage", Amount(10_00), "USD", day)
 
 
-def test_every_call_is_valid(stripe_url: str, line: CreditLine) -> None:
+def test_every_call_about_an_invoice_item_is_valid(stripe_url: str, line: CreditLine) -> None:
     stripe = connect(stripe_url)
     placed = PlacedCredit("ii_1", Amount(5_00))
     assert stripe.find(line) == []
     stripe.put_on_next_invoice(line, None)
     stripe.put_on_next_invoice(line, placed)
     stripe.put_on_next_invoice(replace(line, amount=Amount(0)), placed)
-    stripe.credit_invoice(line, "in_1")
 
 
 def test_what_stripe_says_is_why_a_credit_waits(stripe_url: str, line: CreditLine) -> None:
@@ -92,7 +91,7 @@ def test_two_instances_that_both_found_nothing_give_the_credit_once(account, lin
     account.issue_invoice("1", customer="cus_1", currency="usd")
     for each in (line, replace(line, amount=Amount(other_amount))):
         if is_note:
-            connect(account.url).credit_invoice(each, "in_1")
+            connect(account.url).issue_credit_note(each)
         else:
             connect(account.url).put_on_next_invoice(each, None)
     assert amounts(account, line) == [10_00]

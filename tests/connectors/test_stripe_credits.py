@@ -366,7 +366,7 @@ def test_refunded_money_counts_once_against_what_an_invoice_can_be_credited(acco
     stripe = connect(account.url, tax_rates={}, refunds=True)
     account.refund(account.pay(account.issue_invoice("1")), 50_00)
     stripe.issue_credit_note(line("30.00", reference="a"))
-    stripe.credit_invoice(line("30.00", reference="b"), "in_1")
+    stripe.issue_credit_note(line("30.00", reference="b"))
     assert [one["amount"] for one in account.stored["refunds"].values()] == [50_00, 30_00, 20_00]
     assert [one.amount for one in stripe.find(line(reference="b"))] == [20_00]
     with pytest.raises(CreditWaits, match="no invoice of A-1 that a credit note could be for"):

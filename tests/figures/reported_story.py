@@ -8,9 +8,10 @@ from decimal import Decimal
 from msgspec.structs import replace
 
 from garant import events
+from garant.client.status.report import Report
 from garant.terms import BUILT_IN, Cap, CreditTerms, LateCredit, Termination
 from services.sla.figures.replica import JournalReplica
-from services.sla.figures.report import CustomerPage, read_report
+from services.sla.figures.report import CustomerPage, encode_report
 from services.sla.figures.report_store import ReportStore
 from tests.sla.other_terms import promise, subscribed, uptime
 from tests.sla.story import Story, instant, state
@@ -33,7 +34,8 @@ class Reported:
 
     def report(self, first=None, last=None, account=None, **page):
         first, last = (month and date.fromisoformat(f"{month}-01") for month in (first, last))
-        return read_report(self.follow().store, self.story.now, first, last, account, CustomerPage(**page))
+        data = encode_report(self.follow().store, self.story.now, first, last, account, CustomerPage(**page))
+        return Report.model_validate_json(data)
 
 
 def strict_november():

@@ -9,13 +9,14 @@ import pytest
 from fastapi.testclient import TestClient
 
 from garant.client.billing.credits import CreditReviews
+from garant.client.status.report import Report
 from garant.terms import Blocks, CreditTerms, Exact
 from garant.time import MINUTE
 from services.console.lookups.budgets import BudgetWording
 from services.sla.figures.account_month import subscription_month
 from services.sla.figures.budget_causes import sum_up
 from services.sla.figures.consequences import read_consequences
-from services.sla.figures.report import read_report
+from services.sla.figures.report import CustomerPage, encode_report
 from services.sla.figures.report_store import ReportStore
 from services.status.alerts.dependents import find_dependents
 from services.status.figures.expected_api import expected_credit_routes
@@ -58,7 +59,8 @@ def close(served):
 
 def november_report(served, store):
     store.refresh(served.story.now, 60)
-    return read_report(store, served.story.now, date(2026, 11, 1)).total
+    data = encode_report(store, served.story.now, date(2026, 11, 1), None, None, CustomerPage())
+    return Report.model_validate_json(data).total
 
 
 def test_two_separate_outages_of_half_an_hour_miss_nothing_and_cost_nothing():

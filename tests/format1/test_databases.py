@@ -39,11 +39,10 @@ from cli.format1.old_topics import NotConverted
 from garant.events.codec import Undecodable, decode_credit, decode_emitted_event, decode_event
 from garant.time import HOUR, MINUTE
 from services.billing import api as billing_api
-from services.billing.credits.ledger import book_credit
 from services.billing.credits.quarantine import quarantine_credit
 from services.billing.settings import BillingSettings
 from services.status import api as status_api
-from services.status.incidents.store import incidents_since
+from services.status.incidents.store import all_incidents_since
 from services.status.subscribers.dispatch import Dispatcher
 from services.status.subscribers.notifications import addressed
 from services.status.subscribers.webhook_addresses import AddressRules
@@ -53,6 +52,7 @@ from services.support.email.sending.outbox import select_due_emails
 from services.support.notifications.write_notifications import write_due_notifications
 from shared.database import SENDING, DatabaseUnusable, migrate, open_engine, read_transaction, try_lock
 from shared.topics import CREDITS, DEADLINES, NOTICES, QUOTA, TERMS_EVENTS, UPTIME_CHANGES, Topic
+from tests.billing.helper import book_credit
 from tests.databases import KINDS, SetClock, empty_url
 from tests.format1.old_installation import old_databases, recorded_answers, unpack_backup
 from tests.status.projected_page import ProjectedPage, page_config
@@ -374,7 +374,7 @@ def test_the_status_page_announces_only_what_is_new(upgrade: Upgrade) -> None:
 
     def dispatch() -> int:
         with read_transaction(engine) as connection:
-            site = page.projection.site(upgrade.clock(), incidents_since(connection, 0))
+            site = page.projection.site(upgrade.clock(), all_incidents_since(connection, 0))
         assert site.maintenance
         assert len(site.components["shop"].corrections) == 2
         return Dispatcher(engine, upgrade.clock).dispatch(site)

@@ -245,11 +245,6 @@ class CreditBalance(Struct, frozen=True):
         return self.review == "unpromised" and self.written_off > 0
 
     @property
-    def is_declined(self) -> bool:
-        """An old alias of `is_unpromised_write_off`. It is unrelated to the field `declined`."""
-        return self.is_unpromised_write_off
-
-    @property
     def held(self) -> bool:
         """Whether no invoice may deduct the credit until staff release it. A credit is always held as a
         whole. A credit with a negative open amount is never held, so that an invoice can take it back."""

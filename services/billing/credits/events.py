@@ -22,7 +22,6 @@ from garant.money import Amount
 from garant.time import Instant
 from services.billing.credits.balances import RESTORED, CreditBalance, LedgerEntry, UnsettledCredit
 from services.billing.credits.email_queue import queue_credits
-from services.billing.credits.purposes import infer_purpose
 from services.billing.tables import CREDIT_OUTBOX, credit_events, ledger_entries
 from shared.clock import Clock
 
@@ -138,8 +137,6 @@ def record_use(
     names = ("account", "subscription", "credit", "cause", "period", "currency")
     same = {name: getattr(of, name) for name in names}
     key, author = entry.get("settlement_key"), name_author(entry.get("author", current_author()))
-    if key is not None and "purpose" not in entry:
-        entry |= infer_purpose(key, entry["note"])
     connection.execute(insert(ledger_entries).values(booked_at=now, amount=amount, **same, **entry))
     event = CreditSettled(
         account=of.account,

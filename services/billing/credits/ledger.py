@@ -244,19 +244,6 @@ _Checked = tuple[ReceivedCredit, LimitCheck, dict[str, Any], ReviewReason | None
 """A revision to store, with its limit check, its claim and expiry conditions, and why it needs a review."""
 
 
-def book_credit(
-    engine: Engine,
-    credit: Credit,
-    record: bytes,
-    origin: str,
-    clock: Clock,
-    limits: CreditLimits,
-    offsets: Mapping[str, int] | None = None,
-) -> BookingResult:
-    """Books one credit, see `book_credits` and `ReceivedCredit`."""
-    return book_credits(engine, [ReceivedCredit(credit, record, origin)], clock, limits, offsets)[0]
-
-
 def book_credits(
     engine: Engine,
     received: Sequence[ReceivedCredit],

@@ -42,8 +42,8 @@ _WRITE_OFFS = {REVERSED_NOTE: "write-back", UNPROMISED_NOTE: "unpromised"}
 
 
 def infer_purpose(key: str, note: str) -> dict[str, Any]:
-    """Infers `purpose` and its related fields from a settlement's key and note. Programs that were written
-    for release 0.5.0 or earlier give only these two."""
+    """Infers `purpose` and its related fields from a settlement's key and note, which are all that release
+    0.5.0 or earlier recorded."""
     if key.startswith("write-off/decline/"):
         return {"purpose": "decline", "declined_revision": int(key.rpartition("/")[2])}
     if key.startswith("write-off/"):

@@ -57,10 +57,3 @@ def read_holds(connection: Connection, ids: Collection[str] | None = None) -> di
     subscriptions."""
     rows = connection.execute(_HOLDS if ids is None else _HOLDS_AMONG, {"ids": list(ids or ())})
     return {id: ImportHold(*values) for id, *values in rows}
-
-
-def has_waiting_terms(connection: Connection, subscription: Subscription) -> bool:
-    """Whether staff still have to decide if Garant invoices the billing periods that began before the
-    subscription was imported."""
-    hold = read_holds(connection, [subscription.id]).get(subscription.id)
-    return hold is not None and bool(hold.waiting_terms(subscription))

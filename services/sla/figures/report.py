@@ -29,22 +29,6 @@ class CustomerPage(NamedTuple):
     limit: int | None = None
 
 
-_EVERYBODY = CustomerPage()
-
-
-def read_report(
-    store: ReportStore,
-    now: int,
-    first: date | None = None,
-    last: date | None = None,
-    account: str | None = None,
-    page: CustomerPage = _EVERYBODY,
-) -> Report:
-    """The report from the month `first` to the month `last`, as of `now` (ms). Raises InvalidRequest,
-    NotFound for an account that has no figures in any month, and Unavailable."""
-    return Report.model_validate_json(encode_report(store, now, first, last, account, page))
-
-
 def encode_report(
     store: ReportStore,
     now: int,
@@ -53,7 +37,9 @@ def encode_report(
     account: str | None,
     page: CustomerPage,
 ) -> bytes:
-    """The result of `read_report` as JSON, which is written without building a model for each customer."""
+    """The `Report` from the month `first` to the month `last`, as of `now` (ms). Its JSON is written without
+    building a model for each customer. Raises InvalidRequest, NotFound for an account that has no figures in
+    any month, and Unavailable."""
     store.refresh(now, _REFRESH_S)
     stored = store.read()
     period = _months_of_period(first, last, stored.present)

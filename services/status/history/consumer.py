@@ -11,12 +11,12 @@ import asyncio
 import contextlib
 import logging
 import time
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import Callable
 from pathlib import Path
 from typing import get_args
 
 import structlog
-from aiokafka import AIOKafkaConsumer, TopicPartition
+from aiokafka import TopicPartition
 from aiokafka.errors import KafkaError
 
 from garant.client.status.terms import Verdict
@@ -30,7 +30,6 @@ from services.status.publishing.event_publisher import until_applied
 from services.status.runtime.cancellation import heed_cancellation
 from services.status.terms.plans_in_use import note_subscription
 from shared.clock import Clock
-from shared.kafka import topic_reader
 from shared.kafka.permissions import explain_error
 from shared.kafka.publish import MAX_EVENT_BYTES
 from shared.kafka.topic_reader import KafkaRecord, open_consumer
@@ -42,8 +41,6 @@ from shared.tracing.context import cause_of
 
 log = structlog.get_logger()
 
-TOPICS = (TERMS_EVENTS, PROBE_TARGETS, UPTIME_CHANGES)
-"""The topics on which staff's changes are published."""
 RETRY_S = 1.0
 CHECK_EVERY_S = 5.0
 _ENDS_TIMEOUT_S = 4.0
@@ -53,16 +50,6 @@ for the end offsets, the call must end before the console's timeout."""
 _SAVING_SHARE = 50
 """At most a fiftieth of the time goes into saving snapshots."""
 _CATCHING_UP = "events from Kafka are still being read"
-
-
-@contextlib.asynccontextmanager
-async def follow_partitions(
-    kafka: KafkaSettings, client_id: str, starts: Mapping[TopicPartition, int]
-) -> AsyncIterator[AIOKafkaConsumer]:
-    """Opens a consumer that reads these partitions from the given offsets. Kept for programs written against
-    0.1.0. Prefer `shared.kafka.topic_reader.follow_partitions`, which loses no record after an error."""
-    async with topic_reader.follow_partitions(kafka, client_id, starts) as reader:
-        yield reader.consumer
 
 
 class _InStep(Exception):

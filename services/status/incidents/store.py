@@ -180,12 +180,6 @@ def find_incident(connection: Connection, incident: str) -> Incident:
     return _with_updates(connection, rows)[0]
 
 
-def incidents_since(connection: Connection, since_ms: int) -> tuple[Incident, ...]:
-    """The incidents of `all_incidents_since` that are neither private nor withdrawn."""
-    found = all_incidents_since(connection, since_ms)
-    return tuple(one for one in found if not one.is_private and one.withdrawn_at is None)
-
-
 def all_incidents_since(connection: Connection, since_ms: int) -> tuple[Incident, ...]:
     """The incidents that are open, or were opened or resolved at `since_ms` or later, including private and
     withdrawn ones; the newest first."""

@@ -30,7 +30,6 @@ from garant.time import HOUR, Instant
 from services.status.metrics import FORMS
 from services.status.pages.locale import LOCALES
 from services.status.pages.renderer import PageRenderer
-from services.status.public.protocol import FORM_PREFIXES
 from services.status.site.model import Site
 from services.status.subscribers.notification_delivery import follow_opt_outs
 from services.status.subscribers.notifications import confirm_body
@@ -50,7 +49,6 @@ from shared.web.support_client import Refusal, SupportAway, SupportClient
 
 log = structlog.get_logger()
 
-PREFIXES = FORM_PREFIXES
 """The path prefixes of the forms. The forms also handle a POST to `/{language}/subscribe/`."""
 
 _SOURCES_MOST = 10_000
@@ -90,7 +88,7 @@ def build_forms(
     limits: Limits = LIMITS,
     support: SupportClient | None = None,
 ) -> ASGIApp:
-    """Builds the application for `PREFIXES` and `POST /{language}/subscribe/`. `site` returns the latest
+    """Builds the application for `FORM_PREFIXES` and `POST /{language}/subscribe/`. `site` returns the latest
     page. If that has no `url`, nobody can subscribe, because the links in emails would lead nowhere. Opt-outs
     of customers' contacts are passed on to `support`."""
     requests, renderer = RequestCounter(limits.per_source), PageRenderer()

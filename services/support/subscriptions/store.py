@@ -44,11 +44,6 @@ def apply_subscription_events(connection: Connection, batch: Sequence[events.Sub
         insert_missing(connection, subscriptions, started)
 
 
-def apply_quota_event(connection: Connection, event: QuotaEvent) -> None:
-    """Store a subscription year's quota, usage and crossed warning thresholds from one event."""
-    apply_quota_events(connection, [event])
-
-
 def apply_quota_events(connection: Connection, batch: Sequence[QuotaEvent]) -> None:
     """Apply quota events in order, with two SQL statements for the whole batch."""
     c = quotas.c

@@ -10,10 +10,9 @@ from garant.errors import NotFound
 from garant.events import Credit
 from garant.events.codec import Undecodable, decode_credit, encode
 from garant.money import Amount
-from services.billing.credits.ledger import book_credit
 from services.billing.credits.quarantine import list_quarantined, resolve_quarantined
 from shared.database import write_transaction
-from tests.billing.helper import CREDIT, ON_BOTH, Billing, credit
+from tests.billing.helper import CREDIT, ON_BOTH, Billing, book_credit, credit
 
 
 @ON_BOTH

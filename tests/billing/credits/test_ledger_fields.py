@@ -11,8 +11,8 @@ from sqlalchemy.exc import DBAPIError
 from garant.money import Amount
 from services.billing.credits.balances import OFFSET_NOTE, compute_balances
 from services.billing.credits.ledger import read_entries
-from services.billing.credits.roll_forward.store import read_rows, sum_rows
-from services.billing.credits.write_offs.entries import add_write_off
+from services.billing.credits.roll_forward.rows import sum_rows
+from services.billing.credits.roll_forward.store import read_rows
 from services.billing.invoices.settlements import list_undoable, settle_credit
 from services.billing.tables import BILLING_DATABASE, ledger_entries, metadata
 from shared.database import migrate, open_engine, read_transaction, write_transaction
@@ -145,12 +145,3 @@ def test_no_words_of_staff_turn_a_payout_into_something_else(billing, key, reaso
     settle_credit(billing.engine, "S-1", CREDIT, Amount(20_00), key, reason, billing.clock)
     (payout,) = list_undoable(billing.read(read_entries, "S-1"))
     assert (payout.purpose, payout.is_offset, payout.credit_note) == ("payment", False, None)
-
-
-def test_a_program_of_release_0_5_still_declines_by_key(billing):
-    billing.book(credit("50.00"))
-    (balance,) = compute_balances(billing.read(read_entries, "S-1"))
-    with write_transaction(billing.engine) as connection:
-        add_write_off(connection, balance, 50_00, billing.clock(), "write-off/decline/x/1", "No", "anna")
-    (balance,) = compute_balances(billing.read(read_entries, "S-1"))
-    assert (balance.declined, balance.declined_revision, balance.is_declined) == (50_00, 1, False)

@@ -12,7 +12,8 @@ from garant.time import DAY, parse_instant
 from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.holds.decisions import decline_credits
 from services.billing.credits.ledger import read_entries
-from services.billing.credits.roll_forward.store import compute_roll_forward, read_rows
+from services.billing.credits.roll_forward.rows import sum_rows
+from services.billing.credits.roll_forward.store import read_rows
 from services.billing.invoices.settlements import settle_credit, undo_settlement
 from services.billing.invoices.write_offs import write_off_credits
 from services.billing.transfers.batches.store import make_batch, reverse_batch, settle_batch
@@ -33,7 +34,7 @@ def go_to(billing, day, time="12:00:00"):
 
 def figures(billing, days, currency="CHF", names=ROLL_FORWARD_FIGURES):
     """The figures that are not 0."""
-    sums = billing.read(compute_roll_forward, *days, RULES.zone, billing.clock()).get(currency, {})
+    sums = sum_rows(billing.read(read_rows, *days, RULES.zone, billing.clock())).get(currency, {})
     return {name: format_amount(amount) for name, amount in sums.items() if amount and name in names}
 
 

@@ -7,6 +7,8 @@ import threading
 from functools import partial
 
 import pytest
+from fastapi import FastAPI
+from fastapi.testclient import TestClient
 from structlog.testing import capture_logs
 
 from services.billing import app, metrics, overview, summaries
@@ -51,7 +53,9 @@ def test_a_round_holds_one_page_and_numbers_invoices_in_the_order_of_their_terms
 
 def test_blocked_invoices_of_all_pages_are_counted(due, tmp_path):
     rules = rules_with_seller(tmp_path)
-    summary = due.read(overview.read_overview, rules, due.clock())
+    api = FastAPI()
+    api.include_router(overview.overview_routes(due.engine, rules, due.clock))
+    summary = overview.Overview.model_validate(TestClient(api).get("/overview").json())
     assert (summary.subscriptions, [one.account for one in summary.blocked]) == (5, ["A-4", "A-2"])
     assert len(app.issue_and_update_gauges(due.engine, rules, due.clock)) == 3
     assert metrics.INVOICES_BLOCKED.collect()[0].samples[0].value == 2

@@ -14,7 +14,7 @@ from sqlalchemy import Engine
 
 from garant.time import DAY, Instant
 from services.status.api import build_api
-from services.status.incidents.store import incidents_since
+from services.status.incidents.store import all_incidents_since
 from services.status.subscribers.webhook_addresses import AddressRules
 from services.status.writing.text_watcher import TextWatcher, WrittenTexts
 from shared.database import read_transaction, write_transaction
@@ -196,7 +196,7 @@ def test_incidents_are_saved_for_a_start_without_the_database(
     api.opened()
     api.opened(title={"fr": "Autre"})
     with read_transaction(engine) as connection:
-        found = WrittenTexts(incidents_since(connection, api.clock() - DAY))
+        found = WrittenTexts(all_incidents_since(connection, api.clock() - DAY))
     path = tmp_path / "status.texts"
     watcher = TextWatcher(path)
     assert not watcher.known
@@ -207,7 +207,7 @@ def test_incidents_are_saved_for_a_start_without_the_database(
     id = restarted.texts.incidents[0].id
     api.ask("POST", f"/incidents/{id}/updates", {"text": {"fr": "Suite."}})
     with read_transaction(engine) as connection:
-        assert restarted.replace(WrittenTexts(incidents_since(connection, api.clock() - DAY)))
+        assert restarted.replace(WrittenTexts(all_incidents_since(connection, api.clock() - DAY)))
     path.write_bytes(b"[{")
     assert not TextWatcher(path).known
 

@@ -10,7 +10,7 @@ from sqlalchemy import Engine, column, insert, table
 from sqlalchemy.types import JSON
 
 from garant.time import MINUTE, Instant
-from services.status.incidents.store import incidents_since
+from services.status.incidents.store import all_incidents_since
 from services.status.settings import DATABASE
 from services.status.tables import activity
 from shared.database import read_transaction
@@ -43,7 +43,8 @@ def open_and_wait(api: StaffApi, **changes: Any) -> tuple[str, str]:
 
 def count_public(engine: Engine) -> int:
     with read_transaction(engine) as connection:
-        return len(incidents_since(connection, 0))
+        found = all_incidents_since(connection, 0)
+    return sum(not one.is_private and one.withdrawn_at is None for one in found)
 
 
 @ON_BOTH

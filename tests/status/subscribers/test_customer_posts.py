@@ -107,8 +107,9 @@ class Vendor:
     def dispatch(self, url=URL, windows=()):
         """Like a process that has just started."""
         with read_transaction(self.engine) as connection:
-            public = store.incidents_since(connection, 0)
-            private = tuple(one for one in store.all_incidents_since(connection, 0) if one.is_private)
+            found = store.all_incidents_since(connection, 0)
+        public = tuple(one for one in found if not one.is_private and one.withdrawn_at is None)
+        private = tuple(one for one in found if one.is_private)
         page = site(component("api"), component("web"), incidents=public, maintenance=windows, url=url)
         parts = lambda *named: find_parts(CONFIG, NAMES.__getitem__, *named)  # noqa: E731
         Dispatcher(self.engine, self.clock, parts, lambda: private).dispatch(page)

@@ -14,7 +14,7 @@ import pytest
 from sqlalchemy import Engine, select, update
 
 from garant.errors import NotFound
-from services.support.email.reading.attachments import list_attachments, read_attachment
+from services.support.email.reading.attachments import download_attachment, list_attachments
 from services.support.tables import outgoing_emails, raw_messages
 from shared.database import read_transaction, write_transaction
 from tests.support.helper import ANNA, open_ticket, store_email
@@ -37,10 +37,10 @@ def test_attachments_are_listed_and_read_as_they_were_sent() -> None:
     assert (picture.number, picture.name, picture.kind) == (1, "capture d’écran.png", "image/png")
     assert abs(picture.size - len(PICTURE)) < 100
     assert (log.name, log.kind) == ("passwd", "text/plain")
-    assert read_attachment(raw, 1) == PICTURE
-    assert read_attachment(raw, 2) == b"a log\n"
+    assert download_attachment(raw, 1).body == PICTURE
+    assert download_attachment(raw, 2).body == b"a log\n"
     with pytest.raises(NotFound, match="no attachment 3"):
-        read_attachment(raw, 3)
+        download_attachment(raw, 3)
 
 
 @pytest.mark.parametrize(

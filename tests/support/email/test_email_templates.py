@@ -204,14 +204,8 @@ def test_numbers_dates_and_lists_are_written_as_the_language_does() -> None:
     ]
     assert translations.format_percent(Decimal("99.50"), "fr") == "99,5\u00a0%"
     assert translations.format_percent(Decimal("99.995"), "en") == "99.995%"
-    assert translations.format_money(Decimal("1000"), "de") == "CHF\u00a01’000"
-    assert translations.format_money(Decimal("1250.50"), "en") == "CHF\u00a01,250.5"
     after_the_clocks_changed = parse_instant("2026-03-29T01:30:00.000Z")
     assert translations.format_instant(after_the_clocks_changed, ZONE, "it").endswith("alle 03:30")
-    assert translations.format_allowance("1bd", "de") == "1\u00a0Arbeitstag"
-    assert translations.format_support_hours(OTHER_TERMS.support.week, "en") == (
-        "Monday, 08:00–12:00 and 13:00–17:30; Saturday, 09:00–12:00"
-    )
 
 
 def test_an_italian_email_elides_the_article_before_its_date() -> None:

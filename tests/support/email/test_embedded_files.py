@@ -12,7 +12,11 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.serialization import pkcs7
 
 from services.support.email.reading import attachments
-from services.support.email.reading.attachments import count_attachments, list_attachments, read_attachment
+from services.support.email.reading.attachments import (
+    count_attachments,
+    download_attachment,
+    list_attachments,
+)
 from services.support.email.reading.parse_email import parse_email
 from tests.support.email.test_body_text import FILE, html, leaf, multi, plain
 
@@ -32,7 +36,7 @@ def sign(content: str, kind: str) -> str:
 
 def read_files(email: str) -> list[tuple[str, bytes]]:
     raw = email.encode()
-    files = [(one.name, read_attachment(raw, one.number)) for one in list_attachments(raw)]
+    files = [(one.name, download_attachment(raw, one.number).body) for one in list_attachments(raw)]
     assert parse_email(raw).attachments == len(files)
     return files
 
@@ -86,7 +90,7 @@ def test_a_large_pasted_file_takes_little_memory(is_signed: bool) -> None:
     raw = (sign(email, "application/pkcs7-mime") if is_signed else email).encode()
     tracemalloc.start()
     try:
-        content = read_attachment(raw, count_attachments(raw))
+        content = download_attachment(raw, count_attachments(raw)).body
         peak = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()

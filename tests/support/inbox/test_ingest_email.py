@@ -18,7 +18,7 @@ from garant.events import FirstResponseSent, TicketClosed, TicketOpened, TicketR
 from garant.time import DAY, HOUR
 from services.support.contacts.contacts import put_contact
 from services.support.email.imap.mailbox import FetchedEmail
-from services.support.email.reading.attachments import read_attachment
+from services.support.email.reading.attachments import download_attachment
 from services.support.inbox import ingest_email as ingestion
 from services.support.inbox.email_commands import discard_email, release_email
 from services.support.inbox.ingest_email import ingest_email
@@ -478,7 +478,7 @@ def test_an_answer_is_forwarded_with_its_attachments_unless_they_are_too_large(i
     assert (ingested.state, "too large" in ingested.reason) == ("quarantined", True)
     inbox.settings.max_attachment_bytes = 4
     assert inbox.receive_one(attached.replace(b"<s@", b"<s2@")).state == "staff"
-    assert read_attachment(inbox.rows(outgoing_emails)[0].data, 1) == b"%PDF"
+    assert download_attachment(inbox.rows(outgoing_emails)[0].data, 1).body == b"%PDF"
 
 
 def test_an_answer_without_a_ticket_waits_for_a_person(inbox: Inbox) -> None:

@@ -20,7 +20,6 @@ from services.billing.credits.roll_forward.rows import (
     RollForwardRow,
     list_rows,
     reconcile_documents,
-    sum_rows,
 )
 from services.billing.subscriptions.store import read_subscription_pages
 from services.billing.tables import (
@@ -51,14 +50,6 @@ _DATED = (
 )
 """The ledger entries of credits, each with its effective time `at`: the latest booking time among the entry
 and the credit's earlier entries. An entry that a restore rebuilt keeps its own time, and moves no other."""
-
-
-def compute_roll_forward(
-    connection: Connection, first: date, last: date, zone: str, now: Instant
-) -> dict[str, dict[str, int]]:
-    """Returns the roll-forward from `first` through `last`, in hundredths, like {"CHF": {"opening": 1200}}.
-    Currencies without rows are left out. The figure "expected" is 0, because billing does not know it."""
-    return sum_rows(read_rows(connection, first, last, zone, now))
 
 
 def read_rows(

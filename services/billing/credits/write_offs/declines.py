@@ -44,7 +44,7 @@ def book_decline(
     """Books the write-off that sets the credit's declined amount to `decision.amount`. A restore passes the
     `event` number, so that each event is booked only once. The caller must hold the subscription's lock."""
     revision = of.revision if isinstance(of, CreditApproved) else max(of.revisions)
-    key = f"write-off/{DECLINE}/{event or uuid4()}/{revision}"  # earlier releases read the revision here
+    key = f"write-off/{DECLINE}/{event or uuid4()}/{revision}"  # a restore looks for stored keys of this form
     sums = select(func.sum(_entry.amount), func.count().filter(_entry.settlement_key == key))
     of_credit = _entry.subscription == of.subscription, _entry.credit == of.credit
     booked, is_repeat = connection.execute(sums.where(*of_credit, IS_DECLINE)).one()

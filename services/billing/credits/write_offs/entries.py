@@ -15,12 +15,10 @@ from garant.events import CreditApproved
 from garant.time import Instant
 from services.billing.credits.balances import CreditBalance
 from services.billing.credits.purposes import REVERSED_NOTE as REVERSED_NOTE
-from services.billing.credits.purposes import UNPROMISED_NOTE, infer_purpose
+from services.billing.credits.purposes import UNPROMISED_NOTE
 from services.billing.tables import ledger_entries, write_offs
 
 IS_DECLINE = ledger_entries.c.purpose == "decline"
-OLD_NOTE = "forfeited at the end of the subscription"
-"""The `note` of write-offs up to release 0.4.0."""
 _NOTES = {
     "forfeit": "forfeited: no invoice could have deducted it",
     "unpromised": UNPROMISED_NOTE,
@@ -56,7 +54,7 @@ def add_write_off(
     names = ("account", "subscription", "credit", "cause", "period", "currency")
     entry = insert(ledger_entries).values(kind="settlement", **{name: getattr(of, name) for name in names})
     entry = entry.values(amount=-amount, booked_at=at, settlement_key=key, note=note, author=author)
-    entry = entry.values(fields or infer_purpose(key, note))
+    entry = entry.values(fields)
     sequence = connection.execute(entry.returning(ledger_entries.c.sequence)).scalar_one()
     connection.execute(insert(write_offs).values(entry=sequence))
 

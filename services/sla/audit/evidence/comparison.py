@@ -62,11 +62,6 @@ class Change(NamedTuple):
     """How much shorter an outage has become, apart from what a shifted maintenance window could explain."""
 
 
-def find_changes(earlier: SignedFile, later: SignedFile) -> list[str]:
-    """Returns a sentence for each signed item that `later` lacks or changes. Raises like `compare_files`."""
-    return [one.text for one in compare_files(earlier, later)]
-
-
 def compare_files(earlier: SignedFile, later: SignedFile) -> list[Change]:
     """Returns everything in `earlier` that is missing or changed in `later`. Raises OperatorError if the
     files cannot be compared. Its message refers to `earlier` as "it"."""

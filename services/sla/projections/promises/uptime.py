@@ -133,20 +133,6 @@ class Shortfall(Struct, frozen=True):
     """The date from which the time for a claim runs, if that is not the period's last date."""
 
 
-def uptime_credit(
-    view: SubscriptionView,
-    month: date,
-    figures: MonthFigures,
-    spans: list[Span],
-    long_outages: list[list[DownSpan]],
-    outages: Sequence[list[DownSpan]] = (),
-) -> CreditAmount | None:
-    """Returns the uptime credit for the month, quarter or year that ends with the closed `month`. Returns
-    None if the period earns no credit, normally because the promised uptime was reached."""
-    shortfall = month_shortfall(view, month, figures, spans, long_outages, outages)
-    return shortfall_credit(view, month, shortfall) if shortfall else None
-
-
 def month_shortfall(
     view: SubscriptionView,
     month: date,

@@ -35,11 +35,6 @@ def count_attachments(raw: bytes) -> int:
     return sum(1 for _ in _find_attachments(raw))
 
 
-def read_attachment(raw: bytes, number: int) -> bytes:
-    """The content of the attachment with this number. Raises NotFound."""
-    return _decode(*_get_attachment(raw, number))
-
-
 def read_attachments(raw: bytes) -> tuple[AttachedFile, ...]:
     """The names and decoded contents of all attachments of an email, for forwarding them."""
     return tuple(

@@ -1,4 +1,4 @@
-"""How emails write severities, support hours, amounts and instants in each language.
+"""How emails write severities, percentages and instants in each language.
 
 The words are in `email/templates/*.toml` and `shared/terms/wording/`. Dates and lists are formatted as on web
 pages, see `shared/locales/locale.py`. A non-breaking space is U+00A0, which becomes an ordinary space in the
@@ -12,13 +12,9 @@ from datetime import datetime
 from decimal import Decimal
 from functools import cache
 
-from garant.terms import Allowance, Week
 from shared.calendar import zone
-from shared.locales.durations import format_minutes_nowrap
 from shared.locales.locale import Language, Locale, read_translations
 from shared.terms.wording.locale import terms_locale
-
-_HARD_BLANK = "\u00a0"
 
 
 @cache
@@ -45,29 +41,6 @@ def format_instant(ms: int, zone_name: str, language: Language) -> str:
     return locale.text("at", day=locale.weekday_and_day(time.date()), time=locale.clock(f"{time:%H:%M}"))
 
 
-def format_number(value: Decimal | int, language: Language) -> str:
-    """Format a number without trailing zeros: "1’000", "99,5"."""
-    return email_locale(language).number(value)
-
-
 def format_percent(value: Decimal | int, language: Language) -> str:
     """A percentage: "99,5 %"."""
     return terms_locale(language).share(value)
-
-
-def format_money(value: Decimal, language: Language) -> str:
-    """Swiss francs: "CHF 1’000"."""
-    return f"CHF{_HARD_BLANK}{format_number(value, language)}"
-
-
-def format_allowance(value: Allowance, language: Language) -> str:
-    """Format a time that the terms allow, such as a response time: "4 h", "2 jours ouvrés"."""
-    if value.endswith("bd"):
-        return terms_locale(language).allowance(value)
-    return format_minutes_nowrap(int(value[:-1]) * (60 if value.endswith("h") else 1))
-
-
-def format_support_hours(week: Week, language: Language) -> str:
-    """Format support hours, grouping days with the same hours: "du lundi au vendredi, 08:00–17:00"."""
-    parts = [f"{days}, {hours}" for days, hours in terms_locale(language).week(week)]
-    return "; ".join(parts) or email_locale(language).text("none")

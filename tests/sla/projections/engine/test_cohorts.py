@@ -13,7 +13,7 @@ from services.sla.projections.engine import findings, sla_projection
 from services.sla.projections.engine.findings import findings_since
 from services.sla.projections.measures.availability import SubscriptionView, availability_between
 from services.sla.projections.promises import uptime
-from services.sla.projections.promises.uptime import uptime_credit
+from services.sla.projections.promises.uptime import month_shortfall, shortfall_credit
 from services.sla.runtime.sla_snapshots import Snapshot, decode_snapshot
 from tests.sla.story import (
     Story,
@@ -126,7 +126,8 @@ def test_the_uptime_credit_of_one_subscription_can_be_asked_for():
     view = SubscriptionView(history.subscriptions["S-1"], history.targets, history.terms)
     [(month, closed)] = view.subscription.months.items()
     spans = availability_between(view, instant("2026-11-01 00:00"), instant("2026-12-01 00:00"))
-    assert uptime_credit(view, month, closed.figures, spans, []).total == 329
+    shortfall = month_shortfall(view, month, closed.figures, spans, [], ())
+    assert shortfall_credit(view, month, shortfall).total == 329
 
 
 def test_a_correction_after_one_member_s_last_day_counts_for_the_others_alone() -> None:

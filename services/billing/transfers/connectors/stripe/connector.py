@@ -176,13 +176,6 @@ class StripeConnector:
         # Reading refunds costs requests, so read only the chosen invoice's. They may change the choice.
         while PLAIN_REFUNDS not in (invoice := choose_invoice(invoices, credit)):
             explain_errors(partial(add_plain_refunds, self._client, invoice))
-        self._issue(credit, invoice, invoices)
-
-    def credit_invoice(self, credit: CreditLine, invoice: str) -> None:
-        """Issues a credit note for the invoice with this id."""
-        self._issue(credit, explain_errors(lambda: self._client.v1.invoices.retrieve(invoice).to_dict()), [])
-
-    def _issue(self, credit: CreditLine, invoice: Json, invoices: list[Json]) -> None:
         earlier = [one for one in invoices if one.get("created", 0) < invoice.get("created", 0)]
         params: Any = explain_errors(
             lambda: draft_credit_note(self._client, self._settings, credit, [invoice, *earlier])
