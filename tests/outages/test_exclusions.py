@@ -43,7 +43,7 @@ def test_downtime_is_excluded_once_and_withdrawn(billing, topics, tmp_path):
     publish_outage(topics)
     later = ("--from", TIMES[3], "--until", format_instant(END + HOUR), "--reason", "Flood", "--dry-run")
     warnings = run("target exclude shop", *later).stderr  # no SLA service has run yet
-    assert all(text in warnings for text in ("no downtime", "neither clauses", "your own consumers"))
+    assert all(text in warnings for text in ("no downtime", "neither clauses"))
 
     terms = replace(terms_with(), clauses=(Clause(Texts("Force majeure"), Texts("Floods do not count.")),))
     publish(topics, TermsPublishedV3("first", date(2025, 1, 1), False, terms))

@@ -12,7 +12,6 @@ from msgspec import Struct, structs
 from pydantic import ValidationError
 from sqlalchemy import Connection, select
 
-from garant.choices import V2_TERMS
 from garant.client.billing.customers import Customer
 from garant.errors import InvalidRequest
 from garant.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, start_event_type
@@ -86,8 +85,6 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
             else _plan_change(row, result, current, today)
         )
         if plan is not None:
-            if result.is_new and row.term in V2_TERMS and region.needs_upgrade_warning:
-                result.warnings.append(finding("new_billing_period"))
             if row.product is not None and row.product != (named := products.get(row.subscription, "")):
                 result.changes.append(Change("product", named, row.product))
             _check_country(plan)

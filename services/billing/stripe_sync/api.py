@@ -59,8 +59,7 @@ def stripe_sync_routes(engine: Engine, zone: str, clock: Clock, *, is_available:
 
     @routes.post("/follow", status_code=204)
     def follow() -> None:
-        """Applies the pending changes from Stripe, and all later ones. If you are upgrading Garant, finish
-        the upgrade first, because earlier releases reject quarterly and half-yearly subscriptions."""
+        """Applies the pending changes from Stripe, and all later ones."""
         with sync_transaction(engine) as connection:
             check_terms_come_first(read_region(connection))
             compared = update(stripe_sync).where(stripe_sync.c.compared_at.is_not(None))

@@ -2,27 +2,18 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-
-from sqlalchemy import Connection, func, select
-from sqlalchemy.exc import DBAPIError
+from sqlalchemy import Connection, select
 
 from garant.client.billing.subscriptions import RegionResponse
 from garant.errors import InvalidRequest
-from garant.time import HOUR
 from services.billing.subscriptions.accepted_terms import accepted_terms
-from services.billing.tables import BRANDS, activity, subscription_events, subscriptions
+from services.billing.tables import BRANDS, subscriptions
 from shared.profile.region import needs_own_terms
 
 
 def read_region(connection: Connection) -> RegionResponse:
-    first = connection.scalar(select(subscription_events.c.recorded_at).order_by("sequence").limit(1))
-    logged = None
-    with suppress(DBAPIError), connection.begin_nested():  # a failing log must not stop a subscription
-        logged = connection.scalar(select(func.min(activity.c.at)))  # release 0.2.0 kept no activity log
-    is_old = first is not None and (logged is None or logged > first + HOUR)
     is_new = not connection.scalar(select(subscriptions).limit(1)) and not accepted_terms(connection).accepted
-    return RegionResponse.model_validate(vars(BRANDS.read(connection)) | {"is_new": is_new, "is_old": is_old})
+    return RegionResponse.model_validate(vars(BRANDS.read(connection)) | {"is_new": is_new})
 
 
 def check_terms_come_first(region: RegionResponse) -> None:

@@ -13,7 +13,6 @@ from pathlib import Path
 
 import structlog
 
-from garant.choices import COUNTS_WARNING
 from garant.errors import OperatorError
 from garant.events import RequestsCounted
 from garant.events.count_batches import batch_counts, is_backfill
@@ -119,7 +118,7 @@ class RequestFeed:
     def _read_position(self, default: int) -> int:
         if not self._path.exists():
             self._write_position(default)
-            log.warning("requests.first_count", since=format_instant(default), warning=COUNTS_WARNING)
+            log.info("requests.first_count", since=format_instant(default))
         with suppress(ValueError):
             if (position := parse_instant(self._path.read_text().strip())) <= self._clock():
                 return position

@@ -149,5 +149,3 @@ def _find_warnings(
         yield "no_downtime"
     if not terms.clauses and not terms.binding_url:
         yield "no_clauses"
-    if not any(one.timeline.exclusions for one in state.targets.values()):
-        yield "first"

@@ -25,11 +25,7 @@ def usage_routes(engine: Engine, zone: str, clock: Clock, partitions: int) -> AP
     def enter(body: EnterUsage) -> dict[str, Any]:
         """Sets monthly usage fees. Either all rows are stored, or none. A new amount replaces the earlier one
         and revises the credits, and a repeated amount changes nothing. Garant's own invoices do not charge
-        usage.
-
-        Before the first usage fee, finish any upgrade of Garant, and make sure that your own consumers of
-        subscription.events know the event `UsageCharged`.
-        """
+        usage."""
         return {"rows": enter_usage(engine, body, local_date(clock(), zone), clock, partitions)}
 
     @routes.get("/usage", responses=PAGED, response_model=list[UsageFee])
