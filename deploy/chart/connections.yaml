@@ -65,8 +65,6 @@ connections:
   - {from: status, to: webhooks}
   - {from: probe, to: targets}
   - {from: gateway, to: status-public, ports: [28087], when: httpRoute}
-  # Only status pods of 0.1.0 have a port of this name: they serve the page until an upgrade has replaced them.
-  - {from: gateway, to: status, ports: [pages], when: httpRoute}
   - {from: gateway, to: billing, ports: [28083], when: httpRoute.billing}
   - {from: gateway, to: support, ports: [28084], when: httpRoute.support}
   - {from: gateway, to: status, ports: [28088], when: httpRoute.statusApi}

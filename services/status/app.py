@@ -20,7 +20,6 @@ from starlette.types import ASGIApp
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_store import ReportStore
-from services.sla.runtime.journal import KafkaJournal
 from services.status.alerts.alert_api import alert_routes
 from services.status.alerts.alert_delivery import deliver_alerts
 from services.status.alerts.alert_dispatch import AlertDispatcher
@@ -201,7 +200,7 @@ async def _run(
             await monitors.read_spans()
         return monitors.spans_until_now()
 
-    exclusions = exclusion_routes(projection, views, replica, KafkaJournal(kafka), events, clock)
+    exclusions = exclusion_routes(projection, views, replica, events, clock)
     more_routes = (
         only_when(consumer.check_caught_up, exclusions),
         only_when(consumer.check_caught_up, target_routes(projection, views, results, events, clock)),

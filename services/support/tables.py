@@ -582,7 +582,7 @@ outgoing_emails = Table(
     Column("incident", String(40)),
     Column("quotes", BigInteger),
     Column("resumed_at", BigInteger),
-    # Stops an earlier release, which knows only `data`, from sending a packed email or only half erasing it.
+    # Stops code that looks only at `data` from sending a packed email, or erasing only half of it.
     CheckConstraint("packed IS NULL OR (data IS NOT NULL AND state <> 'waiting')", name="unpacked_first"),
     CheckConstraint(
         "state IN ('waiting', 'accepted', 'refused', 'bounced', 'cancelled')", name="known_email_state"

@@ -187,7 +187,7 @@ def test_callers_reach_what_is_published_and_metrics_only() -> None:
         for name, policy in found.items()
     }
     assert {name: one for name, one in ports.items() if one} == {
-        "status": ["pages", 28088],  # only pods of 0.1.0 have a port of that name
+        "status": [28088],
         "status-public": [28087],
         "billing": [28083],
         "support": [28084],

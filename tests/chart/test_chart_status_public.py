@@ -1,4 +1,4 @@
-"""Whoever asks for the status page reaches a container without secrets, also during an upgrade."""
+"""Whoever asks for the status page reaches a container without secrets."""
 
 from __future__ import annotations
 
@@ -9,38 +9,14 @@ import pytest
 from tests.chart.rendering import EVERY_VALUES, Object, named, pods, render
 from tests.chart.test_chart_policies import policies, said
 
-RELEASED_POD = {
-    "metadata": {
-        "labels": {
-            "app.kubernetes.io/name": "garant",
-            "app.kubernetes.io/instance": "garant",
-            "app.kubernetes.io/component": "status",
-        }
-    },
-    "spec": {
-        "containers": [
-            {
-                "name": "of 0.1.0",
-                "ports": [
-                    {"name": "pages", "containerPort": 28087},
-                    {"name": "http", "containerPort": 28088},
-                ],
-            }
-        ]
-    },
-}
-"""The status pod that runs when an upgrade begins."""
 
-
-def reached(
-    objects: tuple[Object, ...], service: str, port: int, *more: Object
-) -> dict[str, tuple[Object, Object]]:
+def reached(objects: tuple[Object, ...], service: str, port: int) -> dict[str, tuple[Object, Object]]:
     """The containers behind a port of a Service, by name, each with its pod."""
     spec = named(objects, "Service", service)["spec"]
     (target,) = (one["targetPort"] for one in spec["ports"] if one["port"] == port)
     return {
         container["name"]: (container, pod)
-        for pod in (*dict(pods(objects)).values(), *more)
+        for pod in dict(pods(objects)).values()
         if spec["selector"].items() <= pod["metadata"]["labels"].items()
         for container in pod["spec"]["containers"]
         if any(target in (one["name"], one["containerPort"]) for one in container.get("ports", ()))
@@ -85,17 +61,16 @@ def test_the_public_pods_call_the_origin_and_nothing_else(values: str) -> None:
     assert list(reached(render(values), "garant-status", 28089)) == ["status"]
 
 
-def test_the_gateway_reaches_the_public_pods_and_during_an_upgrade_the_old_ones() -> None:
+def test_the_gateway_reaches_the_public_pods() -> None:
     objects = render("everything")
     (backend,) = named(objects, "HTTPRoute", "garant-status")["spec"]["rules"][0]["backendRefs"]
-    assert set(reached(objects, backend["name"], backend["port"], RELEASED_POD)) == {
-        "status-public",
-        "of 0.1.0",
-    }
-    assert set(reached(objects, "garant-status", 28087, RELEASED_POD)) == {"public", "of 0.1.0"}
-    assert set(reached(objects, "garant-status", 28088, RELEASED_POD)) == {"status", "of 0.1.0"}
+    assert set(reached(objects, backend["name"], backend["port"])) == {"status-public"}
+    assert set(reached(objects, "garant-status", 28087)) == {"public"}
+    assert set(reached(objects, "garant-status", 28088)) == {"status"}
     selector = named(objects, "Deployment", "garant-status")["spec"]["selector"]
-    assert selector == {"matchLabels": RELEASED_POD["metadata"]["labels"]}, "it cannot be changed"
+    released = {"name": "garant", "instance": "garant", "component": "status"}
+    labels = {f"app.kubernetes.io/{key}": value for key, value in released.items()}
+    assert selector == {"matchLabels": labels}, "it cannot be changed"
 
 
 def test_the_public_pods_are_placed_like_the_service_s_unless_they_have_values_of_their_own() -> None:

@@ -13,12 +13,9 @@ from garant.events import DowntimeExcluded, TargetStateChanged, TermsPublishedV3
 from garant.events.codec import encode
 from garant.terms import Clause, Texts
 from garant.time import DAY, HOUR, Instant, format_instant
-from services.sla.runtime.journal_entries import RULES
 from shared.clock import wall_clock
 from shared.kafka.permissions import PermissionMissing
-from shared.topics import JOURNAL
-from tests.commands.helper import garant, garant_json, refusal, run
-from tests.librdkafka import Raw, produce
+from tests.commands.helper import garant, garant_json, run
 from tests.outages.test_commands import billing as billing
 from tests.outages.test_commands import count_records, subscription
 from tests.sla.service import SlaProcess
@@ -99,22 +96,6 @@ def test_downtime_is_excluded_once_and_withdrawn(billing, topics, tmp_path):
         assert " all " in garant("target exclusions shop")
         garant("target withdraw-exclusion shop", keyed["exclusion"])
         assert STATUS.post(ROUTE, BODY, key="once")["withdrawn_at"]  # a late repeat does not bring it back
-    finally:
-        sla.kill()
-
-
-def test_exclusions_are_refused_until_the_sla_service_is_upgraded(billing, topics, tmp_path):
-    publish_outage(topics)
-    made = STATUS.post(ROUTE, BODY)["exclusion"]
-    entry = b'{"recorded_at":"%b","source":null,"event":{"type":"ClockAdvanced"}}' % TIMES[3].encode()
-    produce(topics, JOURNAL, [Raw(entry, partition=0, headers=[(RULES, b"8")])])
-    before = count_records(topics)
-    assert "earlier release" in refusal("target exclude shop", *TIMES, "--reason", "Fire")
-    assert "earlier release" in refusal("target withdraw-exclusion shop", made)
-    assert count_records(topics) == before + 2  # empty observations, which an idle SLA service then records
-    sla = SlaProcess(tmp_path / "sla.log")
-    try:
-        eventually(lambda: run("target exclude shop", *TIMES, "--reason", "Fire").exit_code == 0)
     finally:
         sla.kill()
 

@@ -35,7 +35,6 @@ container answers there, without the other one's Secrets and files. */}}
   env:
     {{- include "garant.env.statusPublic" $c | nindent 4 }}
   ports:
-    # Not `pages`, which would put this pod behind the Gateway.
     - {name: own-pages, containerPort: 28087}
   {{- include "garant.tcpProbes" (dict "port" "own-pages") | nindent 2 }}
   {{- include "garant.drain" $c | nindent 2 }}

@@ -55,10 +55,7 @@ metadata:
   labels:
     {{- include "garant.labels" $c | nindent 4 }}
 spec:
-  # The port's name chooses the pods. The status pods of 0.1.0 have it too, so during an upgrade they serve the page
-  # until the first of the pods above has its copy.
   selector:
-    app.kubernetes.io/name: garant
-    app.kubernetes.io/instance: {{ .Release.Name }}
+    {{- include "garant.selector" $c | nindent 4 }}
   ports:
     - {name: pages, port: 28087, targetPort: pages}

@@ -79,8 +79,7 @@ async def send_next(engine: Engine, support: SupportClient, clock: Clock) -> boo
         await support.call(ERASE_INVOICE_EMAILS, email.account)
         await asyncio.to_thread(_store_result, engine, email.number, {"problem": "forgotten"}, is_erased=True)
         return True
-    body = email.model_dump(mode="json", exclude_none=True)  # an older support refuses fields that are new
-    answer = await support.call(QUEUE_INVOICE_EMAIL, body=body)
+    answer = await support.call(QUEUE_INVOICE_EMAIL, body=email.model_dump(mode="json"))
     changes: dict[str, object] = {"sent_at": clock(), "recipient": None}
     if isinstance(answer, Refusal):
         fields = ", ".join(one[-1] for one in answer.fields) if answer.status == 422 else "too large"

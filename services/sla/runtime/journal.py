@@ -11,11 +11,6 @@ from shared.kafka.blocking_reader import Record, partition_offsets, read_partiti
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL
 
-OLD_RULES_REFUSAL = (
-    "The journal was last written by an earlier release, which would reject exclusions for good. Upgrade and "
-    "start the SLA service, then use the console or `garant target exclude`."
-)
-
 
 class Journal(Protocol):
     """A journal that can be replayed, either from Kafka or from an archive.
@@ -64,11 +59,3 @@ def has_reached_rules(journal: Journal, version: int) -> bool:
     """
     last = journal.read_partition(0, max(journal.partition_sizes()[0] - 1, 0))
     return all(int(entry.headers.get(RULES, 1)) >= version for entry in last)
-
-
-def accepts_exclusions(journal: Journal) -> bool:
-    """Whether the SLA service is new enough for exclusion events. Raises `journal`'s read errors."""
-    try:
-        return has_reached_rules(journal, 9)
-    except JournalMissing:  # no SLA service has run yet
-        return True

@@ -25,7 +25,7 @@ class QuarantineWatch:
         """Fetches the accounts with quarantined emails every 30 seconds, until the task is cancelled."""
         while True:
             await asyncio.sleep(_ASK_EVERY_S)
-            with suppress(SupportAway):  # support is unreachable, or runs an older release
+            with suppress(SupportAway):
                 answer = await support.call(LIST_QUARANTINED_ACCOUNTS)
                 self.waiting = answer if isinstance(answer, list) else []
 

@@ -41,7 +41,6 @@ def open_projection(config: PageConfig, path: Path, now_ms: int, silent_after_ms
     except (ValueError, msgspec.DecodeError, OSError) as error:
         log.warning("status.snapshot.unusable", path=str(path), why=str(error), next="reads all events")
     projection = PageProjection(config, now_ms, silent_after_ms, state)
-    projection.state.journal.terms.knows_v2 = True  # an earlier release reads this after a rollback
     projection.state.journal.terms.known_form = LATEST_FORM
     return projection
 

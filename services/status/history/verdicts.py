@@ -24,9 +24,9 @@ from shared.topics import TERMS_EVENTS
 
 class TermsRecords(Struct):
     """The terms that were read from Kafka. `published` has the terms on `terms.events` by offset. `entries`
-    maps each journal partition to (offset, entry) pairs that contain terms. The other fields reveal whether
-    the Garant release that saved this state may have skipped terms. `knows_v2` is whether it understood
-    `TermsPublishedV2`, and `known_form` is the latest schema version of the terms that it knew."""
+    maps each journal partition to (offset, entry) pairs that contain terms. `known_form` is the latest
+    schema version of the terms that was known to the release that saved this state. It reveals whether that
+    release may have skipped terms. `knows_v2` has no effect, but is part of stored snapshots."""
 
     published: dict[int, AnyTermsPublished] = {}
     entries: dict[int, list[tuple[int, bytes]]] = {}

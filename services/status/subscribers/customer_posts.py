@@ -29,8 +29,8 @@ from shared.locales.locale import LANGUAGES, Language
 CUSTOMERS = "customers"
 """The `recipient` of customer posts in `notifications`, and the prefix of their keys in `announced`."""
 _NEVER_DUE = 2**62
-"""Customer posts get a `due_at` above this value, so they are ordered but never due. If one were due, an
-instance of an earlier release would mistake it for an email to an unknown subscriber, and delete it."""
+"""Customer posts get a `due_at` above this value, so they are ordered but never due. They share a table
+with the emails to subscribers, where a due post would be deleted as an email to an unknown subscriber."""
 
 
 class AffectedPart(Struct, frozen=True):

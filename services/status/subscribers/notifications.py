@@ -38,8 +38,8 @@ def change_body(site: Site, group: tuple[Announcement, ...], language: Language)
 
 def reworded(body: dict[str, Any], title: Texts, text: Texts) -> dict[str, Any]:
     """Returns a post's notification with a new title and text, or unchanged if `title` is empty. A
-    post-mortem's text goes into `post_mortem`, not `paragraphs`. An earlier release of support prints only
-    `paragraphs`, so that field must stay as it is."""
+    post-mortem's text goes into `post_mortem`, not `paragraphs`. Support prints the first as Markdown, and
+    the second only if the first is empty."""
     title_now, text_now = (in_every_language(one)[body["language"]] for one in (title, text))
     wording = {"title": _clip(title_now), "paragraphs": _paragraphs(text_now)} if title else {}
     if title and body["about"].get("is_post_mortem"):

@@ -10,8 +10,8 @@ from fastapi import APIRouter, Response
 from msgspec.structs import astuple
 
 from garant.client.status.targets import ExclusionResponse, PreviewedCredit
-from garant.errors import Conflict, InvalidRequest, NotFound, OperatorError, Unavailable
-from garant.events import DowntimeExcluded, ExclusionWithdrawn, TargetsObserved
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.events import DowntimeExcluded, ExclusionWithdrawn
 from garant.terms import Terms
 from garant.time import DAY, HOUR, MINUTE, Instant
 from services.sla.figures.present_timelines import lasting_until
@@ -19,7 +19,6 @@ from services.sla.figures.replica import JournalReplica
 from services.sla.projections.measures.exclusions import ExclusionEvent
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import Exclusion, Timeline, TimelineState, spans_between
-from services.sla.runtime.journal import OLD_RULES_REFUSAL, Journal, accepts_exclusions
 from services.status.history.conditions import public_id
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.publishing.event_publisher import EventPublisher, confirm_applied
@@ -39,7 +38,6 @@ def exclusion_routes(
     projection: PageProjection,
     views: TargetViews,
     replica: JournalReplica,
-    journal: Journal,
     events: EventPublisher,
     clock: Clock,
 ) -> APIRouter:
@@ -50,18 +48,6 @@ def exclusion_routes(
         if views.find(target, clock()) is None:
             raise NotFound(f"no target {target}; `garant target list` lists them")
         return known.timeline if (known := projection.state.targets.get(target)) else Timeline()
-
-    async def check_rules() -> None:
-        for attempt in range(4):
-            try:
-                if await asyncio.to_thread(accepts_exclusions, journal):
-                    return
-            except OperatorError as error:
-                raise Unavailable(str(error)) from error
-            if attempt == 0:  # an upgraded SLA service shows its rules only once it has something to record
-                await events.publish(TargetsObserved((), Instant(clock())))
-            await asyncio.sleep(0.5)
-        raise Conflict(OLD_RULES_REFUSAL)
 
     async def preview(answer: ExclusionResponse, event: ExclusionEvent, asked: DryRun) -> ExclusionResponse:
         if asked.dry_run and asked.with_credits:
@@ -91,7 +77,6 @@ def exclusion_routes(
             raise Conflict(f"idempotency key {key!r} was used for another request; choose a new one")
         if only:
             await asyncio.to_thread(_check_subscriptions, replica, target, only)
-        await check_rules()
         fields = *stated, request_author(), Instant(now), only
         answer = describe_exclusion(id, Exclusion(*fields), _find_warnings(state, line, terms, new, now))
         event, response.status_code = DowntimeExcluded(id, target, *fields), 200 if new.dry_run else 201
@@ -111,7 +96,6 @@ def exclusion_routes(
         if old.withdrawn_at is not None or (asked and asked.dry_run):
             response.status_code = 200
             return await preview(describe_exclusion(exclusion, old), event, asked or DryRun())
-        await check_rules()
         await events.publish(event)
         await confirm_applied(lambda: timeline(target).exclusions[exclusion] != old)
         return describe_exclusion(exclusion, timeline(target).exclusions[exclusion])

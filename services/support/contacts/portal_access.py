@@ -58,8 +58,7 @@ def check_session(connection: Connection, secret: str, now: int) -> SignedInCont
 
 def _read_contact(connection: Connection, row: Row[Any]) -> SignedInContact:
     """Returns the contact of a sign-in link or session. Raises NotFound if the contact was removed or erased,
-    or no longer has the address that the link was sent to. `end_access` normally deletes such rows, but
-    during an upgrade an older instance changes contacts without calling it."""
+    or no longer has the address that the link was sent to."""
     try:
         contact = get_contact(connection, row.contact)
     except NotFound:

@@ -215,8 +215,7 @@ def test_a_packed_reply_is_shown_and_found(engine, http, clock):
     assert [one["ticket"] for one in http.get("/tickets", params={"text": "capacitor"}).json()] == [ticket]
 
 
-async def test_the_service_packs_in_the_background(engine, monkeypatch):
-    monkeypatch.setattr(packed_emails, "_ROLLOUT_S", 0)
+async def test_the_service_packs_in_the_background(engine):
     send(engine, "a", "b")
     packing = asyncio.create_task(pack_emails(engine))
     try:

@@ -32,9 +32,6 @@ NO_DATA = dict.fromkeys(("data", "packed", "base", "series"))
 _MOST_GROWTH = 15
 """A base gets no more dependants once they total this many times its size. That happens soon after a change
 of logo or layout, which makes every difference large."""
-_ROLLOUT_S = 600.0
-"""The wait before packing starts on PostgreSQL. During an upgrade, instances of an older release may still be
-running, and they cannot read packed emails."""
 _CHECK_EVERY_S = 10.0
 _LOCK = "packed emails"
 _LANGUAGE = re.compile(rb'<html lang=3D"([a-z]{2})')
@@ -60,8 +57,6 @@ def read_emails(connection: Connection, *which: ColumnElement[bool]) -> Iterator
 
 async def pack_emails(engine: Engine) -> None:
     """A background task that compresses sent and cancelled emails. It works at most half of the time."""
-    if engine.dialect.name != "sqlite":
-        await asyncio.sleep(_ROLLOUT_S)
     loop = asyncio.get_running_loop()
     while True:
         began = loop.time()
