@@ -321,7 +321,7 @@ class _Writer:
             ]
             columns = self._columns(start=44, end=41, targets=59, downtime=-26)
             yield Part(" · ".join(filter(None, (title, self._shared_text("exclusions")))), columns, rows)
-        if corrections := one.corrections if one.notable_corrections is None else one.notable_corrections:
+        if corrections := one.notable_corrections:
             rows = [
                 [
                     Cell(self._instant(each.starts_at), self._source(each)),
