@@ -7,12 +7,8 @@ import hashlib
 import ssl
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from http.client import HTTPException
 from pathlib import Path
-from urllib.error import HTTPError
-from urllib.request import urlopen
 
-import certifi
 from msgspec import Struct
 from rich.console import Console
 from rich.progress import track
@@ -105,35 +101,31 @@ def _is_intact(file: Path, jar: Jar) -> bool:
 
 
 def _download(jar: Jar, folder: Path, repository: str) -> None:
-    """Downloads a jar, and tries again if the connection is lost. Raises JarsUnavailable."""
+    """Downloads a jar, and tries again if that fails. Raises JarsUnavailable."""
+    import requests  # only a command that downloads pays for the import
+
     url = f"{repository.rstrip('/')}/{jar.path}"
     for tries_left in reversed(range(_MAX_TRIES)):
         try:
-            with urlopen(url, timeout=30, context=_tls_context()) as response:  # noqa: S310 - the URL is a setting
-                data = response.read()
+            # A company's own certificate authority is in the system's file, and not in that of requests.
+            response = requests.get(url, timeout=30, verify=ssl.get_default_verify_paths().cafile or True)
+            response.raise_for_status()
             break
-        except (OSError, HTTPException) as error:
-            if tries_left and not (isinstance(error, HTTPError) and error.code < 500):
+        except OSError as error:
+            if tries_left:
                 continue
             raise JarsUnavailable(
                 f"Could not download {url} ({error}). Connect to the internet and run this again, or set "
                 "GARANT_MAVEN_URL to a mirror of Maven Central."
             ) from error
-    if hashlib.sha256(data).hexdigest() != jar.sha256:
+    if hashlib.sha256(response.content).hexdigest() != jar.sha256:
         raise JarsUnavailable(
             f"{url} is not the file in the lock file (its SHA-256 differs). Run this again. If that does not "
             "help, a mirror or proxy changes files."
         )
     part = folder / f"{jar.name}.part"
-    part.write_bytes(data)
+    part.write_bytes(response.content)
     part.replace(folder / jar.name)
-
-
-def _tls_context() -> ssl.SSLContext:
-    """Returns a TLS context that trusts the system's CAs and Mozilla's, in case Python finds no system CA."""
-    context = ssl.create_default_context()
-    context.load_verify_locations(certifi.where())
-    return context
 
 
 if __name__ == "__main__":  # for images and tests: python -m cli.local.jars LOCK [FOLDER]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import ssl
 from collections.abc import Iterator
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
@@ -12,6 +13,7 @@ from threading import Thread
 from typing import Any, ClassVar
 
 import pytest
+import trustme
 from rich.console import Console
 
 from cli.local.jars import Jar, JarsUnavailable, fetch_jars, read_lock
@@ -45,7 +47,8 @@ class Repository(SimpleHTTPRequestHandler):
 
 @pytest.fixture
 def repository(tmp_path: Path, clean_environment: pytest.MonkeyPatch) -> Iterator[Path]:
-    """The folder of a running repository that has the three jars. Downloads go to GARANT_CACHE."""
+    """The folder of a running repository that has the three jars. Downloads go to GARANT_CACHE. As with a
+    company's mirror, only the system's certificate authorities know its certificate."""
     folder = tmp_path / "repository"
     for jar in JARS:
         file = folder / jar.path
@@ -54,9 +57,14 @@ def repository(tmp_path: Path, clean_environment: pytest.MonkeyPatch) -> Iterato
     Repository.asked.clear()
     Repository.breaks.clear()
     server = ThreadingHTTPServer((HOST, 0), partial(Repository, directory=str(folder)))
+    authority, context = trustme.CA(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    authority.issue_cert(HOST).configure_cert(context)
+    authority.cert_pem.write_to_path(tmp_path / "system.pem")
+    clean_environment.setenv("SSL_CERT_FILE", str(tmp_path / "system.pem"))
+    server.socket = context.wrap_socket(server.socket, server_side=True)
     thread = Thread(target=server.serve_forever, args=(0.02,))
     thread.start()
-    clean_environment.setenv("GARANT_MAVEN_URL", f"http://{HOST}:{server.server_port}")
+    clean_environment.setenv("GARANT_MAVEN_URL", f"https://{HOST}:{server.server_port}")
     clean_environment.setenv("GARANT_CACHE", str(tmp_path / "cache"))
     yield folder
     server.shutdown()
