@@ -19,19 +19,7 @@ TERM_MONTHS: dict[str, int] = {"year": 12, "half-year": 6, "quarter": 3, "month"
 PeriodLength = Literal["month", "quarter", "year"]
 """The length of the calendar period for which uptime is compared with the promised percentage."""
 V2_TERMS = ("half-year", "quarter")
-"""The billing periods whose subscriptions start with `SubscriptionStartedV2`. Earlier releases reject it."""
-COUNTS_WARNING = (
-    "Garant 0.2.0 and earlier reject RequestsCounted: upgrade all services, and your own consumers of "
-    "uptime.changes and sla.journal"
-)
-EXCLUSIONS_WARNING = (
-    "Garant 0.4.0 and earlier reject DowntimeExcluded and ExclusionWithdrawn: upgrade all services, and your "
-    "own consumers of uptime.changes and sla.journal"
-)
-V2_TERMS_WARNING = (
-    "Only if you are upgrading Garant: finish that first, including your own programs that read "
-    "subscriptions. Earlier releases permanently reject quarterly and half-yearly subscriptions"
-)
+"""The billing periods whose subscriptions start with `SubscriptionStartedV2`."""
 AlertKind = Literal["target", "ticket", "budget", "outage"]
 CreditStatus = Literal["claimable", "expired", "held", "open", "deducted", "written-off"]
 """The status of a credit:

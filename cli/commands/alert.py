@@ -9,7 +9,7 @@ import click
 from cli.terminal.options import json_option
 from cli.terminal.output import one_line, print_fields, print_json, print_table
 from garant.client import STATUS
-from garant.client.status.alerts import GET_ALERT, LIST_ALERTS, LISTED_ON_REQUEST, SEND_TEST_ALERT, SentAlert
+from garant.client.status.alerts import GET_ALERT, LIST_ALERTS, SEND_TEST_ALERT, SentAlert
 from garant.errors import OperatorError
 
 app = click.Group(help="See the alerts that staff were sent, and send a test.")
@@ -28,7 +28,7 @@ _NOBODY = (
 @json_option
 def list_alerts(limit: int, as_json: bool) -> None:
     """List the alerts of the last 30 days, the newest first."""
-    alerts = STATUS.call(LIST_ALERTS, limit=limit, ibans=True, also=LISTED_ON_REQUEST)
+    alerts = STATUS.call(LIST_ALERTS, limit=limit)
     if not alerts and not as_json:
         click.echo("No alerts in the last 30 days. See who would get one: garant alert test")
         return

@@ -26,7 +26,6 @@ from cli.commands.target_safeguards import confirm_removal, read_host_and_checks
 from cli.outages.options import dry_run_option, yes_option
 from cli.terminal.options import author_option, json_option
 from cli.terminal.output import one_line, print_fields, print_json, print_rows, print_table
-from garant.choices import EXCLUSIONS_WARNING
 from garant.client import STATUS, RequestRefused
 from garant.client.status.targets import (
     ADD_TARGET,
@@ -59,7 +58,6 @@ _PROBED = ("name", "host", "checks", "locations", "query")
 _EXCLUSION_WARNINGS = {
     "no_downtime": "the target has no downtime in this interval. Check the times and their time zone",
     "no_clauses": "the terms of that day have neither clauses nor a binding text that could allow this",
-    "first": EXCLUSIONS_WARNING,
     "exists": "this exclusion exists already",
 }
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from garant.choices import V2_TERMS_WARNING
 
 MESSAGES = {
     # Why a file is refused
@@ -179,7 +178,6 @@ MESSAGES = {
         "subscriptions whose price is corrected from their start: {count}. Their credits are calculated "
         "again, and the next invoice charges or refunds the difference for periods that Garant has invoiced"
     ),
-    "new_billing_period": V2_TERMS_WARNING,
     "credits_may_follow": (
         "subscriptions that cover days in the past: {count}. Outages that are recorded for their targets on "
         "those days earn credits at once"

@@ -60,7 +60,6 @@ _COUNTED = (
     "targets_from_start",
     "price_from_today",
     "price_from_start",
-    "new_billing_period",
     "credits_may_follow",
     "country_assumed",
     "own_country_assumed",

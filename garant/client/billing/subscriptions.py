@@ -233,13 +233,6 @@ class RegionResponse(Answer):
     is_new: bool = Field(
         default=False, description="Whether the installation has no terms and no subscriptions yet"
     )
-    is_old: bool = Field(default=True, description="Whether the installation may have run release 0.2.0")
-
-    @property
-    def needs_upgrade_warning(self) -> bool:
-        """Whether to warn that older releases reject quarterly and half-yearly subscriptions
-        (`V2_TERMS_WARNING`). True if the installation may have run release 0.2.0, or has no country set."""
-        return self.is_old or not self.country
 
 
 GET_REGION = Endpoint("GET", "/region", RegionResponse)

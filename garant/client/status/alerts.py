@@ -34,12 +34,6 @@ class SentAlert(Answer):
     webhooks: list[AlertCall]
 
 
-LISTED_ON_REQUEST = (
-    *("iban.changed", "ticket.quarantined", "budget.may_terminate"),
-    *("condition.began", "condition.ended"),
-)
-"""The alert types that `GET /alerts` returns only if its parameter `also` names them, because older clients
-would fail on these types."""
 LIST_ALERTS = Endpoint("GET", "/alerts", list[SentAlert])
 GET_ALERT = Endpoint("GET", "/alerts/{alert}", SentAlert)
 SEND_TEST_ALERT = Endpoint("POST", "/alerts/test", SentAlert)

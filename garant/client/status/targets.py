@@ -124,8 +124,7 @@ class ExclusionResponse(Answer):
     withdrawn_by: str | None
     warnings: list[str] = Field(
         description="Warning codes: no_downtime (nothing to exclude), no_clauses (the terms have no clause "
-        "to allow it), first (the first exclusion, which releases up to 0.4.0 reject) or exists. More may be "
-        "added"
+        "to allow it) or exists. More may be added"
     )
     credits: list[PreviewedCredit] | None = Field(
         default=None, description="In a dry run, the credits that would change"
