@@ -100,7 +100,7 @@ def download_batch(batch: str, tax: tuple[str, ...] = (), **options: str | None)
     body["tax"] = named.pop("", details.options.tax)
     rates = body["tax"] or "none"
     if named or (details.taxes and not tax):
-        body["taxes"], known = named, (details.taxes or {}) | named | {"": body["tax"]}
+        body["taxes"], known = named, details.taxes | named | {"": body["tax"]}
         rates = ", ".join(
             f"{one or 'no country'}={known.get(one) or 'none'}" for one in details.file_countries
         )

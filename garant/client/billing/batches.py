@@ -33,7 +33,7 @@ class ImportOptions(Answer):
 
 
 class DownloadOptions(ImportOptions):
-    """The options for downloading a batch. `taxes` is not in `ImportOptions`, as release 0.5.0 rejects it."""
+    """The options for downloading a batch. Unlike the others, `taxes` is remembered for each country."""
 
     taxes: dict[Annotated[str, StringConstraints(pattern="^[A-Z]{2}$")], _Name] | None = Field(
         default=None,
@@ -58,7 +58,6 @@ class CreditToBatch(_Amount):
         "it to a system. lapses: it is about to be written off. incomplete: revisions are missing. "
         "declined: it was declined, but a credit note or a correction has lifted the decline"
     )
-    # This is not a value of `caution`, because the console of release 0.5.0 fails on an unknown value.
     awaits_usage: bool = Field(
         default=False, description="Whether the credit should wait, because a usage fee may still raise it"
     )
@@ -116,9 +115,7 @@ class BatchDetails(BatchResponse):
     options: ImportOptions = Field(
         description="The download options last used. `tax` comes only from a batch in the same currency"
     )
-    taxes: dict[str, str] | None = Field(
-        default=None, description="The tax rates that staff have named, by country; null in release 0.5.0"
-    )
+    taxes: dict[str, str] = Field(description="The tax rates that staff have named, by country")
     document_date: date | None = Field(default=None, description="The date of the batch's credit notes")
     restored_at: TimeText | None = Field(description=_RESTORED)
 

@@ -5,14 +5,13 @@ from __future__ import annotations
 
 from datetime import date
 from types import NoneType
-from typing import Annotated, Any
+from typing import Any
 
 from garant.choices import CreditStatus
 from garant.client.answer import Answer, Field
 from garant.client.billing.portal import EarlyClaim
 from garant.client.endpoint import Endpoint
 from garant.client.fields import MoneyText, TimeText
-from garant.client.reading import IfMissing
 
 MAX_CREDITS_AT_ONCE = 500
 """The most credits that one request may release or decline."""
@@ -81,9 +80,7 @@ class LedgerEntryResponse(Answer):
     invoice: str | None
     reverses: int | None
     note: str | None
-    author: Annotated[str | None, IfMissing(None)] = Field(
-        description="Who settled the credit by hand (a staff id)"
-    )
+    author: str | None = Field(description="Who settled the credit by hand (a staff id)")
     document: str | None = Field(
         description="The number of the invoice on which another billing system deducted the amount"
     )

@@ -46,8 +46,8 @@ class OwnAccount(Answer):
         description="Whether Garant issues the invoices. If false, the customer gets them from another system"
     )
     subscriptions: list[OwnSubscription]
-    features: list[str] | None = Field(
-        default=None, description="The features in use, as in `GET /features` but for this account only"
+    features: list[str] = Field(
+        description="The features in use, as in `GET /features` but for this account only"
     )
     early_claims: list[EarlyClaim] = Field(default=[])
 
@@ -86,7 +86,7 @@ class OwnCredit(Answer):
     needs_release: bool = Field(default=False, description="Whether staff must still approve the credit")
     awaits_approval: bool = Field(default=False, description="Whether staff have yet to approve the claim")
     declined: MoneyText = "0.00"
-    payable: MoneyText | None = Field(default=None, description="`granted` minus `declined`")
+    payable: MoneyText = Field(description="`granted` minus `declined`")
     decline_reason: str | None = Field(default=None, description="Why the credit is declined, if it is")
 
 

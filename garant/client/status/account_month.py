@@ -218,10 +218,10 @@ class SubscriptionMonth(Figures):
         "this month",
     )
     zero_credits: list[ZeroCredit] = Field(default=[])
-    notable_corrections: list[CorrectedTime] | None = Field(
-        default=None,
+    notable_corrections: list[CorrectedTime] = Field(
+        default=[],
         description="The `corrections` that are worth showing beside `outages`, without those that merely "
-        "repeat an outage. Null if the response comes from an earlier release",
+        "repeat an outage",
     )
     is_imported: bool = Field(
         default=False, description="Whether any of the month's history was imported from a former monitor"

@@ -203,7 +203,7 @@ class ProbingResponse(Answer):
     locations: list[LocationResponse]
     groups: list[GroupResponse]
     states: dict[str, int]
-    targets_by_location: dict[str, int] | None = None
+    targets_by_location: dict[str, int]
 
 
 class MeasuringProblems(Answer):

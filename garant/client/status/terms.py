@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from datetime import date
 from types import NoneType
-from typing import Annotated, Any, Literal
+from typing import Any, Literal
 
 from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
 from garant.client.fields import TimeText
-from garant.client.reading import IfMissing
 
 State = Literal["coming", "in force", "past", "replaced", "rejected"]
 Verdict = Literal["not judged yet", "accepted", "partly rejected", "rejected"]
@@ -83,7 +82,7 @@ class TermsWarning(Answer):
 
 
 class PublishedTermsResponse(TermsResponse):
-    warnings: Annotated[list[TermsWarning], IfMissing([])]
+    warnings: list[TermsWarning]
 
 
 LIST_TERMS = Endpoint("GET", "/terms", list[TermsResponse])

@@ -19,7 +19,7 @@ class Vendor(Answer):
     name: str
     address: str = Field(description="The address that customers write to")
     zone: str
-    brand: Brand | None = None
+    brand: Brand
     links_paused: bool = Field(
         default=False,
         description="Whether sign-in links are paused after a restore, until staff have confirmed the review",
@@ -29,7 +29,7 @@ class Vendor(Answer):
         description="The `name` and `definition` of each severity in the current terms, indexed like "
         'severities["name"]["en"]["down"]',
     )
-    features: list[str] | None = Field(default=None, description="The features in use, as in `GET /features`")
+    features: list[str] = Field(description="The features in use, as in `GET /features`")
 
 
 class SignedInContact(Answer):

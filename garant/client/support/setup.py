@@ -51,13 +51,12 @@ class SetupResponse(Answer):
         default=0,
         description="The number of emails to customers and subscribers that are delayed by `daily_limit`",
     )
-    alert_recipients: list[str] | None = Field(
-        default=None,
+    alert_recipients: list[str] = Field(
         description="The recipients of staff alerts by email, except those to whom the alerts cannot be "
         "delivered",
     )
-    console_url: str | None = Field(default=None, description="The console's URL, for links in staff emails")
-    portal_url: str | None = Field(default=None, description="The portal's URL, for links in customer emails")
+    console_url: str = Field(description="The console's URL, for links in staff emails")
+    portal_url: str = Field(description="The portal's URL, for links in customer emails")
 
 
 class MailDiagnosis(Answer):
