@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-
 MESSAGES = {
     # Why a file is refused
     "twin_columns": "has 2 columns {column}, {first!r} and {second!r}; ignore one of them",
