@@ -9,6 +9,7 @@ import socket
 from pathlib import Path
 from typing import Any
 
+from fastapi import FastAPI, Request
 from fastapi.testclient import TestClient
 
 from services.console.app import build_app
@@ -49,3 +50,17 @@ def form_token(page: str) -> str:
     found = re.search(r'name="form" value="([^"]+)"', page)
     assert found
     return found[1]
+
+
+def answer_batches(api: FastAPI) -> FastAPI:
+    """Gives a made-up service the batch route. The real one serves only routes that declare their answer."""
+
+    @api.get("/batch")
+    def batch(request: Request):
+        http = TestClient(api, headers={"Authorization": request.headers["authorization"]})
+        answers = map(http.get, request.query_params.getlist("get"))
+        return [
+            {"status": one.status_code, "headers": dict(one.headers), "body": one.json()} for one in answers
+        ]
+
+    return api

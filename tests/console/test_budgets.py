@@ -21,7 +21,7 @@ from services.status.targets.target_view import TargetViews
 from shared.settings import KafkaSettings
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import find_accessibility_problems, signed_in
-from tests.console.console import new_console, sign_in
+from tests.console.console import answer_batches, new_console, sign_in
 from tests.databases import SetClock
 from tests.figures.budgets import ServedBudgets, tight_november
 from tests.figures.replicas import replica_of
@@ -43,19 +43,25 @@ SUBSCRIPTION = {
     "targets": ["db"],
     "coming": [],
 }
+DATABASE = {"target": "db", "name": "Database", "state": "down", "since": None, "source": None}
 
 
 @pytest.fixture
 def answers():
     """What the services say beside the budgets, by path."""
-    empty = "quarantine worklist/emails held incidents staff customers rejections subscription-events"
+    empty = """quarantine worklist/emails held incidents staff customers rejections subscription-events terms
+        transfers drafts months credits invoices usage contacts tickets locations unconfirmed-outages
+        subscription-names conditions"""
     return {
         **{path: [] for path in empty.split()},
+        **dict.fromkeys(("setup", "seller", "overview", "invoice-hold", "measuring-problems")),
+        **{f"accounts/{{account}}/{path}": [] for path in ("early-claims", "quotas")},
+        **{f"accounts/{{account}}/{path}": None for path in ("credit-reviews", "domains")},
         "ready": {"wrong": []},
-        "worklist/tickets": {"waiting": [], "answered": []},
-        "targets": [
-            {"target": "db", "name": "Database", "state": "down", "since": None, "promised_percent": "99.5"}
-        ],
+        "profile": {},
+        "profile/severities": {},
+        "worklist/ticket-groups": {},
+        "targets": [DATABASE | {"promised_percent": "99.5"}],
         "measuring": {"db": "measured"},
         "subscriptions": [SUBSCRIPTION],
     }
@@ -64,9 +70,13 @@ def answers():
 @pytest.fixture
 def served(answers, clean_environment):
     served = ServedBudgets(tight_november())
+
+    def answer(path):
+        return JSONResponse(answers[path], headers={"Garant-Total": str(len(answers[path] or ()))})
+
     for path in answers:
-        served.api.add_api_route(f"/{path}", partial(lambda name: answers[name], path))
-    with serve_api(served.api, "status"):
+        served.api.add_api_route(f"/{path}", partial(answer, path))
+    with serve_api(answer_batches(served.api), "status"):
         for name in ("SLA", "BILLING", "SUPPORT"):
             clean_environment.setenv(f"GARANT_{name}_URL", STATUS.url)
             clean_environment.setenv(f"GARANT_{name}_TOKEN", TOKEN)
@@ -92,7 +102,7 @@ def test_a_customers_page_has_the_right_to_terminate_and_what_earned_nothing(rea
     answers["subscriptions"] = [SUBSCRIPTION | {"account": "A-1", "subscription": "S-1"}]
     at = "2026-11-02T09:00:00.000Z"
     late = {"status": "closed", "received_at": at, "resolution": "missed", "resolution_due_at": at}
-    served.api.add_api_route("/tickets", lambda: [ticket("T-1", "down", "met") | late])
+    answers["tickets"] = [ticket("T-1", "down", "met") | late]
     words = read("/customers/A-1")
     assert "T-1 Resolved late (due 2 Nov" in words
     assert "in 2 of 3 consecutive periods. Nothing is cancelled automatically." in words
@@ -106,8 +116,10 @@ def ticket(name, severity, status):
 
 
 def test_today_has_one_line_for_each_cause_and_the_worst_ticket_first(read, answers):
-    waiting = [ticket("Slow", "serious", "at-risk"), ticket("Gone", "down", "on-time")]
-    answers["worklist/tickets"]["waiting"] = waiting
+    answers["worklist/ticket-groups"] = {
+        "urgent": {"count": 1, "first": [ticket("Gone", "down", "on-time")]},
+        "others": {"count": 1, "first": [ticket("Slow", "serious", "at-risk")]},
+    }
     assert (
         "Happening now 2 Gone A-1 · Down due in 30 min "
         "Database is down 1 customer · 3 h 26 min of error budget left · CHF 3.29 at stake "
@@ -138,18 +150,6 @@ def test_today_counts_all_of_a_wide_outage_and_still_shows_its_incident(read, an
     assert "db is down 1 customer · 3 h 26 min of error budget left" in words, "though it is last by name"
 
 
-def test_today_shows_a_wide_outage_from_a_status_service_that_cannot_filter_by_id(read, answers, served):
-    def list_targets(target=None):
-        if target:
-            return JSONResponse({"detail": "target: Extra inputs are not permitted"}, 422)
-        return JSONResponse(answers["targets"], headers={"Garant-Total": "150"})
-
-    older = APIRouter()
-    older.add_api_route("/targets", list_targets)
-    served.api.router.routes[:0] = older.routes
-    assert "Happening now 150 Database is down" in read("/today")
-
-
 def test_today_counts_the_decisions_that_it_does_not_list(read, answers, served):
     fields = {"account": "A-1", "amount": "5.00", "currency": "CHF"}
     held = [
@@ -168,7 +168,7 @@ def test_today_counts_the_decisions_that_it_does_not_list(read, answers, served)
         "problem": "refused",
         "changed_at": held[0]["held_at"],
     }
-    served.api.add_api_route("/transfers", lambda: [refused | {"number": one} for one in range(30)])
+    answers["transfers"] = [refused | {"number": one} for one in range(30)]
     assert " 768+ Credit" in read("/today"), "billing does not say how many more transfers have failed"
 
 
@@ -183,7 +183,7 @@ def test_a_customer_s_page_says_when_the_budget_runs_out_and_what_that_costs(rea
 
 def test_a_customer_s_page_has_the_promise_of_the_budget_or_else_of_any_target(read, served, answers):
     month = {"subscription": "S-4", "month": "2026-10", "uptime_percent": "100.000", "met": True}
-    served.api.add_api_route("/months", lambda: [month | {"down_ms": 0, "revision": 1}])
+    answers["months"] = [month | {"down_ms": 0, "revision": 1}]
     answers["targets"][0]["promised_percent"] = "99.1"
     assert "SLA: 99.5" in read("/customers/A-3")
     served.replica.problem = "the journal is still being read"
@@ -246,11 +246,15 @@ def test_a_target_that_nobody_measures_is_named_with_the_budget(read, served):
         assert "Not monitored: bd. Until that changes, no time counts as up" in read(path)
 
 
-def test_today_calls_a_silent_target_by_its_name(read, served, answers):
-    answers["measuring"] = {"db": "silent"}
+def test_today_calls_a_silent_target_by_its_name(read, answers):
+    answers["measuring-problems"] = {
+        "problems": {"db": "silent"},
+        "reported": ["db"],
+        "reported_version": "1",
+    }
     answers["targets"][0]["source"] = "console"
     targets = [{"target": "db", "subscriptions": 1, "account": "A-3"}]
     imported = {"invoices": 0, "totals": {}}
     overview = {"subscriptions": 1, "targets": targets, "blocked": [], "imported": imported}
-    served.api.add_api_route("/overview", lambda: overview)
+    answers["overview"] = overview
     assert "No location reports on Database" in read("/today")

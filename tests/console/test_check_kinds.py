@@ -18,7 +18,7 @@ def test_saving_the_form_keeps_a_check_of_each_kind(kind):
     name = KINDS[kind].example
     target = GET_TARGET.read({"checks": [{"check": name, "required": True}]})
     form = Form({field: text for field, text in first_values(target).items() if text}, ENGLISH)
-    assert read_checks(form, target, 10) == [{"check": name, "required": True}]
+    assert read_checks(form, target, 10) == [{"check": name, "required": True, "options": {}}]
     assert KINDS[kind].subject == "page" or name in [fold.check for fold in list_folds(form, target)]
 
 

@@ -10,7 +10,7 @@ import pytest
 from fastapi import FastAPI, Response
 from playwright.sync_api import expect
 
-from garant.client import BILLING, STATUS, SUPPORT, RequestRefused
+from garant.client import BILLING, STATUS, SUPPORT
 from garant.client.billing.subscriptions import LIST_SUMMARIES
 from garant.client.status.budgets import LIST_UPTIMES
 from services.billing.api import build_api as build_billing
@@ -132,10 +132,10 @@ def test_all_customers_are_sorted_searched_and_paged_on_a_phone(browser, start_c
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("service", "status"), [("status", 503), ("billing", 404)])
-def test_the_list_shows_while_a_service_is_older_or_down(tmp_path, customers, service, status):
+@pytest.mark.parametrize("service", ["status", "billing"])
+def test_the_list_shows_while_a_service_is_down(tmp_path, customers, service):
     visitor, failing = new_console(tmp_path, SetClock(FRIDAY)), FastAPI()
-    failing.get("/{path:path}")(lambda: Response(status_code=status))
+    failing.get("/{path:path}")(lambda: Response(status_code=503))
     with serve_api(ServedBudgets(tight_november()).api, "status"), serve_api(failing, service):
         sign_in(visitor)
         page, by_price = (visitor.get(f"/customers?sort={one}").text for one in ("uptime", "price"))
@@ -207,13 +207,3 @@ def test_the_answers_about_all_customers_agree_with_those_about_some(customers):
     assert BILLING.get("/subscription-summaries") == BILLING.get("/subscription-summaries", account=accounts)
     assert BILLING.get("/customer-names", search="zuercher") == {"A-2": "Zürcher <b>Bäckerei</b>"}
     assert (SUPPORT.get("/account-ids", search="?"), BILLING.get("/customer-names", search="?")) == ([], {})
-
-
-def test_an_older_support_still_lists_its_customers():
-    def refuse(endpoint, **_):
-        raise RequestRefused("unknown", status=422 if endpoint.path == "/accounts" else 404)
-
-    account = SimpleNamespace(account="A-1")
-    older = SimpleNamespace(call=refuse, read_all=lambda *_, **__: [account])
-    found = Customers(older, older)
-    assert (found.find_all("A"), found.read_accounts(["A-1"])) == ({"A-1": "A-1"}, {"A-1": account})

@@ -18,7 +18,7 @@ from shared.kafka.publish import publish_events
 from tests.billing.helper import RULES, Billing, billing_database, month_closed, started
 from tests.billing.short_outage import publish_short_outage
 from tests.commands.helper import TOKEN, garant, serve_api
-from tests.console.console import form_token, new_console, sign_in
+from tests.console.console import answer_batches, form_token, new_console, sign_in
 from tests.databases import SetClock
 from tests.plans import NO_UPTIME, QUARTERLY, with_plans
 from tests.sla.story import changed
@@ -33,8 +33,7 @@ NAME = "<b>Gold & Co"
 def billing(tmp_path, clean_environment):
     clock = SetClock("2026-01-15T12:00:00.000Z")
     clean_environment.setenv("GARANT_SLA_URL", "http://127.0.0.1:1")
-    others = FastAPI()
-    others.get("/batch", status_code=404)(lambda: None)
+    others = answer_batches(FastAPI())
     others.get("/{path:path}")(lambda path: {} if path == "measuring" else [])
     with (
         billing_database("sqlite", tmp_path) as engine,

@@ -42,7 +42,7 @@ def databases(tmp_path, clean_environment):
         billing_database("sqlite", tmp_path) as billing,
         support_database("sqlite", tmp_path) as support,
         serve_api(build_support_api(support, SupportSettings(), TOKEN, wall_clock, list, list), "support"),
-        serve_terms(tmp_path, empty_lists=["/targets"]),
+        serve_terms(tmp_path),
     ):
         copy = partial(BRANDS.copy, billing, SupportClient(SUPPORT.url, lambda: TOKEN, ""))
         with serve_api(

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 from datetime import date
+from importlib.metadata import version
+from types import SimpleNamespace
 
 import pytest
 from fastapi import FastAPI
@@ -11,10 +13,12 @@ from fastapi.responses import PlainTextResponse
 from playwright.sync_api import expect
 from prometheus_client import CollectorRegistry, generate_latest
 
-from garant.client import STATUS, RequestRefused
+from garant.client import SLA, STATUS, RequestRefused
 from services.billing.api import build_api
+from services.console.screens.terms.first_terms import drop_upgrade_warning
 from shared.database import wall_clock
 from shared.runtime.metrics import register_process_metrics
+from shared.terms.drafts.findings import Finding
 from shared.terms.drafts.shapes import SHAPES
 from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, garant, serve_api
@@ -22,6 +26,7 @@ from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.console.test_terms_editor import press
 from tests.shared.terms.drafts.status_api import serve_terms
 
+VERSION = version("garant")
 OLDEST = "When did your oldest subscription begin?"
 BUILT_IN_APPLIED = "Did the built-in terms apply"
 
@@ -32,7 +37,7 @@ def published(tmp_path, clean_environment):
     with (
         billing_database("sqlite", tmp_path) as billing,
         serve_api(build_api(billing, RULES, TOKEN, wall_clock, list, list), "billing"),
-        serve_terms(tmp_path, empty_lists=["/targets"]) as published,
+        serve_terms(tmp_path) as published,
     ):
         yield published
 
@@ -74,13 +79,11 @@ def test_a_new_vendor_answers_one_question_and_sees_its_page(published, browser,
     assert event.terms == SHAPES["simple"]
 
 
-def test_an_older_sla_service_keeps_the_warning_and_each_plan_has_a_page(published, browser, start_console):
-    older = 'garant_build_info{component="sla",version="0.2.0"} 1\n'
-    with serve_sla(older), signed_in(browser, start_console(), "Olga") as page:
+def test_each_plan_has_a_page(published, browser, start_console):
+    with signed_in(browser, start_console(), "Olga") as page:
         page.goto("/terms/new?shape=plans")
         page.get_by_label(OLDEST).fill("2024-03-15")
         press(page, "Review new terms")
-        expect(page.get_by_text("An older SLA service")).to_be_visible()
         page.get_by_label("Plan", exact=True).select_option("enterprise")
         expect(page.frame_locator("iframe").locator(".lead")).to_contain_text("99.95")
         press(page, "Publish")
@@ -99,7 +102,6 @@ def test_subscriptions_bring_back_the_question_even_during_the_review(published,
         page.get_by_label(BUILT_IN_APPLIED).select_option("no")
         press(page, "Review changes")
         expect(page.get_by_text("start these terms on 17 November 2025 or earlier")).to_be_visible()
-        expect(page.get_by_text("An older SLA service")).to_be_visible()
         expect(page.get_by_role("heading", name="changes")).to_have_count(0)
         page.evaluate("sessionStorage.clear(); localStorage.clear()")
         page.goto("/terms/new")
@@ -113,15 +115,11 @@ def test_the_preview_refuses_a_plan_that_the_terms_do_not_have(published):
         STATUS.request("POST", "/previews/terms", draft, query={"language": "en", "plan": "gold"})
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("waiting", [0, 1])
-def test_a_vendor_with_customers_is_warned_only_during_an_upgrade(published, browser, start_console, waiting):
-    register_process_metrics(registry := CollectorRegistry(), "sla")
-    metrics = f"{generate_latest(registry).decode()}garant_sla_waiting_for_other_rules {waiting}\n"
-    start_subscription("S-1", "2026-02-01")
-    with serve_sla(metrics), signed_in(browser, start_console(), "Olga") as page:
-        page.goto("/terms/new?shape=simple")
-        page.get_by_label(BUILT_IN_APPLIED).select_option("no")
-        press(page, "Review changes")
-        expect(page.get_by_role("button", name="Publish")).to_be_visible()
-        expect(page.get_by_text("An older SLA service")).to_have_count(waiting)
+@pytest.mark.parametrize(
+    ("running", "waiting", "is_warned"), [(VERSION, 0, False), (VERSION, 1, True), ("0.6.0", 0, True)]
+)
+def test_terms_of_a_new_form_warn_only_during_an_upgrade(clean_environment, running, waiting, is_warned):
+    build = f'garant_build_info{{component="sla",version="{running}"}} 1'
+    warnings = [Finding("needs_upgrade", ())]
+    with serve_sla(f"{build}\ngarant_sla_waiting_for_other_rules {waiting}\n"):
+        assert drop_upgrade_warning(SimpleNamespace(sla=SLA), warnings) == (warnings if is_warned else [])

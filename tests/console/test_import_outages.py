@@ -78,7 +78,9 @@ def test_outages_are_checked_previewed_and_imported(olga: Page) -> None:
 def test_a_progress_bar_follows_the_import_across_a_reload_to_its_end(browser, start_console, topics):
     """The status service answers each request when the test lets it."""
     status, answers = FastAPI(), Queue()
-    status.add_api_route("/targets", lambda: [{"target": "slow", "name": "Slow", "host": None}])
+    status.add_api_route(
+        "/targets", lambda: [{"target": "slow", "name": "Slow", "host": None, "source": None}]
+    )
     status.add_api_route(
         "/imported-corrections", lambda: Response(status_code=answers.get(timeout=60)), methods=["POST"]
     )
@@ -144,7 +146,9 @@ def test_a_large_file_stays_in_the_form_as_it_was_chosen(browser, start_console,
 
 def test_an_incident_that_is_still_open_today_is_pointed_out_and_imported(browser, start_console, topics):
     status, today = FastAPI(), datetime.now(UTC)
-    status.add_api_route("/targets", lambda: [{"target": "open", "name": "Shop", "host": None}])
+    status.add_api_route(
+        "/targets", lambda: [{"target": "open", "name": "Shop", "host": None, "source": None}]
+    )
     status.add_api_route("/imported-corrections", lambda: Response(status_code=204), methods=["POST"])
     start = (today - timedelta(hours=5)).isoformat()
     table = f"service_name,created_at,resolved_at,urgency\nShop,{start},,high\nShop,{start},,low"
@@ -163,7 +167,9 @@ def test_an_incident_that_is_still_open_today_is_pointed_out_and_imported(browse
 
 def test_statuspages_json_asks_about_partial_outages_and_lists_what_it_skips(browser, start_console, topics):
     status = FastAPI()
-    status.add_api_route("/targets", lambda: [{"target": "moved", "name": "Shop", "host": None}])
+    status.add_api_route(
+        "/targets", lambda: [{"target": "moved", "name": "Shop", "host": None, "source": None}]
+    )
     status.add_api_route("/imported-corrections", lambda: Response(status_code=204), methods=["POST"])
     content = json.dumps({"incidents": [MIXED, incident(update("08:00"), name="<b>Logins</b> fail")]})
     with serve_api(status, "status"), browser.new_page(base_url=start_console(), locale="en-GB") as page:
@@ -189,7 +195,9 @@ def test_statuspages_json_asks_about_partial_outages_and_lists_what_it_skips(bro
 
 def test_outages_can_be_typed_instead_of_a_file(browser, start_console, topics):
     status = FastAPI()
-    status.add_api_route("/targets", lambda: [{"target": "typed", "name": "Shop", "host": None}])
+    status.add_api_route(
+        "/targets", lambda: [{"target": "typed", "name": "Shop", "host": None, "source": None}]
+    )
     with serve_api(status, "status"), browser.new_page(base_url=start_console(), locale="en-GB") as page:
         page.goto("/sign-in?after=/targets/outages/import")
         page.get_by_role("button", name="Olga").click()
@@ -210,7 +218,9 @@ def test_outages_can_be_typed_instead_of_a_file(browser, start_console, topics):
 
 def test_a_history_without_any_outage_needs_only_its_targets(browser, start_console, topics):
     status = FastAPI()
-    status.add_api_route("/targets", lambda: [{"target": "calm", "name": "Calm", "host": None}])
+    status.add_api_route(
+        "/targets", lambda: [{"target": "calm", "name": "Calm", "host": None, "source": None}]
+    )
     status.add_api_route("/imported-corrections", lambda: Response(status_code=204), methods=["POST"])
     with serve_api(status, "status"), browser.new_page(base_url=start_console(), locale="fr-CH") as page:
         page.goto("/sign-in?after=/targets/outages/import")

@@ -9,8 +9,6 @@ import pytest
 
 from garant import events
 from garant.client import SUPPORT
-from garant.client.endpoint import Endpoint
-from services.console.portal.pages import hours
 from tests.console.conftest import find_accessibility_problems
 from tests.console.portal import new_portal, sign_in
 from tests.console.portal_services import SUBJECT, portal_services
@@ -126,14 +124,6 @@ def test_a_subscription_that_has_ended_keeps_its_list(portal):
 )
 def test_only_a_year_of_an_own_subscription_has_a_list(portal, path, status):
     assert portal.get(f"/hours/{path}").status_code == status
-
-
-def test_with_an_older_support_service_only_the_descriptions_are_missing(portal, monkeypatch):
-    monkeypatch.setattr(hours, "LIST_OWN_WORK", Endpoint("GET", "/portal/accounts/{account}/unknown", dict))
-    page = portal.get(SECOND_YEAR)
-
-    assert f"{SUBJECT} 1 Dec 2026 1 h 30 min" in read_lines(page)
-    assert "Part of this page is unavailable" not in page.text
 
 
 def write_warning(folder, **settings):

@@ -20,7 +20,7 @@ from tests.commands.helper import serve_api
 from tests.console.conftest import find_accessibility_problems
 from tests.console.portal import new_portal, sign_in
 from tests.console.portal_services import NOW, add_incidents, incident, portal_services, publish_story
-from tests.console.test_portal_pages import browsing, figures_of
+from tests.console.test_portal_pages import browsing
 from tests.figures.replicas import replica_of
 from tests.sla.story import Story, announced, changed, instant, maintenance_cancelled, started, state
 from tests.status.targets.test_targets import ask
@@ -210,8 +210,6 @@ def test_outages_are_computed_again_only_after_a_change(services, tmp_path, monk
 
 
 def test_the_month_opens_without_incidents(services, monkeypatch):
-    with figures_of(services.story, services.clock):  # as an older release, which lacks the route
-        assert 'class="note warn" role="status"' not in read(services, "/")
     monkeypatch.setattr(services.written, "known", False)
     page = read(services, "/")
     assert 'class="note warn" role="status"' in page

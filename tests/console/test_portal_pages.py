@@ -450,7 +450,7 @@ def test_portal_and_console_cannot_sign_and_warn_while_the_status_service_does_n
     sign_in(console)
     eventually(lambda: 'href="https://status.example/en/keys/"' in portal.get("/evidence").text)
     signed = verify(portal.get("/evidence/file").content, [services.signer.current_key().public_key()])
-    with serve_api(new_api("an earlier release"), "status"):
+    with serve_api(new_api("without evidence"), "status"):
         portal.get("/evidence")
         eventually(lambda: "is unsigned" in portal.get("/evidence", headers={"HX-Request": "true"}).text)
         address = f"/credits/{CLAIMABLE}/evidence?step="

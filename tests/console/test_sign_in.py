@@ -259,7 +259,7 @@ def test_a_service_with_another_token_takes_no_other_part_of_a_screen_away(
     tmp_path: Path, clock: SetClock
 ) -> None:
     billing = FastAPI(dependencies=guarded(Token("billing", "GARANT_BILLING_TOKEN"), "another token"))
-    billing.add_api_route("/held", list)
+    billing.add_api_route("/{path:path}", list)
     browser = new_console(tmp_path, clock)
     sign_in(browser)
     with serve_api(billing, "billing"):

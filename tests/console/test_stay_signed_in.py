@@ -4,7 +4,6 @@ import os
 import re
 from types import SimpleNamespace
 
-import msgspec
 import pytest
 from fastapi import FastAPI, Response
 from fastapi.routing import iter_route_contexts
@@ -12,11 +11,10 @@ from fastapi.testclient import TestClient
 from playwright.sync_api import expect
 from sqlalchemy import select
 
-from garant.client import STATUS, SUPPORT, RequestRefused, ServiceClient
+from garant.client import STATUS, SUPPORT, RequestRefused
 from garant.client.status.incidents import LIST_INCIDENTS
 from garant.client.support import staff
 from garant.time import DAY, HOUR
-from services.console.people import Person
 from services.console.staff.screen import find_screens
 from services.status.api import build_api as build_status
 from services.status.impact.api import impact_routes
@@ -332,27 +330,6 @@ def test_live_updates_go_on_until_the_fourteen_days_are_over(app, eve, clock, mo
 
     monkeypatch.setattr(app.state.live, "stream", stream)
     assert browser.get("/events").text == "day 1\nday 13\n"
-
-
-def test_the_previous_release_understands_the_request_and_the_cookie(app, eve, clock, monkeypatch):
-    bodies, call = [], ServiceClient.call
-
-    def record(client, endpoint, *ids, **arguments):
-        if endpoint is staff.START_STAFF_SESSION:
-            bodies.append(sorted(arguments["body"]))
-        return call(client, endpoint, *ids, **arguments)
-
-    monkeypatch.setattr(ServiceClient, "call", record)
-    _, browser = (sign_in(open_browser(app), eve, stays=stays) for stays in (False, True))
-    assert bodies == [["asked", "secret"], ["asked", "secret", "stay_signed_in"]]
-    start = clock.now
-    clock.now += 3 * DAY
-    browser.get("/people")
-    # A console of 0.5.0 reads these four fields, and counts its 12 hours from `started_at`.
-    fields = [("id", str), ("person", Person), ("started_at", int), ("used_at", int)]
-    claims = app.state.console.sessions.unseal(browser.cookies["garant"], "session email")
-    earlier = msgspec.convert(claims["session"], msgspec.defstruct("Session", fields))
-    assert (earlier.person.id, earlier.started_at, earlier.used_at) == (eve, start, clock.now)
 
 
 @pytest.mark.slow

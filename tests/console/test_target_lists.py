@@ -96,12 +96,3 @@ def test_the_kept_lists_give_what_the_whole_lists_give_whatever_happens(tmp_path
                 )
     assert reasons == {"missing", "unknown", "silent", "removed"}
     assert left_out > 30
-
-
-def test_an_older_billing_sends_its_list_each_time():
-    lists = TargetLists(dependents_version="1", reported=frozenset({"shop"}))
-    for targets in (["shop", "db"], ["db"], []):
-        lists = lists.renew(
-            GET_OVERVIEW.read({"targets": [{"target": one, "subscriptions": 1} for one in targets]}), None
-        )
-        assert list(lists.dependents) == targets

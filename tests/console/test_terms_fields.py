@@ -128,18 +128,6 @@ def test_a_value_that_cannot_be_typed_gives_way_to_what_is_typed():
     assert read(fields | {"business_day_hours": "8"})[0]["support"]["business_day_minutes"] == 480
 
 
-def test_the_form_of_the_first_release_is_still_read():
-    fields = write_fields(terms())
-    released = {name: value for name, value in fields.items() if not name.startswith("has-")}
-    found, errors = read(released | {"uptime_rule": "tiers", "below-1": "99", "fee-1": "10"})
-    expected = terms()
-    expected["uptime"]["credit"] = {
-        "rule": "tiers",
-        "tiers": [{"below_percent": "99", "percent_of_fee": "10"}],
-    }
-    assert (msgspec.convert(found, Terms), errors) == (msgspec.convert(expected, Terms), {})
-
-
 def test_a_renamed_plan_keeps_its_place_and_takes_no_other_plans_name():
     fields = write_fields(terms() | {"plans": {"a": {"quota": None}, "b": {}}}, "a")
     assert press(fields, "base", plan_name="b").errors == {"plan_name": "Another plan has this name."}

@@ -61,7 +61,7 @@ def console(tmp_path, clean_environment, request):
         billing_database("sqlite", tmp_path) as billing,
         support_database("sqlite", tmp_path) as support,
         serve_api(build_support_api(support, SupportSettings(), TOKEN, wall_clock, list, list), "support"),
-        serve_terms(tmp_path, empty_lists=["/targets"]),
+        serve_terms(tmp_path),
     ):
         copy = partial(BRANDS.copy, billing, SupportClient(SUPPORT.url, lambda: TOKEN, ""))
         api = build_api(billing, rules, TOKEN, wall_clock, list, list, copy_profile=copy)

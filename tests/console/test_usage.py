@@ -10,7 +10,7 @@ from garant.client import BILLING
 from services.sla.figures.account_month import read_account_month
 from tests.billing.subscriptions.test_usage import miss
 from tests.commands.helper import serve_api
-from tests.console.console import form_token, sign_in
+from tests.console.console import answer_batches, form_token, sign_in
 from tests.console.test_customer_plans import NEW, billing, console, send  # noqa: F401
 from tests.console.test_import_customers import check_look, read_seen
 from tests.console.test_invoices import open_page
@@ -71,7 +71,9 @@ def test_a_missed_month_names_the_target_that_decided_it(billing, console):
         first = None if month == "current" else date.fromisoformat(f"{month}-01")
         return read_account_month(served.replica, "A-1", first, served.story.now).model_dump(mode="json")
 
-    with serve_api(status, "status"):
+    status.get("/measuring")(lambda: {})
+    status.get("/targets")(lambda: [])
+    with serve_api(answer_batches(status), "status"):
         assert "db (November" in console.get("/customers/A-1").text
 
 

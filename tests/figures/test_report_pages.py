@@ -56,7 +56,9 @@ def routes_of(reported):
 
 @pytest.fixture
 def services(reported, engine):
-    with serve_status(routes_of(reported), customer_routes(engine, SetClock())):
+    billing = Billing(engine, SetClock())
+    goodwill = goodwill_routes(engine, billing.limits, billing.clock)
+    with serve_status(routes_of(reported), customer_routes(engine, billing.clock), goodwill):
         os.environ["GARANT_BILLING_URL"] = os.environ["GARANT_STATUS_URL"]
         BILLING.put("/customers/A-1", {"name": NAME, "postal_code": "3000", "town": "Bern", "country": "CH"})
         yield
@@ -126,11 +128,6 @@ def test_a_new_installation_is_told_what_to_do(console, story, on_screen, printe
     with serve_status(routes_of(Reported(story()))):
         assert on_screen in console.get("/reports").text
         assert printed in run().stdout
-
-
-def test_an_older_status_service_is_named(console):
-    with serve_status():
-        assert "newer status service" in console.get("/reports?account=A-1").text
 
 
 def test_the_command_prints_months_or_customers_with_one_total(services):

@@ -37,8 +37,7 @@ class Session(Struct, frozen=True):
     started_at: int
     used_at: int
     lasts_ms: int = LONGEST_MS
-    """The session's lifetime, longer if the person chose to stay signed in. Release 0.5.0 ignores it, and so
-    treats such a session as a usual one."""
+    """The session's lifetime, longer if the person chose to stay signed in."""
 
     @property
     def is_lasting(self) -> bool:
@@ -110,7 +109,7 @@ class Sessions:
 
     def cookie(self, session: Session) -> dict[str, Any]:
         """The arguments of `Response.set_cookie` for this session."""
-        # The admin role has a claim of its own: older consoles fail on a role that they do not know.
+        # The admin role has a claim of its own, as in the cookies that browsers already hold.
         values = {"session": msgspec.to_builtins(session), "admin": session.person.has(Role.ADMIN)}
         values["session"]["person"]["roles"] = [one for one in session.person.roles if one != Role.ADMIN]
         value = self.seal(values, self._purpose, session.lasts_ms)

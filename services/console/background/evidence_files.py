@@ -1,5 +1,5 @@
 """Fetches customers' signed evidence files from the status service, in the background. If that service is
-unreachable or too old to sign, the console builds an unsigned file itself."""
+unreachable or refuses, the console builds an unsigned file itself."""
 
 from __future__ import annotations
 

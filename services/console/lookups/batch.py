@@ -9,14 +9,10 @@ from typing import Any, TypeVar
 from garant.client import RequestRefused, ServiceClient, add_query, read_refusal
 from garant.client.batch import GET_BATCH, BatchedResponse
 from garant.client.endpoint import Endpoint
-from garant.client.reading import read
 from services.console.pages.context import PageContext
-from shared.web.refusals import ignore_refusal
 
 T = TypeVar("T")
 
-IF_OFFERED = (404, 422)
-"""The HTTP statuses with which an older release of a service refuses a request that it does not know."""
 _ROWS_MOST = 1_000
 
 
@@ -77,18 +73,5 @@ class Batch:
         return lambda: self._request.unless_away(pick)
 
     def _send(self) -> list[BatchedResponse | RequestRefused]:
-        name = self._service.name
-        with ignore_refusal(404):  # an older service has no such route
-            found = self._service.call(GET_BATCH, get=self._addresses)
-            return [one if one.status < 300 else read_refusal(name, one.status, one.body) for one in found]
-        return [self._send_alone(address) for address in self._addresses]
-
-    def _send_alone(self, address: str) -> BatchedResponse | RequestRefused:
-        try:
-            response = self._service.request("GET", address)
-        except RequestRefused as refusal:
-            if not refusal.status:  # no answer at all: the others would wait as long
-                raise
-            return refusal
-        headers = {name.lower(): value for name, value in response.headers.items()}
-        return read(BatchedResponse, {"status": response.status, "headers": headers, "body": response.json()})
+        name, found = self._service.name, self._service.call(GET_BATCH, get=self._addresses)
+        return [one if one.status < 300 else read_refusal(name, one.status, one.body) for one in found]

@@ -21,7 +21,7 @@ from shared.web.refusals import ignore_refusal
 TIGHT: dict[str, Any] = {"used_percent": 50, "or_down": True}
 """The query for the budgets that need attention."""
 NO_BUDGETS = (404, 503)
-"""The HTTP statuses of a status service without budgets: it is too old, or still reading the journal."""
+"""The status service's HTTP statuses for an unknown account, and while it is still reading the journal."""
 _NEARLY_GONE_PERCENT = 90
 
 _Found = TypeVar("_Found")
@@ -30,7 +30,7 @@ _Found = TypeVar("_Found")
 def fetch_budgets(
     status: ServiceClient, endpoint: Endpoint[_Found], *ids: str, **query: Any
 ) -> _Found | None:
-    """Calls a budget endpoint. Returns None if the status service is too old or is still catching up."""
+    """Calls a budget endpoint. Returns None if the account is unknown or the service is catching up."""
     with ignore_refusal(*NO_BUDGETS):
         return status.call(endpoint, *ids, **query)
     return None

@@ -11,7 +11,6 @@ from garant.client import RequestRefused, ServiceClient
 from garant.client.billing.customers import GET_CUSTOMER_NAMES, LIST_CUSTOMERS
 from garant.client.support.contacts import LIST_ACCOUNT_IDS, LIST_ACCOUNTS, NO_CUSTOMER, Account
 from garant.client.tokens import TokenMissing
-from shared.web.refusals import ignore_refusal
 
 _NAMES_AT_ONCE = 100
 """The most names to read per request. The account ids go into the URL, whose length is limited."""
@@ -78,21 +77,15 @@ class Customers:
 
     def read_accounts(self, accounts: list[str]) -> dict[str, Account]:
         """The contacts and open tickets of up to 100 accounts."""
-        with ignore_refusal(422):  # an older support has no such filter
-            return {row.account: row for row in self._support.call(LIST_ACCOUNTS, account=accounts)}
-        return {row.account: row for row in self._support.read_all(LIST_ACCOUNTS)}
+        return {row.account: row for row in self._support.call(LIST_ACCOUNTS, account=accounts)}
 
     def find_ids(self, text: str) -> list[str]:
         """Returns the account ids of all customers that match `text`. See `search` for what matches."""
-        accounts = self._list_ids(text)
+        accounts = self._support.call(LIST_ACCOUNT_IDS, search=text)
         if text and (named := self._read_all_names(text).keys() - accounts):
-            accounts += [one for one in self._list_ids("") if one in named]  # support says who is a customer
+            # Support says who is a customer.
+            accounts += [one for one in self._support.call(LIST_ACCOUNT_IDS) if one in named]
         return accounts
-
-    def _list_ids(self, text: str) -> list[str]:
-        with ignore_refusal(404):  # an older support has no such route
-            return self._support.call(LIST_ACCOUNT_IDS, search=text)
-        return [row.account for row in self._support.read_all(LIST_ACCOUNTS, search=text)]
 
     def _read_all_names(self, text: str) -> dict[str, str]:
         try:

@@ -26,7 +26,7 @@ class TargetLists:
 
     def renew(self, overview: Overview | None, measuring: MeasuringProblems | None) -> TargetLists:
         """Returns the lists, updated from billing's `overview` and the status service's `measuring`. Request
-        both with the cached versions. An older billing has no versions, and always sends its whole list."""
+        both with the cached versions."""
         lists = self
         if overview and (overview.targets or not overview.only_changed_targets):
             dependents = dict(self.dependents) if overview.only_changed_targets else {}

@@ -11,14 +11,12 @@ from fastapi.responses import Response
 
 from garant.client import quote_path
 from garant.client.billing.batches import LIST_CREDITS_TO_BATCH
-from garant.client.billing.credits import LedgerEntryResponse
 from garant.client.billing.imports import (
     GET_WAITING_SUMMARY,
     LIST_WAITING_INVOICES,
     MARK_INVOICED_ELSEWHERE,
     RELEASE_WAITING,
     WaitingResponse,
-    WaitingSummaryResponse,
 )
 from garant.client.billing.invoices import (
     GET_INVOICE,
@@ -102,9 +100,8 @@ def show_next(request: StaffRequest, after: str = "", after_credit: int = 0) -> 
     drafts, more = cut_page(
         drafts, _DRAFTS_MOST, lambda last: {"after": f"{last.term_start}/{last.subscription}"}
     )
-    waits_for = None
-    with ignore_refusal(404):  # 404 during an upgrade; the call also brings the transfers up to date
-        waits_for = request.billing.call(LIST_CREDITS_TO_BATCH, limit=1, timeout_s=60).waits_for
+    # This call also brings the transfers up to date.
+    waits_for = request.billing.call(LIST_CREDITS_TO_BATCH, limit=1, timeout_s=60).waits_for
     transfers = request.billing.call(LIST_TRANSFERS, waiting=True, after=after_credit, limit=_SHOWN_MOST + 1)
     transfers = [] if waits_for == "start" else transfers
     transfers, more_credits = cut_page(transfers, _SHOWN_MOST, lambda last: {"after_credit": last.number})
@@ -135,14 +132,8 @@ def show_draft(request: StaffRequest, subscription: str) -> Response:
         account=account,
         subscription=subscription,
         rise=format_amount(sum(parse_amount(one) for one in rises if not one.startswith("-"))),
-        waivers=_read_waivers(request, subscription),
+        waivers=request.billing.call(LIST_WAIVERS, subscription),
     )
-
-
-def _read_waivers(request: StaffRequest, subscription: str) -> list[LedgerEntryResponse]:
-    with ignore_refusal(404):
-        return request.billing.call(LIST_WAIVERS, subscription)
-    return []  # during an upgrade, an older billing service lacks the route
 
 
 @SCREEN.post("/next/{subscription}/final", Role.BILLING)
@@ -197,10 +188,8 @@ def issue(request: StaffRequest, subscription: str) -> Response:
 def show_waiting(request: StaffRequest, after: str = "") -> Response:
     """Lists invoices for periods that began before their subscription was imported. They wait for a decision
     by staff, because another system may have issued them already."""
-    summary, waiting = WaitingSummaryResponse(subscriptions=0, terms=0, totals=[]), []
-    with ignore_refusal(404):  # during an upgrade, from an older billing service
-        summary = request.billing.call(GET_WAITING_SUMMARY)
-        waiting = request.billing.call(LIST_WAITING_INVOICES, after=after, limit=_SHOWN_MOST + 1)
+    summary = request.billing.call(GET_WAITING_SUMMARY)
+    waiting = request.billing.call(LIST_WAITING_INVOICES, after=after, limit=_SHOWN_MOST + 1)
     more = urlencode({"after": waiting[-2].subscription}) if len(waiting) > _SHOWN_MOST else ""
     totals = [request.locale.money(one.total, one.currency) for one in summary.totals]
     return _render(

@@ -77,7 +77,7 @@ def save(request: StaffRequest) -> Response:
     if not (offered := [one for one in LANGUAGES if f"offer-{one}" in form.values]):
         form.refuse("languages", "languages_choose")
     body["languages"] = ",".join(offered) if len(offered) < len(LANGUAGES) else ""
-    if "outage_severity_before" in form.values:  # send only a change: older support services lack the field
+    if "outage_severity_before" in form.values:  # the checkbox is shown only where tickets are used
         chosen = "" if "outage_severity" in form.values else "off"
         body |= {"outage_severity": chosen} if chosen != form.values["outage_severity_before"] else {}
     if (logo := request.read_file("logo_file")) or "remove_logo" in form.values:

@@ -121,8 +121,7 @@ def use_link(request: _Visitor) -> Response:
     sessions, pending = request.console.sessions, _read_pending(request)
     secret, after = _LINK_SECRET.search(request.form.values.get("link", "")), pending.get("after", "/")
     body = {"secret": secret[0] if secret else "missing", "asked": pending.get("asked")}
-    if "stay_signed_in" in request.form.values:  # support of 0.5.0 refuses the field, even if it is false
-        body["stay_signed_in"] = True
+    body["stay_signed_in"] = "stay_signed_in" in request.form.values
     try:
         started = _SUPPORT.call(staff.START_STAFF_SESSION, body=body)
     except RequestRefused as refusal:

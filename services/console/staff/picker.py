@@ -20,7 +20,6 @@ from services.console.pages.context import PageContext
 from services.console.pages.forms import is_id
 from shared.targets.names import TargetNames
 from shared.user_input.words import fold_text, spellings
-from shared.web.refusals import ignore_refusal
 
 Unknown = Literal["refuse", "ask", "accept"]
 """What a form does with a typed id that matches nothing: refuse it, ask the person to confirm it, or accept
@@ -93,8 +92,7 @@ class Picker(ABC):
 
     @staticmethod
     def hidden_field(name: str) -> str:
-        """Returns the name of the hidden field that holds the ids picked in the field `name`. For targets it
-        is `picked`, because the forms of earlier releases send that name."""
+        """Returns the name of the hidden field that holds the ids picked in the field `name`."""
         return "picked" if name == "targets" else f"{name}_picked"
 
     def read_one(self, name: str, *, required: bool = True, unknown: Unknown = "refuse") -> str | None:
@@ -205,9 +203,8 @@ class SubscriptionNames(Picker):
         return list(ids) if self.is_away or ids.keys() <= self._names.keys() else super().split(text)
 
     def _call(self, **query: Any) -> dict[str, str] | None:
-        request, rows, found = self._request, None, {}
-        with ignore_refusal(404):  # an older billing has no such route
-            rows = request.unless_away(lambda: self._billing.call(LIST_SUBSCRIPTION_NAMES, **query))
+        request, found = self._request, {}
+        rows = request.unless_away(lambda: self._billing.call(LIST_SUBSCRIPTION_NAMES, **query))
         self.is_away |= rows is None
         for one in rows or ():
             which = (one.product or one.plan or one.subscription) if one.has_siblings else ""
@@ -250,14 +247,13 @@ class TargetOptions(Picker):
         return {one.target: one.name for one in self._call(q=text, limit=200)}
 
     def _fetch(self, ids: list[str]) -> None:
-        with ignore_refusal(404, 422):  # an older status service has no such filter
-            self._call(target=ids, limit=len(ids))
+        self._call(target=ids, limit=len(ids))
 
     def _call(self, **query: Any) -> list[TargetResponse]:
         call = self._status.call if query else self._status.read_all
         rows = self._request.unless_away(lambda: call(LIST_TARGETS, **query))
         self.is_away |= rows is None
-        found = [one for one in rows or () if getattr(one, "source", None) in self._sources]
+        found = [one for one in rows or () if one.source in self._sources]
         self._names |= {one.target: one.name for one in found}
         return found
 

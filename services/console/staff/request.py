@@ -36,7 +36,6 @@ from services.console.settings import ConsoleSettings
 from services.console.staff.conditions import PageConditions
 from services.console.staff.menu import MenuEntry, read_menu
 from services.console.staff.picker import CustomerNames, Picker, SubscriptionNames, TargetOptions
-from services.console.staff.task import call_if_offered
 from shared.clock import Clock
 from shared.profile.reader import KnownProfile
 
@@ -113,11 +112,11 @@ class RequestContext(PageContext):
     @cached_property
     def region(self) -> RegionResponse:
         """The defaults for new customers. Empty if billing is down, but no customer can be added then."""
-        return self.start(lambda: call_if_offered(self.billing, GET_REGION))() or GET_REGION.read({})
+        return self.start(lambda: self.billing.call(GET_REGION))() or GET_REGION.read({})
 
     @cached_property
     def severity_texts(self) -> SeverityTexts:
-        return self.unless_away(lambda: call_if_offered(self.support, GET_SEVERITIES)) or {}
+        return self.unless_away(lambda: self.support.call(GET_SEVERITIES)) or {}
 
     @cached_property
     def colleagues(self) -> dict[str, str]:

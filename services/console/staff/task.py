@@ -1,17 +1,8 @@
-"""The tasks that the Today page lists, and a helper for calling endpoints that older services lack."""
+"""The tasks that the Today page lists."""
 
 from __future__ import annotations
 
-from typing import Any, TypeVar
-
 from msgspec import Struct
-
-from garant.client import ServiceClient
-from garant.client.endpoint import Endpoint
-from services.console.lookups.batch import IF_OFFERED
-from shared.web.refusals import ignore_refusal
-
-_T = TypeVar("_T")
 
 
 class Task(Struct, frozen=True):
@@ -30,10 +21,3 @@ class Task(Struct, frozen=True):
     resolution_tone: str = ""
     advice: str = ""
     runbook: str = ""
-
-
-def call_if_offered(service: ServiceClient, endpoint: Endpoint[_T], *ids: str, **query: Any) -> _T | None:
-    """Calls `endpoint`, but returns None if the service is of an older release that does not have it."""
-    with ignore_refusal(*IF_OFFERED):
-        return service.call(endpoint, *ids, **query)
-    return None

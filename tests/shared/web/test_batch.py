@@ -1,4 +1,4 @@
-"""A batch answers what its requests would answer one by one, and the console reads it either way."""
+"""A batch answers what its requests would answer one by one, and the console reads it."""
 
 from __future__ import annotations
 
@@ -79,15 +79,13 @@ def test_a_batch_needs_the_token_and_takes_only_a_few_requests_for_json(api, htt
     assert [one["status"] for one in refused.json()] == [400, 400]
 
 
-@pytest.mark.parametrize("is_older", [False, True])
-def test_the_console_gets_answers_and_refusals_with_and_without_the_route(api, page, monkeypatch, is_older):
+def test_the_console_gets_answers_and_refusals_in_one_request(api, page, monkeypatch):
     monkeypatch.setattr(console_batch, "_ROWS_MOST", 2)
     paths = []
 
     async def service(scope, receive, send):
         paths.append(scope["path"])
-        is_unknown = is_older and scope["path"] == "/batch"
-        await api({**scope, "path": "/nowhere"} if is_unknown else scope, receive, send)
+        await api(scope, receive, send)
 
     with serve_api(service, "billing"):
         with Batch(page, BILLING) as batch:
@@ -98,7 +96,7 @@ def test_the_console_gets_answers_and_refusals_with_and_without_the_route(api, p
         assert missing() is None
         with pytest.raises(RequestRefused, match="A-9"):
             needed()
-        assert len(paths) == (5 if is_older else 1)
+        assert len(paths) == 1
         assert [one.subscription for one in every()] == ["S-1", "S-2", "S-3"]
     assert page.away == []
 

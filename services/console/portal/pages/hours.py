@@ -14,7 +14,6 @@ from garant.client.support.portal_work import LIST_OWN_WORK
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.lists import PAGE_LENGTH, After
 from services.console.portal.pages.tickets import ask_status, read_tickets
-from shared.web.refusals import ignore_refusal
 
 ROUTES = APIRouter()
 
@@ -28,10 +27,9 @@ def show_hours(request: CustomerRequest, starts_on: date, subscription: str, aft
     if year is None:  # A correction after the warning can leave a year with neither a quota nor work.
         return request.redirect("/")
     work = year.work[::-1][after : after + PAGE_LENGTH]
-    ids, descriptions = list(dict.fromkeys(one.ticket for one in work)), None
-    with ignore_refusal(404):  # an older support service lacks the route
-        read = partial(request.support.call, LIST_OWN_WORK, request.account, ticket=ids)
-        descriptions = request.unless_away(read) if ids else None
+    ids = list(dict.fromkeys(one.ticket for one in work))
+    read = partial(request.support.call, LIST_OWN_WORK, request.account, ticket=ids)
+    descriptions = request.unless_away(read) if ids else None
     return request.render(
         "hours.html",
         subscription=subscription,

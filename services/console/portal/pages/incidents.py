@@ -28,7 +28,7 @@ def show_incident(request: CustomerRequest, incident: str) -> Response:
 
 def read_incidents(request: CustomerContext, month: date, figures: AccountMonth) -> OwnIncidents | None:
     """Returns the incidents during a month and during its outages, which may extend into other months.
-    Returns None if the status service is unreachable or too old to list incidents."""
+    Returns None if the status service is unreachable."""
     times = [day_start(month, figures.zone), day_start(next_month(month), figures.zone)]
     outages = (outage for subscription in figures.subscriptions for outage in subscription.outages)
     times += [at for outage in outages for at in (outage.starts_at, outage.ends_at)]

@@ -77,7 +77,7 @@ def _render(request: CustomerContext, month: date) -> Response:
     figures, budgets, account, credits = own_month(), own_budgets() or [], own_account(), own_credits() or []
     subscriptions = account.subscriptions if account else []
     if figures is None and any(one.starts_on <= today for one in subscriptions):
-        request.away.append("status")  # the service does not know the account yet, or has no such figures
+        request.away.append("status")  # the service does not know the account yet
     request.own_account, request.target_names = account, figures.target_names if figures else {}
     request.plans |= {one.subscription: one.plan for one in figures.subscriptions} if figures else {}
     months = figures.months if figures else []

@@ -103,7 +103,7 @@ def download(request: CustomerRequest, ticket: str, email: str, number: int) -> 
 
 
 def ask_status(request: CustomerContext, endpoint: Endpoint[_T], *ids: str, **query: Any) -> _T | None:
-    """Calls the status service for the contact's account. Returns None if the account or route is unknown."""
+    """Calls the status service for the contact's account. Returns None if the account is unknown."""
     with ignore_refusal(404):
         return request.status.call(endpoint, *request.own_ids(*ids), **query)
     return None

@@ -256,7 +256,7 @@ def settle(request: StaffRequest, credit: str) -> Response:
     if not form.errors:
         with form.sending():
             how = {"reason": reference or None, "document": document or None}
-            how |= {"document_date": day.isoformat()} if day else {}  # release 0.5.0 refuses the field
+            how["document_date"] = day.isoformat() if day else None
             body = {"settlement": f"console-{form.key}", "credit": credit, "amount": f"{sign}{amount}", **how}
             request.billing.call(SETTLE_CREDIT, record.subscription, body=body)
             request.announce("credits", record.subscription)

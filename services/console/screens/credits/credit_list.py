@@ -24,9 +24,7 @@ from services.console.staff.screen import Match
 from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.terms.credit_periods import period_dates
-from shared.web.refusals import ignore_refusal
 
-STATUSES = ("held", "open", "deducted")
 _SHOWN_MOST = 50
 _SHOWN = "credit:"
 """The name prefix of the form fields that hold each listed credit's amount."""
@@ -38,7 +36,7 @@ def show(
 ) -> Response:
     """The credits, the newest first: all, or those with one status."""
     prepare_processes(MODULES)  # for the credit that is opened next
-    statuses = _read_statuses(request)
+    statuses = tuple(request.billing.call(LIST_CREDIT_STATUSES))
     search, status = q.strip()[:200], status if status in statuses else ""
     # One outage may hold a credit of every customer, and all that are shown can be released together.
     most = MAX_CREDITS_AT_ONCE if status == "held" else _SHOWN_MOST
@@ -65,12 +63,6 @@ def show(
         more=more,
         is_first_page=not before,
     )
-
-
-def _read_statuses(request: RequestContext) -> tuple[str, ...]:
-    with ignore_refusal(404):
-        return tuple(request.billing.call(LIST_CREDIT_STATUSES))
-    return STATUSES  # billing is of an earlier release
 
 
 @SCREEN.post("/claim", Role.BILLING)

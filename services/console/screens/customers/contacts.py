@@ -12,7 +12,6 @@ from garant.client.support.notifications import LIST_PAUSED_ADDRESSES
 from services.console.people import Role
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of
 from services.console.staff.request import StaffRequest
-from services.console.staff.task import call_if_offered
 from shared.erasure import erase_person
 from shared.locales.locale import LANGUAGES
 
@@ -26,7 +25,7 @@ def show_contact(request: StaffRequest, account: str, contact: str) -> Response:
     details = Contact(contact, account, addresses=(), name="", language=language)
     if contact != _NEW:
         details = request.support.call(GET_CONTACT, contact)
-    paused = call_if_offered(request.support, LIST_PAUSED_ADDRESSES) or []
+    paused = request.support.call(LIST_PAUSED_ADDRESSES)
     return request.render(
         "contact.html",
         account=account,

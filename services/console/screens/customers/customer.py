@@ -46,7 +46,7 @@ from garant.money import Amount, format_amount
 from services.console.lookups.batch import Batch
 from services.console.lookups.budgets import NO_BUDGETS, BudgetWording
 from services.console.screens.customers.address import describe_vat
-from services.console.screens.customers.screen import SCREEN, unless_missing
+from services.console.screens.customers.screen import SCREEN
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import add_months, month_of
 from shared.figures.month_wording import name_period
@@ -62,7 +62,7 @@ _HISTORY_MOST = 20
 _NAMED_MOST = 20
 """The most target ids that fit into the URL of a request."""
 _MISSING = (404,)
-"""The HTTP status that means "no data": the customer is unknown, or an older service lacks the route."""
+"""The HTTP status with which billing says that it does not know the customer."""
 
 
 class Month(Struct, frozen=True):
@@ -119,28 +119,26 @@ def show(request: StaffRequest, account: str) -> Response:
     with Batch(request, request.billing) as billing:
         sold = _or_empty(billing.read_all(LIST_SUBSCRIPTIONS, unless=_MISSING, account=account))
         recorded = _or_empty(billing.read_all(LIST_SUBSCRIPTION_EVENTS, unless=_MISSING, account=account))
-        months = _or_empty(billing.call(LIST_MONTHS, account=account, since=first_month, unless=_MISSING))
+        months = _or_empty(billing.call(LIST_MONTHS, account=account, since=first_month))
         drafts = _or_empty(
             billing.call(LIST_DRAFTS, account=account, through=today + timedelta(days=366), unless=_MISSING)
         )
-        credits = _or_empty(billing.call(LIST_CREDITS, account=account, limit=_SHOWN_MOST, unless=_MISSING))
+        credits = _or_empty(billing.call(LIST_CREDITS, account=account, limit=_SHOWN_MOST))
         invoices = _or_empty(
             billing.call(
                 LIST_INVOICES, account=account, newest_first=True, limit=_SHOWN_MOST, unless=_MISSING
             )
         )
         statements = _or_empty(billing.call(LIST_STATEMENTS, account, unless=_MISSING))
-        early_claims = _or_empty(billing.call(LIST_EARLY_CLAIMS, account, unless=_MISSING))
-        usage = _or_empty(billing.read_all(LIST_USAGE, unless=_MISSING, account=account))
-        reviews = billing.call(GET_CREDIT_REVIEWS, account, unless=_MISSING)
+        early_claims = _or_empty(billing.call(LIST_EARLY_CLAIMS, account))
+        usage = _or_empty(billing.read_all(LIST_USAGE, account=account))
+        reviews = billing.call(GET_CREDIT_REVIEWS, account)
         wait_for_address = billing.call(GET_CUSTOMER, account, unless=_MISSING)
     with Batch(request, request.support) as support:
-        contacts = _or_empty(support.call(LIST_CONTACTS, account=account, unless=_MISSING))
-        domains = support.call(GET_DOMAINS, account, unless=_MISSING)
-        quotas = _or_empty(support.call(LIST_QUOTAS, account, unless=_MISSING))
-        tickets = _or_empty(
-            support.call(LIST_TICKETS, account=account, moved=False, limit=_SHOWN_MOST, unless=_MISSING)
-        )
+        contacts = _or_empty(support.call(LIST_CONTACTS, account=account))
+        domains = support.call(GET_DOMAINS, account)
+        quotas = _or_empty(support.call(LIST_QUOTAS, account))
+        tickets = _or_empty(support.call(LIST_TICKETS, account=account, moved=False, limit=_SHOWN_MOST))
     if account == NO_CUSTOMER and not (sold() or contacts()):
         return request.redirect(f"/tickets?view=all&account={NO_CUSTOMER}")
 
@@ -151,7 +149,7 @@ def show(request: StaffRequest, account: str) -> Response:
         late_facts = _or_empty(status.call(LIST_LATE_FACTS, account, unless=NO_BUDGETS))
         notes = _or_empty(status.call(LIST_CONSEQUENCES, account, unless=NO_BUDGETS, **dict(reviews() or {})))
         wait_for_month = status.call(GET_ACCOUNT_MONTH, account, "current", unless=NO_BUDGETS)
-        measuring = status.call(GET_MEASURING, unless=_MISSING, target=named) if targets else dict
+        measuring = status.call(GET_MEASURING, target=named) if targets else dict
     down = _read_down(request, named) if targets else []
 
     events = [(one, cast(SubscriptionEvent, decode_event(encode(one.event)))) for one in reversed(recorded())]
@@ -233,9 +231,9 @@ def _read_deciding_targets(
 
 
 def _read_down(request: RequestContext, targets: list[str] | None) -> list[TargetStateResponse]:
-    """Returns the targets that are down. An older SLA service ignores the `targets` filter."""
+    """Returns the targets that are down."""
     call = partial(request.sla.call, LIST_TARGET_STATES, state="down", target=targets)
-    return request.unless_away(lambda: unless_missing(call)) or []
+    return request.unless_away(call) or []
 
 
 def _or_empty(wait: Callable[[], list[T] | None]) -> Callable[[], list[T]]:
@@ -245,12 +243,12 @@ def _or_empty(wait: Callable[[], list[T] | None]) -> Callable[[], list[T]]:
 def _find_common_promise(
     request: RequestContext, sold: list[SubscriptionResponse], budgets: list[Budget]
 ) -> str | None:
-    """Returns the promised uptime to show if an older billing service does not report it. The error budgets
-    are tried first, because the fallback, listing the targets, is slow with thousands of targets."""
+    """Returns the promised uptime of the subscriptions whose terms have no plans, for which billing names
+    none. The error budgets are tried first, because listing the targets is slow with thousands of them."""
     without = {one.subscription for one in sold if "promised_percent" not in one.model_fields_set}
     promised = next((one.target_percent for one in budgets if one.subscription in without), None)
     if promised is None and without:
-        targets = request.start(lambda: unless_missing(lambda: request.status.call(LIST_TARGETS, limit=1)))()
+        targets = request.start(lambda: request.status.call(LIST_TARGETS, limit=1))()
         promised = targets[0].promised_percent if targets else None
     return promised
 

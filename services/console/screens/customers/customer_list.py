@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
-from functools import partial
 from urllib.parse import urlencode
 
 from fastapi.responses import Response
@@ -15,7 +14,7 @@ from garant.client.billing.subscriptions import LIST_SUMMARIES
 from garant.client.status.budgets import LIST_UPTIME_RANKS, LIST_UPTIMES
 from garant.client.tokens import TokenMissing
 from services.console.lookups.budgets import BudgetWording, fetch_budgets
-from services.console.screens.customers.screen import SCREEN, address_of, unless_missing
+from services.console.screens.customers.screen import SCREEN, address_of
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
 from shared.figures.customer_rows import SORT_KEYS, build_rows, cut_customer_page, sort_accounts
@@ -30,8 +29,7 @@ def show(request: StaffRequest, q: str = "", after: str = "", sort: str = "name"
     page, order = _find_page(request, search, sort, after)
     shown, accounts, sold, uptimes = list(page.names), {}, None, None
     if shown:
-        read_sold = partial(request.billing.call, LIST_SUMMARIES, account=shown)
-        wait_for_sold = request.start(lambda: unless_missing(read_sold))
+        wait_for_sold = request.start(lambda: request.billing.call(LIST_SUMMARIES, account=shown))
         wait_for_uptimes = request.start(lambda: fetch_budgets(request.status, LIST_UPTIMES, account=shown))
         accounts = request.customers.read_accounts(shown)
         sold, uptimes = wait_for_sold(), wait_for_uptimes()
@@ -54,7 +52,7 @@ def show(request: StaffRequest, q: str = "", after: str = "", sort: str = "name"
 
 def _find_page(request: RequestContext, search: str, sort: str, after: str) -> tuple[CustomerPage, str]:
     """Returns a page of customers and its actual order. The order is `sort`, or "name" if the service that
-    owns the column is unreachable or too old."""
+    owns the column is unavailable."""
     accounts, ranks = request.customers.find_ids(search), None
     if sort.endswith("uptime"):  # ties are sorted by name, so billing paginates this order too
         ranks = request.unless_away(lambda: fetch_budgets(request.status, LIST_UPTIME_RANKS))

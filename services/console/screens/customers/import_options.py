@@ -56,14 +56,13 @@ def choose_options(request: RequestContext, columns: SheetColumns, remembered: S
     values = {field: dict(meant) for field, meant in remembered.values.items()}
     for number in range(1, _MOST_VALUES + 1):
         field, _, typed = sent.get(f"typed-{number}", "").partition(":")
-        ids = [sent[name] for name in sent if name.startswith(f"value-{number}-")]  # earlier forms had boxes
+        picked = ""
         if field == "targets":
             name = ValueQuestion(field, typed, None, []).picker_name
-            picked = request.pickers["targets"].read(name)
-            ids += [] if name in request.form.errors else picked
-        ticked = ", ".join(ids)
+            ids = request.pickers["targets"].read(name)
+            picked = "" if name in request.form.errors else ", ".join(ids)
         # An answer begins with "=", since an empty value is a valid answer: the base terms, or no target.
-        if field in CHOICE_COLUMNS and (answer := ticked or sent.get(f"value-{number}")):
+        if field in CHOICE_COLUMNS and (answer := picked or sent.get(f"value-{number}")):
             values.setdefault(field, {})[typed] = answer.removeprefix("=")
         elif field in values:
             values[field].pop(typed, None)

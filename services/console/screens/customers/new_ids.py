@@ -6,7 +6,6 @@ from itertools import count
 
 from garant.client.billing.subscriptions import GET_TAKEN_IDS, TakenIdsResponse
 from garant.client.support.contacts import LIST_ACCOUNTS
-from services.console.screens.customers.screen import unless_missing
 from services.console.staff.request import RequestContext
 from shared.customer_import.customer_names import make_id
 from shared.user_input.words import fold_text
@@ -66,10 +65,7 @@ def refuse_account(request: RequestContext, owner: str) -> None:
 def _find_taken(
     request: RequestContext, account: str | None = None, subscription: str | None = None
 ) -> TakenIdsResponse:
-    taken = unless_missing(
-        lambda: request.billing.call(GET_TAKEN_IDS, account=account, subscription=subscription)
-    )
-    return taken or TakenIdsResponse(accounts=[], subscriptions=[])
+    return request.billing.call(GET_TAKEN_IDS, account=account, subscription=subscription)
 
 
 def _find_in_support(request: RequestContext, account: str) -> str:

@@ -10,7 +10,6 @@ from garant.client.billing.stripe_sync import GET_STRIPE_SYNC
 from services.console.pages.renderer import read_locale
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
-from services.console.staff.task import call_if_offered
 from shared.locales.locale import LANGUAGES
 from shared.web.refusals import ignore_refusal
 
@@ -28,12 +27,11 @@ def address_of(account: str) -> str:
 
 def comes_from_stripe(request: RequestContext, id: str) -> bool:
     """Whether Stripe is the source of this account or subscription."""
-    sync = call_if_offered(request.billing, GET_STRIPE_SYNC) if id.startswith(("cus_", "sub_")) else None
-    return sync is not None and sync.state == "following"
+    return id.startswith(("cus_", "sub_")) and request.billing.call(GET_STRIPE_SYNC).state == "following"
 
 
 def unless_missing(call: Callable[[], T]) -> T | None:
-    """Returns the result of `call`, or None on a 404: the customer is unknown, or the service is too old."""
+    """Returns the result of `call`, or None if the service does not know the customer."""
     with ignore_refusal(404):
         return call()
     return None

@@ -276,7 +276,7 @@ def cancel(request: StaffRequest, subscription: str) -> Response:
     ends_on, shown = _day_after_start(request, "ends_on", before), dict[str, Any]()
     if form.errors:
         return show_cancellation(request, subscription)
-    with suppress(RequestRefused):  # an older billing has no such route
+    with suppress(RequestRefused):  # cancelling reports what is wrong
         shown["lapse"] = request.billing.call(CHECK_CANCELLATION, subscription, body={"ends_on": ends_on})
     lapse, expected = shown.get("lapse"), 0
     if lapse and lapse.forfeits and not lapse.successor:
@@ -385,12 +385,11 @@ def _question_gap(request: RequestContext, account: str, starts_on: date) -> Non
     a gap is often a mistake: the form proposes today as the start, even if staff enter a successor late."""
     for one in request.billing.read_all(LIST_SUBSCRIPTIONS, account=account):
         if one.ends_on and 0 < (starts_on - one.ends_on).days <= _LONGEST_GAP_DAYS:
-            with suppress(RequestRefused):  # an older billing has no such route
-                body = {"ends_on": str(one.ends_on)}
-                if (lapse := request.billing.call(CHECK_CANCELLATION, one.subscription, body=body)).lapsing:
-                    lost = request.locale.money(lapse.total, lapse.currency)
-                    ended = {"subscription": one.subscription, "day": request.locale.day(one.ends_on)}
-                    request.form.ask("starts_on", lost, "gap_question", **ended)
+            body = {"ends_on": str(one.ends_on)}
+            if (lapse := request.billing.call(CHECK_CANCELLATION, one.subscription, body=body)).lapsing:
+                lost = request.locale.money(lapse.total, lapse.currency)
+                ended = {"subscription": one.subscription, "day": request.locale.day(one.ends_on)}
+                request.form.ask("starts_on", lost, "gap_question", **ended)
 
 
 def _day_after_start(request: RequestContext, name: str, subscription: SubscriptionResponse) -> str:

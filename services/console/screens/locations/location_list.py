@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from collections import Counter
-
 from fastapi.responses import Response
 
 from garant.client.status.locations import GET_RECEIVER, LIST_LOCATIONS
-from garant.client.status.targets import GET_PROBING, LIST_TARGETS
-from services.console.lookups.batch import IF_OFFERED, Batch
+from garant.client.status.targets import GET_PROBING
+from services.console.lookups.batch import Batch
 from services.console.screens.locations.screen import SCREEN
 from services.console.screens.targets.screen import list_present
 from services.console.staff.request import StaffRequest
@@ -18,20 +16,14 @@ from services.console.staff.request import StaffRequest
 def show(request: StaffRequest) -> Response:
     """Lists all locations with their problems."""
     with Batch(request, request.status) as status:
-        added, receiver = (
-            status.call(LIST_LOCATIONS, unless=IF_OFFERED),
-            status.call(GET_RECEIVER, unless=IF_OFFERED),
-        )
+        added, receiver = status.call(LIST_LOCATIONS), status.call(GET_RECEIVER)
         probing = status.call(GET_PROBING)
     on_kafka = found.locations if (found := probing()) else []
-    if (counts := found.targets_by_location if found else {}) is None:  # an older status service
-        targets = request.unless_away(lambda: request.status.read_all(LIST_TARGETS))
-        counts = Counter(location for one in targets or () if one.source for location in one.locations)
     return request.render(
         "list.html",
         added=added() or [],
         receiver=receiver(),
         on_kafka=on_kafka,
         present=list_present(on_kafka, request.now),
-        counts=counts,
+        counts=(found and found.targets_by_location) or {},
     )

@@ -22,7 +22,6 @@ from services.console.staff.screen import Screen
 from shared.figures.report_csv import CSV_FORMATS, write_report_csv
 from shared.user_input.dates import read_month
 from shared.user_input.errors import UnreadableValue
-from shared.web.refusals import ignore_refusal
 
 SCREEN = Screen("reports", position=6, shortcut="o", tabs=("roll-forward",))
 
@@ -68,8 +67,7 @@ def show(request: StaffRequest, scope: Scope, q: str = "", offset: int = 0) -> R
             raise
         if refusal.status == 422:
             return request.render("refused.html", 422, problem="period")
-        is_unknown_route = str(refusal) == "Not Found"
-        return request.render("refused.html", problem="service" if is_unknown_route else "customer")
+        return request.render("refused.html", problem="customer")
     request.customers.read_names(one.account for one in report.customers)
     months = [one for one in report.months if one.month >= (report.earliest_month or "")]
     listed = {**scope, "q": search} if search else scope
@@ -127,7 +125,7 @@ def download(request: StaffRequest, scope: Scope, by: str = "month", csv_format:
 
 def _read_goodwill(request: RequestContext, report: Report) -> GoodwillSums | None:
     first, last, account = report.first_month, report.last_month, report.account
-    with suppress(TokenMissing), ignore_refusal(404):  # billing is of an earlier release
+    with suppress(TokenMissing):
         return request.billing.call(SUM_GOODWILL, first=first, last=last, account=account)
     return None
 
@@ -135,8 +133,7 @@ def _read_goodwill(request: RequestContext, report: Report) -> GoodwillSums | No
 def _read_names(request: RequestContext, account: str | None) -> dict[str, str]:
     try:
         if account is None:
-            with ignore_refusal(404):  # an older billing has no such route
-                return request.billing.call(GET_CUSTOMER_NAMES)
+            return request.billing.call(GET_CUSTOMER_NAMES)
         return {row.account: row.name for row in request.billing.read_all(LIST_CUSTOMERS, account=account)}
     except (RequestRefused, TokenMissing):
         return {}  # a file with ids is better than none

@@ -31,9 +31,9 @@ def read_audience(
     components: Sequence[str] = (),
     targets: Sequence[str] = (),
     incident: IncidentResponse | None = None,
-) -> Reach | None:
+) -> Reach:
     """Counts the recipients of a post about `components` and `targets`, or about those selected in the form
-    if it was submitted. Returns None for an older status service, which notifies only subscribers."""
+    if it was submitted."""
     values = request.form.values
     if "asks_audience" in values:
         components, targets = read_components(request.form), read_targets(request.form)
@@ -54,8 +54,8 @@ def read_audience(
     query["incident"] = fixed.get("incident")
     try:
         audience = request.status.call(GET_AUDIENCE, **query)
-    except RequestRefused as refusal:  # staff must still be able to notify customers
-        return None if refusal.status == 404 else Reach(None, is_private, fixed)
+    except RequestRefused:  # staff must still be able to notify customers
+        return Reach(None, is_private, fixed)
     request.customers.read_names(one.account for one in audience.unreachable[:5])
     return Reach(audience, is_private, fixed)
 

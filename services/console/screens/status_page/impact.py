@@ -27,7 +27,6 @@ from garant.client.support.outages import SEARCH_INCIDENT_TICKETS, IncidentTicke
 from garant.time import DAY, MINUTE, format_instant, parse_instant
 from services.console.screens.status_page.screen import address_of, pick
 from services.console.staff.request import RequestContext
-from services.console.staff.task import call_if_offered
 
 MAX_LISTED = 200
 _GOODWILL_WITHIN_MS = 90 * DAY
@@ -58,10 +57,10 @@ class CustomerRow(Struct, frozen=True):
 def read_impact(request: RequestContext, incident: IncidentResponse) -> dict[str, Any]:
     """Reads the values for incident.html. `customers` and `cost` are None while they are not known."""
     id = incident.incident
-    asked_emails = request.start(lambda: call_if_offered(request.support, GET_INCIDENT_EMAILS, id))
+    asked_emails = request.start(lambda: request.support.call(GET_INCIDENT_EMAILS, id))
     asked_credits = request.start(lambda: _read_credits(request, id))
     asked_goodwill = request.start(lambda: _read_goodwill(request.billing, incident.opened_at))
-    impact = request.start(lambda: call_if_offered(request.status, GET_INCIDENT_IMPACT, id))()
+    impact = request.start(lambda: request.status.call(GET_INCIDENT_IMPACT, id))()
     outages = [outage for outage in (impact.outages if impact else ()) if outage.is_included]
     asked_tickets = request.start(lambda: _read_tickets(request, incident, impact))
     unconfirmed = _read_unconfirmed(request, outages)
@@ -123,8 +122,8 @@ def _read_tickets(
     end = parse_instant(incident.resolved_at) if incident.resolved_at else request.now
     times = {"since": format_instant(impact.tickets_since), "until": format_instant(end + DAY)}
     body = {"accounts": [customer.account for customer in impact.customers], **times}
-    found = call_if_offered(request.support, SEARCH_INCIDENT_TICKETS, body=body)
-    request.customers.read_names(ticket.account for ticket in (found.tickets if found else ()))
+    found = request.support.call(SEARCH_INCIDENT_TICKETS, body=body)
+    request.customers.read_names(ticket.account for ticket in found.tickets)
     return found
 
 

@@ -104,8 +104,7 @@ def choose_texts(
 
 
 def _read_post(request: RequestContext, status: str | None) -> dict[str, Any]:
-    """Reads the fields that incidents and updates share. Omits `targets` for an older status service. Such a
-    service knows only components."""
+    """Reads the fields that incidents and updates share."""
     form = request.form
     post = {
         "text": choose_texts(read_texts(form, "text", TEXT_MOST), status or "", _list_sentences()),
@@ -118,7 +117,7 @@ def _read_post(request: RequestContext, status: str | None) -> dict[str, Any]:
     # A typed target can make the incident permanently private.
     if {*read_targets(form)} - {*counted} and not form.errors:
         form.refuse("targets", "check_audience")
-    return post | notify | ({"targets": targets} if targets or notify else {})
+    return post | notify | {"targets": targets}
 
 
 @SCREEN.post("/incidents/new", *WRITERS, is_routine=True)

@@ -87,7 +87,7 @@ def _try_part(request: StaffRequest, setup: SetupResponse, part: str) -> tuple[s
         return _judge("provider", diagnose(console))
     if part in ("sign_in", "portal"):
         site, url = ("portal", console.portal_url) if part == "portal" else ("console", console.url)
-        if is_missing or getattr(setup, f"{site}_url") not in (url, None):  # None from older support
+        if is_missing or getattr(setup, f"{site}_url") != url:
             return "missing" if is_missing else "other_links", []
         try:
             page = send_request("GET", f"{url}/sign-in", timeout_s=6)
@@ -131,7 +131,6 @@ def _render(
         urls={"sign_in": console.oidc_issuer or console.url, "portal": console.portal_url},
         logins={"sends": setup.smtp_login, "receives": setup.imap_login},
         provider=_PROVIDERS.get(setup.provider or ""),
-        # An older support service knows neither logins nor skipped emails.
         skipped=request.support.call(COUNT_SKIPPED_EMAILS) if setup.imap_login else [],
         guides=_GUIDES,
         tested=tested,

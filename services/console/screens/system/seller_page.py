@@ -25,7 +25,6 @@ from garant.client.billing.seller import (
     SellerResponse,
 )
 from garant.client.reading import read
-from services.console.screens.customers.screen import unless_missing
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.locales.postal_address import has_states
 from shared.user_input.countries import country_names
@@ -35,9 +34,8 @@ _REQUIRED = ("name", "postal_code", "town")
 _OPTIONAL = (
     *("street", "building_number", "vat_number", "email", "phone", "website"),
     *("invoice_prefix", "reference_prefix", "legal_notice"),
+    *("state", "tax_number", "no_tax_reason"),
 )
-_SENT_IF_SET = ("state", "tax_number", "no_tax_reason", "payment_instructions", "charges_no_tax")
-"""The fields that are sent only if they have a value, because an older billing service refuses them."""
 _EXPLAINED = ("vat_number", "email", "invoice_prefix", "reference_prefix")
 """The fields that have their own error message when billing refuses their value."""
 _GUIDE = "/manual/docs/how-to/other-billing-systems.md"
@@ -126,8 +124,8 @@ def _read_seller(request: RequestContext, before: Seller) -> dict[str, Any]:
     form = request.form
     seller = dict(before) | {name: form.text(name) for name in _REQUIRED}
     seller |= {name: form.text(name, required=False) for name in _OPTIONAL}
-    seller |= {name: form.text(name, 500, required=False) for name in _SENT_IF_SET}
-    seller["charges_no_tax"] = bool(seller["charges_no_tax"])
+    seller["payment_instructions"] = form.text("payment_instructions", 500, required=False)
+    seller["charges_no_tax"] = bool(form.values.get("charges_no_tax"))
     seller["country"] = form.choice("country", list(country_names(request.locale.language)))
     seller["payment_days"] = form.number("payment_days", 0, 365)
     accounts = {one: form.text(f"iban_{one}", required=False) for one in _list_currencies(request, before)}
@@ -142,7 +140,7 @@ def _read_seller(request: RequestContext, before: Seller) -> dict[str, Any]:
         seller["vat_rates"] = rates
     elif "rate_0" in form.values and (seller.get("vat_rates") or seller["country"] != before.country):
         seller.pop("vat_rates", None)  # billing knows the Swiss rates
-    return {name: value for name, value in seller.items() if value or name not in _SENT_IF_SET}
+    return seller
 
 
 def _explain_refusal(request: RequestContext, refusal: RequestRefused) -> None:
@@ -165,7 +163,6 @@ def _render(
     **values: Any,
 ) -> Response:
     seller = found.seller or _new_seller(request)
-    history = unless_missing(lambda: request.billing.call(LIST_IBAN_CHANGES)) or []  # billing may be older
     country = request.form.values.get("country", seller.country)
     return request.render(
         "seller.html",
@@ -174,7 +171,7 @@ def _render(
         has_ibans=_has_ibans(country),
         has_states=has_states(country),
         found=found,
-        history=history,
+        history=request.billing.call(LIST_IBAN_CHANGES),
         seller=seller,
         currencies=_list_currencies(request, seller),
         rates=_list_rates(seller),

@@ -19,7 +19,6 @@ from services.console.screens.system.seller_page import choose_issuer, save_sell
 from services.console.staff.conditions import condition_tasks, read_conditions
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match, Screen
-from services.console.staff.task import call_if_offered
 from shared.conditions.collect import NOT_CALLING, SERVICES
 from shared.user_input.words import matches
 
@@ -82,8 +81,8 @@ def show(request: StaffRequest) -> Response:
     ]
     tasks, backups, setup = [*condition_tasks(request, conditions, _CASES_MOST)], None, None
     if "support" not in away:
-        backups = request.unless_away(lambda: call_if_offered(request.support, GET_BACKUPS))
-        setup = request.unless_away(lambda: call_if_offered(request.support, GET_SETUP))
+        backups = request.unless_away(lambda: request.support.call(GET_BACKUPS))
+        setup = request.unless_away(lambda: request.support.call(GET_SETUP))
     return request.render(
         "system.html",
         services=services,

@@ -108,10 +108,7 @@ def read_checks(form: Form, target: TargetResponse | None, interval_s: int) -> l
         form.refuse("checks", "check_something")
     elif checks and not any(one["required"] for one in checks):
         form.refuse("checks", "require_something")
-    if any(one.options for one in saved.values()):
-        return checks
-    # A status service that is not yet upgraded refuses even empty options.
-    return [{name: value for name, value in one.items() if value != {}} for one in checks]
+    return checks
 
 
 def list_folds(form: Form, target: TargetResponse | None) -> list[Fold]:

@@ -37,9 +37,6 @@ def exclude(request: StaffRequest, target: str) -> Response:
     start, end = form.moment("starts_at", request.zone), form.moment("ends_at", request.zone)
     clause = form.text("clause", required=False)
     cause = form.line("cause", required=not clause)
-    ticked = [name.removeprefix("for:") for name in form.values if name.startswith("for:")]
-    picked = " ".join([*ticked, form.values.get("subscriptions_picked", "")])  # earlier forms had boxes
-    form.values = {**form.values, "subscriptions_picked": picked}
     only = request.pickers["subscriptions"].read("subscriptions") if form.values.get("only_some") else None
     if only == []:
         form.refuse("subscriptions", "choose_customers")
@@ -65,7 +62,7 @@ def exclude(request: StaffRequest, target: str) -> Response:
         if any(f" {id} has never used " in f" {one}" for one in form.errors.values()):
             form.errors.clear()
             form.refuse("subscriptions", "never_used", subscription=request.name_subscription(id))
-    return _render(request, target, ticked, review=review, planned=planned)
+    return _render(request, target, [], review=review, planned=planned)
 
 
 @SCREEN.post("/{target}/withdraw-exclusion", Role.OPERATIONS)

@@ -52,7 +52,6 @@ def _badness(result: ResultResponse) -> tuple[int, bool, float]:
 
 def describe_result(locale: Locale, result: ResultResponse) -> Finding:
     outcome, rtt = result.outcome, result.rtt_ms
-    # An older status service puts the warning of a successful result into `error`.
     reason = result.warning or result.error or ("" if outcome == "up" else "?")
     label, advice = explain_reason(locale, reason) if reason else ("", "")
     text, tone = label, "down" if outcome == "down" else "warn" if reason else "up"

@@ -31,7 +31,6 @@ from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.outage_summary import summarize_outage
 from services.console.screens.targets.screen import SCREEN, address_of, describe_result, grey_out_old
 from services.console.staff.request import RequestContext, StaffRequest
-from services.console.staff.task import call_if_offered
 from services.sla.audit.credit_preview import CreditPreview
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.run import digest_of, preview_correction
@@ -61,7 +60,7 @@ def show(request: StaffRequest, target: str) -> Response:
         )
         for one in details.results
     }
-    added = {one.location: one for one in call_if_offered(request.status, LIST_LOCATIONS) or ()}
+    added = {one.location: one for one in request.status.call(LIST_LOCATIONS)}
     monitors = [one for one in details.locations if one in added and added[one].monitor]
     is_poll = request.request.headers.get("hx-target") == "now-found"  # every 2 s, for the results alone
     if is_poll:
@@ -92,7 +91,7 @@ def show(request: StaffRequest, target: str) -> Response:
 
 
 def _read_unconfirmed(request: RequestContext, target: str) -> list[UnconfirmedOutage]:
-    with ignore_refusal(404, 503):  # an older release, or its database is down
+    with ignore_refusal(503):  # the status service is catching up, or its database is down
         return request.status.call(LIST_UNCONFIRMED_OUTAGES, target=target)
     return []
 

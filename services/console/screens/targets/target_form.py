@@ -33,7 +33,6 @@ from services.console.screens.targets.check_fields import (
 from services.console.screens.targets.screen import SCREEN, address_of, list_present
 from services.console.screens.targets.trial import Trial, read_trial
 from services.console.staff.request import RequestContext, StaffRequest
-from services.console.staff.task import call_if_offered
 from shared.targets.address import check_of_address, read_target_address
 from shared.targets.check_options import MAX_QUERY_LENGTH
 from shared.targets.checks import TARGET, parse_check
@@ -69,7 +68,7 @@ def change(request: StaffRequest, target: str) -> Response:
 
 
 def _submit(request: RequestContext, before: TargetDetailsResponse | None) -> Response:
-    monitors = {one.location for one in call_if_offered(request.status, LIST_LOCATIONS) or () if one.monitor}
+    monitors = {one.location for one in request.status.call(LIST_LOCATIONS) if one.monitor}
     body, form = _read_settings(request, before, monitors), request.form
     is_trial = form.values.get("then") == "try"
     if is_trial and not form.errors:
@@ -191,7 +190,7 @@ def _render_form(
 ) -> Response:
     probing, locale = request.status.call(GET_PROBING), request.locale
     present = list_present(probing.locations, request.now)
-    added = {one.location: one for one in call_if_offered(request.status, LIST_LOCATIONS) or ()}
+    added = {one.location: one for one in request.status.call(LIST_LOCATIONS)}
     locations = list(dict.fromkeys([*(target.locations if target else ()), *present, *added]))
     heading = locale.text("status_page")
     groups = [(one.group, one.name[locale.language] or heading) for one in probing.groups]

@@ -10,7 +10,7 @@ from shared.terms.drafts.preview import request_body
 
 
 def fetch_customer_page(request: RequestContext, terms: TermsPublished, plan: str = "") -> str:
-    """Returns the SLA page's HTML for the base terms or `plan`; "" if the service is starting or too old."""
+    """Returns the SLA page's HTML for the base terms or `plan`; "" if the service is unavailable."""
     query = {"language": request.locale.language, "assets": ASSETS, "plan": plan}
     try:
         return request.status.request("POST", "/previews/terms", request_body(terms), query=query).text

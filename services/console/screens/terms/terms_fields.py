@@ -118,7 +118,7 @@ def list_hidden_fields(fields: Mapping[str, str]) -> dict[str, str]:
 def _read_sections(form: Form, *, is_plan: bool) -> dict[str, Any]:
     sections: dict[str, Any] = {}
     for name in SECTIONS:
-        use = form.values.get(f"has-{name}", "own")  # the form of an older console has every section
+        use = form.values.get(f"has-{name}", "own")
         if use == "none" and name != "credits":
             sections[name] = None
         elif use != "base" or not is_plan:

@@ -54,12 +54,12 @@ def show(
 def open_ticket(request: StaffRequest) -> Response:
     """Opens a ticket. If the customer's name was only typed, first shows the form again to ask who called."""
     form, sent = request.form, request.form.values
-    typed = sent.get("account") or sent.get("q", "")  # earlier forms had `q`, and a button `choose`
+    typed = sent.get("account", "")
     # A caller's name is enough here, because the form comes back with the customer that it found.
     found = typed.strip() and request.customers.find_account(typed.strip()[:100])
-    form.values = {**sent, "account": sent.get("choose") or found or typed}
+    form.values = {**sent, "account": found or typed}
     account = read_customer(request)
-    if account and (typed not in ("", account) or "choose" in sent):
+    if account and typed not in ("", account):
         form.values = {name: value for name, value in form.values.items() if name != "contact"}
         response = show(request, account, typed)
         response.headers["garant-draft"] = "keep"

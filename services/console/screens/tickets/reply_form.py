@@ -73,9 +73,8 @@ def remember_copies(request: RequestContext, ticket: str, copies_to: list[str]) 
     """Saves who was added to or removed from Cc, for later replies. Participants who joined while the page
     was open had no checkbox, so they do not count as removed."""
     changed = set(_read_boxes(request, "ticked-")).symmetric_difference(copies_to)
-    # An older support service keeps no choices.
-    if changed and "copies_to" in dict(details := request.support.call(GET_TICKET, ticket)):
-        for address in changed.intersection(details.others):
+    if changed:
+        for address in changed.intersection(request.support.call(GET_TICKET, ticket).others):
             choice = {"address": address, "gets_replies": address in copies_to}
             request.support.call(CHOOSE_PARTICIPANT, ticket, body=choice)
 

@@ -11,7 +11,6 @@ from garant.client.support.tickets import GET_SIGNATURE, PUT_SIGNATURE
 from services.console.people import Role
 from services.console.screens.tickets.screen import SCREEN
 from services.console.staff.request import StaffRequest
-from services.console.staff.task import call_if_offered
 from shared.locales.locale import LANGUAGES
 
 _ADDRESS = "/tickets/templates"
@@ -20,7 +19,7 @@ _ADDRESS = "/tickets/templates"
 @SCREEN.get("/templates")
 def list_templates(request: StaffRequest) -> Response:
     """Lists the reply templates, titled in the user's language, and shows the user's signature."""
-    signature = call_if_offered(request.support, GET_SIGNATURE, request.person.id)
+    signature = request.support.call(GET_SIGNATURE, request.person.id)
     return request.render(
         "templates.html", templates=request.support.call(LIST_REPLY_TEMPLATES), signature=signature
     )

@@ -12,7 +12,7 @@ from markupsafe import Markup
 from garant.client import RequestRefused, quote_path
 from garant.client.billing.credits import GET_CREDIT, CreditRecordResponse
 from garant.client.billing.subscriptions import GET_SUBSCRIPTION, SubscriptionResponse
-from garant.client.status.account_month import GET_TICKET_CHANGES
+from garant.client.status.account_month import GET_TICKET_CHANGES, TicketChanges
 from garant.client.support.contacts import ADD_DOMAIN, NO_CUSTOMER
 from garant.client.support.tickets import (
     ADD_NOTE,
@@ -47,8 +47,8 @@ from services.console.screens.tickets.attachments import PICTURES
 from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, read_customer, read_past_moment
 from services.console.screens.tickets.timeline import read_timeline
 from services.console.staff.request import RequestContext, StaffRequest
-from services.console.staff.task import call_if_offered
 from shared.calendar import day_start, local_date
+from shared.web.refusals import ignore_refusal
 
 _MINUTES_MOST = 1_440
 _MAX_OTHER_TICKETS = 10
@@ -72,9 +72,7 @@ def show(request: StaffRequest, ticket: str, answered: str = "") -> Response:
         if request.form.errors:
             return show(request, moved_to)  # keeps the typed text
         return request.redirect(_address(moved_to), request.locale.text("merged", ticket=ticket))
-    changes = request.start(
-        lambda: call_if_offered(request.status, GET_TICKET_CHANGES, details.account, ticket=ticket)
-    )
+    changes = request.start(lambda: _read_changes(request, details))
     subscription = request.start(lambda: _find_subscription(request, details))
     others = request.start(lambda: _list_other_tickets(request, details))
     response = request.render(
@@ -84,7 +82,7 @@ def show(request: StaffRequest, ticket: str, answered: str = "") -> Response:
         timeline=read_timeline(details, letterhead=request.profile.company),
         pictures=PICTURES,
         templates=reply_form.fill_templates(request, details),
-        signature=call_if_offered(request.support, GET_SIGNATURE, request.person.id),
+        signature=request.support.call(GET_SIGNATURE, request.person.id),
         limits=request.support.call(GET_LIMITS),
         replies=len(reply_form.list_replies(details)),
         received=len(reply_form.list_customer_emails(details)),
@@ -99,7 +97,7 @@ def show(request: StaffRequest, ticket: str, answered: str = "") -> Response:
         sender=_read_sender(request, details),
         worked=sum(entry.minutes for entry in details.work),
         credit=_find_late_credit(request, details),
-        changes=(changes() or {}).get(ticket),
+        changes=changes(),
         subscription=subscription(),
         other_tickets=others() or [],
         **_link_back(request, answered),
@@ -119,6 +117,13 @@ def _link_back(request: RequestContext, answered: str) -> dict[str, Any]:
     text = request.locale.markup("reply_sent_next", ticket=link)
     # With the focus here and not in the reply's field, the shortcuts work at once.
     return {"notice": Markup('<span tabindex="-1" autofocus>{}</span>').format(text)}
+
+
+def _read_changes(request: RequestContext, ticket: Ticket) -> TicketChanges | None:
+    with ignore_refusal(404):  # the route matches no account that has a slash in its id
+        found = request.status.call(GET_TICKET_CHANGES, ticket.account, ticket=ticket.ticket)
+        return found.get(ticket.ticket)
+    return None
 
 
 def _find_subscription(request: RequestContext, ticket: Ticket) -> SubscriptionResponse | None:
@@ -143,9 +148,11 @@ def _read_sender(request: RequestContext, ticket: Ticket) -> TicketSender | None
     None if the ticket has a contact or is withdrawn, or if the signed-in person lacks the support role."""
     if ticket.contact is not None or ticket.status == "withdrawn" or not request.person.has(Role.SUPPORT):
         return None
-    if sender := call_if_offered(request.support, GET_TICKET_SENDER, ticket.ticket):
+    with ignore_refusal(404):  # the ticket was not opened by a stranger's email
+        sender = request.support.call(GET_TICKET_SENDER, ticket.ticket)
         request.customers.read_names(customer.account for customer in sender.likely_customers)
-    return sender
+        return sender
+    return None
 
 
 def _find_late_credit(request: StaffRequest, ticket: Ticket) -> CreditRecordResponse | None:
@@ -182,11 +189,10 @@ def reply(request: StaffRequest, ticket: str) -> Response:
                 "text": text,
                 "attachments": request.read_files("files"),
                 "copies_to": copies_to,
+                "personal": True,
             }
             if request.form.values.get("then") == "keep":
                 answer["keep_open"] = True
-            if "remind_at" in dict(details):  # an older support service lacks both fields
-                answer["personal"] = True
             request.support.call(RESPOND, ticket, body=answer, key=request.form.key)
             reply_form.remember_copies(request, ticket, copies_to)
             if severity:
@@ -196,9 +202,10 @@ def reply(request: StaffRequest, ticket: str) -> Response:
             request.announce("tickets", ticket)
             if any(request.form.values.get(one, "").strip() for one in ("minutes", "description", "note")):
                 return request.redirect(_address(ticket), request.locale.text("reply_sent_rest_not"))
-            is_done = "keep_open" not in answer
-            if is_done and (following := call_if_offered(request.support, GET_NEXT_TICKET, after=ticket)):
-                return request.redirect(f"{_address(following.ticket)}?answered={quote_path(ticket)}")
+            if "keep_open" not in answer:
+                with ignore_refusal(404):  # no other ticket needs a reply
+                    following = request.support.call(GET_NEXT_TICKET, after=ticket)
+                    return request.redirect(f"{_address(following.ticket)}?answered={quote_path(ticket)}")
             return request.redirect(_address(ticket), request.locale.text("reply_sent"))
     return show(request, ticket)
 
@@ -397,10 +404,8 @@ def _read_work(request: RequestContext, least: int) -> dict[str, Any]:
         request.form.refuse("day", "in_the_future")
     is_earlier = day is not None and day != request.today
     at = day_start(day, request.zone) + 12 * HOUR if day and is_earlier else request.now
-    work = {"minutes": minutes, "at": format_instant(Instant(at))}
     description = request.form.line("description", 300, required=False)
-    # An older support service refuses the field, so it is sent only where there is or was a description.
-    return work | ({"description": description} if description or "described" in request.form.values else {})
+    return {"minutes": minutes, "at": format_instant(Instant(at)), "description": description}
 
 
 def _read_minutes(request: RequestContext, least: int) -> int | None:

@@ -16,7 +16,6 @@ from services.console.pages.paging import cut_page
 from services.console.screens.tickets.screen import KINDS, SCREEN
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
-from services.console.staff.task import call_if_offered
 
 _SHOWN_MOST = 50
 _CUSTOMERS_MOST = 3
@@ -58,7 +57,7 @@ def show(
     listed = request.start(lambda: request.support.call(LIST_TICKETS, **query))
     counts = request.start(lambda: _count_tickets(request))
     customers = request.start(lambda: _find_customers(request, typed))
-    help_desks = request.start(lambda: call_if_offered(request.support, GET_HELP_DESKS))
+    help_desks = request.start(lambda: request.support.call(GET_HELP_DESKS))
     tickets = listed() or []
     request.customers.read_names(ticket.account for ticket in tickets)
     tickets, more = cut_page(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import TypeVar
@@ -19,7 +20,6 @@ from garant.client.endpoint import Endpoint
 from garant.client.status.budgets import LIST_BUDGET_CAUSES, BudgetCause
 from garant.client.status.incidents import LIST_INCIDENTS, IncidentResponse
 from garant.client.status.targets import (
-    GET_MEASURING,
     GET_MEASURING_PROBLEMS,
     LIST_TARGETS,
     MeasuringProblems,
@@ -31,16 +31,13 @@ from garant.client.support.outbox import ListedEmail
 from garant.client.support.profile import GET_PROFILE
 from garant.client.support.rejections import RESOLVE_REJECTIONS
 from garant.client.support.setup import GET_SETUP, SKIP_SETUP_STEP
-from garant.client.support.ticket_groups import group_tickets
 from garant.client.support.tickets import Ticket
 from garant.client.support.worklist import (
-    GET_OPEN_TICKETS,
     GET_TICKET_GROUPS,
     LIST_UNDELIVERED_EMAILS,
-    TicketGroup,
 )
 from garant.time import parse_instant
-from services.console.lookups.batch import IF_OFFERED, Batch
+from services.console.lookups.batch import Batch
 from services.console.lookups.budgets import NO_BUDGETS, TIGHT, BudgetWording, address_of_cause
 from services.console.lookups.target_lists import TargetLists
 from services.console.people import Role
@@ -63,9 +60,8 @@ from services.console.screens.today.subscription_tasks import (
 from services.console.staff.conditions import condition_tasks, read_conditions
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
-from services.console.staff.task import Task, call_if_offered
+from services.console.staff.task import Task
 from shared.profile.region import needs_own_terms
-from shared.web.refusals import ignore_refusal
 
 T = TypeVar("T")
 
@@ -90,39 +86,33 @@ def show(request: StaffRequest) -> Response:
     """Shows the Today page: what is late or broken, what is due next, and what waits for a decision."""
     kept, conditions = request.console.target_lists, request.start(partial(read_conditions, request.now))
     with Batch(request, request.support) as support:
-        ticket_groups = support.call(GET_TICKET_GROUPS, unless=IF_OFFERED, limit=_SHOWN_MOST)
+        ticket_groups = support.call(GET_TICKET_GROUPS, limit=_SHOWN_MOST)
         quarantine = support.call(LIST_QUARANTINE, automatic=False)
         undelivered_emails = support.call(LIST_UNDELIVERED_EMAILS)
         open_rejections = ask_for_rejections(request, support, _REJECTIONS_MOST + 1)
-        setup = support.call(GET_SETUP, unless=IF_OFFERED)
-        profile = support.call(GET_PROFILE, unless=IF_OFFERED)
+        setup = support.call(GET_SETUP)
+        profile = support.call(GET_PROFILE)
     with Batch(request, request.billing) as billing:
         held_credits = billing.request(LIST_HELD_CREDITS, limit=_SHOWN_MOST)
-        waiting_transfers = billing.call(
-            LIST_TRANSFERS, unless=IF_OFFERED, waiting=True, only_problems=True, limit=_SHOWN_MOST
-        )
-        drafts = billing.call(LIST_DRAFTS, unless=IF_OFFERED, only_final=True, limit=_SHOWN_MOST)
-        billing_overview = billing.call(
-            GET_OVERVIEW, unless=IF_OFFERED, targets_version=kept.dependents_version
-        )
-        seller = billing.call(GET_SELLER, unless=IF_OFFERED)
-        hold = billing.call(GET_HOLD, unless=IF_OFFERED)
+        waiting_transfers = billing.call(LIST_TRANSFERS, waiting=True, only_problems=True, limit=_SHOWN_MOST)
+        drafts = billing.call(LIST_DRAFTS, only_final=True, limit=_SHOWN_MOST)
+        billing_overview = billing.call(GET_OVERVIEW, targets_version=kept.dependents_version)
+        seller = billing.call(GET_SELLER)
+        hold = billing.call(GET_HOLD)
     with Batch(request, request.status) as status:
         targets_down = status.request(LIST_TARGETS, state="down", limit=_SHOWN_MOST)
         budget_causes = status.call(LIST_BUDGET_CAUSES, unless=NO_BUDGETS, **TIGHT, limit=_SHOWN_MOST)
-        problems = status.call(
-            GET_MEASURING_PROBLEMS, unless=IF_OFFERED, reported_version=kept.reported_version
-        )
+        problems = status.call(GET_MEASURING_PROBLEMS, reported_version=kept.reported_version)
     with Batch(request, request.status) as status_database:
         open_incidents = status_database.call(LIST_INCIDENTS, open=True, private=True)
-        terms = status_database.call(LIST_TERMS, unless=IF_OFFERED)
+        terms = status_database.call(LIST_TERMS)
 
-    tickets, ticket_counts = _read_tickets(request, ticket_groups())
+    tickets, ticket_counts = defaultdict[str, list[Ticket]](list), Counter[str]()
+    for name, group in (ticket_groups() or {}).items():
+        tickets[name], ticket_counts[name] = group.first, group.count
     emails, undelivered = quarantine() or [], undelivered_emails() or []
     held, held_count = _read_with_total(LIST_HELD_CREDITS, held_credits())
-    # An older billing may ignore these filters.
-    transfers = [one for one in waiting_transfers() or () if one.problem]
-    finals = [one for one in drafts() or () if one.is_final]
+    transfers, finals = waiting_transfers() or [], drafts() or []
     down, down_count = _read_with_total(LIST_TARGETS, targets_down())
     budgets, rejections = budget_causes(), open_rejections()
     if down_count > len(down):
@@ -231,25 +221,6 @@ def skip_step(request: StaffRequest, step: str) -> Response:
     return request.redirect("/today", request.locale.text("step_skipped"))
 
 
-def _read_tickets(
-    request: StaffRequest, groups: Mapping[str, TicketGroup] | None
-) -> tuple[dict[str, list[Ticket]], dict[str, int]]:
-    """Returns each group's first tickets, and each group's size. If `groups` is None, as from an older
-    support service, the tickets are fetched and grouped here."""
-    if groups is not None:
-        return {name: one.first for name, one in groups.items()}, {
-            name: one.count for name, one in groups.items()
-        }
-    is_away = request.support.name in request.away
-    listed = None if is_away else request.unless_away(lambda: request.support.call(GET_OPEN_TICKETS))
-    whole = group_tickets(
-        listed.waiting if listed else [], listed.answered if listed else [], request.person.id
-    )
-    return {name: one[:_SHOWN_MOST] for name, one in whole.items()}, {
-        name: len(one) for name, one in whole.items()
-    }
-
-
 def _ticket(request: StaffRequest, ticket: Ticket) -> Task:
     is_answered = ticket.sla_status == "answered"
     tone = {"overdue": "down", "at-risk": "warn", "answered": "blue"}.get(ticket.sla_status, "")
@@ -269,12 +240,11 @@ def _ticket(request: StaffRequest, ticket: Ticket) -> Task:
 
 
 def _read_with_total(endpoint: Endpoint[list[T]], response: BatchedResponse | None) -> tuple[list[T], int]:
-    """Returns the rows of a first page, and the number of rows on all pages. An older service does not say
-    that number, so only the page is counted."""
+    """Returns the rows of a first page, and the number of rows on all pages."""
     if response is None:
         return [], 0
     rows = endpoint.read(response.body)
-    return rows, int(response.headers.get("garant-total", len(rows)))
+    return rows, int(response.headers["garant-total"])
 
 
 def _read_measuring(
@@ -283,16 +253,10 @@ def _read_measuring(
     """Returns whether targets are being measured (by target; None if unknown), and the subscriptions of the
     unmeasured ones. `overview` and `answer` update the cache `kept`, so request both with its version ids."""
     lists = request.console.target_lists = kept.renew(overview, answer)
-    if answer is not None:
-        unmeasured = find_unmeasured(lists.list_unmeasured(answer.problems), answer.problems)
-        return lists.sample_measuring(answer.problems), unmeasured if overview else []
-    if request.status.name in request.away:
+    if answer is None:
         return None, []
-    # An older status service can only list all targets.
-    measuring = request.unless_away(lambda: call_if_offered(request.status, GET_MEASURING))
-    if overview is None or measuring is None:
-        return measuring, []
-    return measuring, find_unmeasured([*lists.dependents.values()], measuring)
+    unmeasured = find_unmeasured(lists.list_unmeasured(answer.problems), answer.problems)
+    return lists.sample_measuring(answer.problems), unmeasured if overview else []
 
 
 def _put_urgent_first(
@@ -301,9 +265,8 @@ def _put_urgent_first(
     """Returns the targets that are down, with those named in `causes` first. Not all outages may fit on the
     page, and those that threaten an error budget matter most."""
     if names := [one.target for one in causes if one.target]:
-        with ignore_refusal(422):  # an older status service has no such filter
-            read = partial(request.status.call, LIST_TARGETS, state="down", target=names)
-            down = [*(request.unless_away(read) or ()), *down]
+        read = partial(request.status.call, LIST_TARGETS, state="down", target=names)
+        down = [*(request.unless_away(read) or ()), *down]
     return list({one.target: one for one in down}.values())
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from contextlib import contextmanager
 
+from fastapi.responses import JSONResponse
+
 from garant.events import Source
 from garant.events.codec import encode, encode_entry
 from services.status.api import build_api
@@ -22,7 +24,7 @@ from tests.status.history.test_verdicts import new_projection
 
 
 @contextmanager
-def serve_terms(folder, subscriptions=None, empty_lists=()):
+def serve_terms(folder, subscriptions=None):
     """Yields the list of the published events."""
     projection, published = new_projection(), []
     if subscriptions is not None:
@@ -51,7 +53,10 @@ def serve_terms(folder, subscriptions=None, empty_lists=()):
             list,
             [routes, previews],
         )
-        for path in empty_lists:
-            api.get(path, response_model=list[object])(lambda: [])
+        no_targets = JSONResponse([], headers={"Garant-Total": "0"})
+        api.get("/targets", response_model=list[object])(lambda: no_targets)
+        api.get("/measuring", response_model=dict[str, str])(lambda: {})
+        no_problems = {"problems": {}, "reported": [], "reported_version": ""}
+        api.get("/measuring-problems", response_model=dict[str, object])(lambda: no_problems)
         with serve_api(api, "status"):
             yield published
