@@ -19,7 +19,9 @@ VALUES: dict[str, Any] = yaml.safe_load((ROOT / "deploy" / "chart" / "values.yam
 
 NO_VALUES = {*(topic.name for topic in TOPICS), "kafka.refused", "billing.terms.unread"}
 NO_VALUES |= {"billing.names.waiting", "sla.restated", "status.outages.waiting", "status.snapshot"}
-"""Topics, log events and files: names with a dot that are no values of the chart."""
+NO_VALUES |= {"probe.elsewhere", "secrets.notify", "externalSecrets.keys.notify"}
+NO_VALUES |= {"kafka.security.certSecrets.notify"}
+"""Topics, log events, files and values of format 1: names with a dot that are no values of the chart."""
 
 
 def named(path: Path) -> str:

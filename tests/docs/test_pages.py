@@ -15,6 +15,19 @@ from tests.docs.test_reference import PAGES, ROOT, named, settings_variables
 
 pytestmark = pytest.mark.slow  # `make check` runs these, too
 
+REMOVED = {"GARANT_CONSOLE_OTHER_PROGRAMS", "GARANT_FORMAT1_ANSWERS", "garant old-names"}
+"""Settings and commands that only the pages about upgrades may name."""
+
+
+def text_about_today(page: Path) -> str:
+    """The text of a page, without the old names that readers need for an upgrade."""
+    text = page.read_text()
+    if page.stem == "upgrade-from-format-1":  # its tables have an old setting in their first column
+        text = re.sub(r"^\|[^|\n]*GARANT_.*?\|", "", text, flags=re.M)
+    if page.stem in ("CHANGELOG", "changes-for-programs", "upgrade-steps", "upgrade-from-format-1"):
+        text = re.sub("|".join(REMOVED), "", text)
+    return text
+
 
 @pytest.mark.parametrize("page", PAGES, ids=named)
 def test_links_lead_somewhere(page: Path) -> None:
@@ -67,7 +80,7 @@ def test_no_page_names_a_setting_that_does_not_exist() -> None:
     for file in (ROOT / "tests").rglob("*.py"):  # what tests read themselves
         known |= set(re.findall(r'(?:environ\.get|choose_image)\("(GARANT_[A-Z_]+)"', file.read_text()))
     for page in PAGES:
-        for name in re.findall(r"GARANT_[A-Z0-9_]*[A-Z0-9]", page.read_text()):
+        for name in re.findall(r"GARANT_[A-Z0-9_]*[A-Z0-9]", text_about_today(page)):
             prefix = any(variable.startswith(f"{name}_") for variable in known)
             assert name in known or prefix, f"{named(page)} names {name}"
 
@@ -97,7 +110,7 @@ def unknown_word(text: str) -> str | None:
 
 @pytest.mark.parametrize("page", PAGES, ids=named)
 def test_every_command_on_a_page_exists(page: Path) -> None:
-    assert [text for text in commands_in(page.read_text()) if unknown_word(text)] == []
+    assert [text for text in commands_in(text_about_today(page)) if unknown_word(text)] == []
 
 
 def test_every_command_named_in_the_code_exists() -> None:
