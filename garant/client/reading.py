@@ -12,14 +12,13 @@ from collections.abc import Callable
 from copy import copy
 from datetime import date
 from enum import Enum
-from functools import cache, partial, wraps
+from functools import cache, partial
 from types import NoneType, UnionType
 from typing import (
     Annotated,
     Any,
     Literal,
     NamedTuple,
-    ParamSpec,
     TypeVar,
     Union,
     cast,
@@ -31,7 +30,6 @@ from typing import (
 from garant.client.answer import Answer, Deferred
 
 T = TypeVar("T")
-P = ParamSpec("P")
 Reader = Callable[[Any], Any]
 
 _JSON_TYPES = (Any, NoneType, Literal, bool, int, float, str)
@@ -44,50 +42,10 @@ class ReadWith(NamedTuple):
     convert: Reader
 
 
-class IfMissing:
-    """An `Annotated` marker for a required field: clients use `value` if an older service omits the field."""
-
-    def __init__(self, value: object) -> None:
-        self.value = value
-
-
 def read(kind: type[T], json: Any) -> T:
     """Converts decoded JSON to `kind`, which is an `Answer` class, or a list or dict of answers. JSON null
     becomes None."""
     return cast(T, _convert(find_reader(cast(Any, kind)), json))
-
-
-def takes_json(function: Callable[P, T]) -> Callable[P, T]:
-    """Decorates a function with `Answer` parameters so that it also accepts plain JSON for those parameters,
-    as it did in earlier releases.
-
-    If a parameter's type is a union of several `Answer` classes, the JSON is read as the first class.
-    """
-
-    @cache
-    def parameters() -> tuple[list[str], dict[str, Reader | None]]:
-        kinds = get_type_hints(function)
-        names = list(inspect.signature(function).parameters)
-        return names, {
-            name: find_reader(_first_choice(kinds[name])) for name in names if _has_answer(kinds.get(name))
-        }
-
-    @wraps(function)
-    def convert(*given: Any, **named: Any) -> T:
-        names, readers = parameters()
-        placed = [_convert(readers.get(name), one) for name, one in zip(names, given, strict=False)]
-        named = {name: _convert(readers.get(name), one) for name, one in named.items()}
-        return cast(Callable[..., T], function)(*placed, *given[len(placed) :], **named)
-
-    return convert
-
-
-def _first_choice(kind: Any) -> Any:
-    return get_args(kind)[0] if get_origin(kind) in (Union, UnionType) else kind
-
-
-def _has_answer(kind: Any) -> bool:
-    return Answer in getattr(kind, "__mro__", ()) or any(map(_has_answer, get_args(kind)))
 
 
 def _convert(reader: Reader | None, value: Any) -> Any:
@@ -167,9 +125,6 @@ class _FieldReader:
             self._key = options.get("serialization_alias") or options.get("alias") or name
             given = options.get("default_factory") or options.get("default", ...)
             self._default = next(iter(field.arguments), given)
-        self._default = next(
-            (one.value for one in get_args(kind) if isinstance(one, IfMissing)), self._default
-        )
 
     def __get__(self, view: _View | None, owner: type) -> Any:
         if view is None:

@@ -16,7 +16,7 @@ from fastapi.testclient import TestClient
 from garant.client.answer import Answer, Field, StringConstraints, model_validator
 from garant.client.endpoint import Endpoint
 from garant.client.fields import Money, MoneyText, Time
-from garant.client.reading import IfMissing, read, takes_json
+from garant.client.reading import read
 
 
 class Line(Answer):
@@ -42,7 +42,7 @@ class Bill(Draft):
     number: Annotated[str, StringConstraints(max_length=3)]
     due_on: date | None
     issued_at: Time
-    reminders: Annotated[int, IfMissing(0)]
+    reminders: int = 0
 
     @property
     def net(self):
@@ -119,14 +119,6 @@ def test_a_type_that_would_be_misread_is_refused():
 @pytest.mark.parametrize("bill", [BILL, read(Bill, SENT)])
 def test_it_can_be_sent_to_another_process(bill):
     assert pickle.loads(pickle.dumps(bill)).net == 1250  # noqa: S301
-
-
-def test_a_released_function_still_takes_json():
-    @takes_json
-    def add(start: int, bills: list[Bill], last: Bill | Draft | None = None):
-        return start + sum(one.net for one in [*bills, last] if one)
-
-    assert add(1, [SENT, BILL], last=SENT) == 3751
 
 
 def test_an_id_stays_one_part_of_the_path():
