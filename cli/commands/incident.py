@@ -19,7 +19,7 @@ from cli.commands.page_texts import (
     title_option,
 )
 from cli.terminal.options import at_option, json_option, key_option
-from cli.terminal.output import print_fields, print_json, print_rows, print_table
+from cli.terminal.output import note_encoding, print_fields, print_json, print_rows, print_table
 from cli.terminal.typed_values import INSTANT
 from garant.choices import Language
 from garant.client import STATUS, SUPPORT
@@ -217,6 +217,7 @@ def _update(
 def _read_markdown(name: str) -> str:
     try:
         data = sys.stdin.buffer.read() if name == "-" else Path(name).expanduser().read_bytes()
+        note_encoding(data)
         return "\n".join(decode_text(data).splitlines())
     except OSError as error:
         raise OperatorError(f"{name} cannot be read: {error.strerror}. Name a Markdown file.") from None

@@ -8,7 +8,14 @@ from typing import Any, cast
 import click
 
 from cli.terminal.options import author_option, json_option, read_option
-from cli.terminal.output import format_time, is_interactive, print_fields, print_json, print_table
+from cli.terminal.output import (
+    format_time,
+    is_interactive,
+    note_encoding,
+    print_fields,
+    print_json,
+    print_table,
+)
 from garant.client import BILLING, SUPPORT
 from garant.client.billing.customers import SWISS
 from garant.client.billing.seller import (
@@ -190,7 +197,9 @@ def fetch_seller() -> SellerResponse:
 def _read_file(file: Path) -> dict[str, Any]:
     from services.billing.customers.parties import read_seller
 
-    return read_seller(file).model_dump(mode="json", exclude_unset=True)
+    seller = read_seller(file)
+    note_encoding(file)
+    return seller.model_dump(mode="json", exclude_unset=True)
 
 
 def _read_stored() -> dict[str, Any]:

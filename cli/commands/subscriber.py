@@ -8,7 +8,7 @@ from typing import BinaryIO
 import click
 
 from cli.terminal.options import LANGUAGES, column_option, json_option
-from cli.terminal.output import format_time, is_interactive, one_line, print_json, print_rows
+from cli.terminal.output import format_time, is_interactive, note_encoding, one_line, print_json, print_rows
 from garant.client import STATUS, SUPPORT
 from garant.client.status.subscribers import (
     EXPORT_SUBSCRIBERS,
@@ -111,7 +111,8 @@ def import_subscribers(
     if not all("=" in choice for choice in choices):
         raise click.BadParameter("write it like 'Public API=api'", param_hint="--component")
     components = dict(choice.rsplit("=", 1) for choice in choices)
-    body = {"file": b64encode(file.read()).decode(), "language": language, "components": components}
+    note_encoding(data := file.read())
+    body = {"file": b64encode(data).decode(), "language": language, "components": components}
     body["columns"] = columns or None
     result = STATUS.call(IMPORT_SUBSCRIBERS, body=body | {"dry_run": True})
     if not as_json:

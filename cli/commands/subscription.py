@@ -11,7 +11,7 @@ import click
 
 from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
 from cli.terminal.options import DEPLOYMENTS, LANGUAGES, account_option, json_option, key_option
-from cli.terminal.output import is_interactive, print_json, print_table
+from cli.terminal.output import is_interactive, note_encoding, print_json, print_table
 from cli.terminal.typed_values import AMOUNT, CURRENCY, DATE
 from garant.choices import TERM_MONTHS
 from garant.client import BILLING, STATUS, SUPPORT, RequestRefused
@@ -212,8 +212,8 @@ def import_subscriptions(
     from shared.customer_import.run_import import ImportChoices, Services, apply_import, preview_import
     from shared.user_input.sheets.tables import MAX_TABLE_BYTES, TableUnreadable
 
+    note_encoding(data := file.read(MAX_TABLE_BYTES + 1))
     try:
-        data = file.read(MAX_TABLE_BYTES + 1)
         sheet = read_with_mapping(
             data, columns, price_per, no_remembered, values, date_order, separator, currency
         )

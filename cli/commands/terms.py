@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.terminal.options import json_option, read_option
-from cli.terminal.output import is_interactive, one_line, print_fields, print_json, print_table
+from cli.terminal.output import is_interactive, note_encoding, one_line, print_fields, print_json, print_table
 from garant.client import BILLING, STATUS, SUPPORT, RequestRefused, ServiceAway
 from garant.client.status.terms import LIST_TERMS, PUBLISH_TERMS, TermsResponse
 from garant.client.tokens import TokenMissing
@@ -208,6 +208,7 @@ def check_files(files: tuple[Path, ...], strict: bool, accept: tuple[str, ...] =
     for file in files:
         try:
             draft, document = read_terms_document(file)
+            note_encoding(file)
         except OperatorError as error:
             click.echo(error, err=True)
             failed += 1
@@ -276,6 +277,7 @@ def publish_terms(
 
     try:
         draft, document = read_terms_document(file)
+        note_encoding(file)
         is_in_file = any(key.value == "built_in_applied" for key, _ in document.root.value)
         if built_in_applied is None and not (is_in_file or dry_run) and is_interactive():
             built_in_applied = _ask_about_built_in_terms()

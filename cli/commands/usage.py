@@ -7,7 +7,7 @@ from typing import BinaryIO, Literal
 import click
 
 from cli.terminal.options import account_option, column_option, json_option
-from cli.terminal.output import one_line, print_rows
+from cli.terminal.output import note_encoding, one_line, print_rows
 from cli.terminal.typed_values import AMOUNT, MONTH
 from garant.client import BILLING
 from garant.client.billing.usage import (
@@ -60,8 +60,9 @@ def import_usage(
     from shared.customer_import.usage_sheet import preview_usage, send_usage  # only this command needs these
     from shared.user_input.sheets.tables import MAX_TABLE_BYTES, TableUnreadable
 
+    note_encoding(data := file.read(MAX_TABLE_BYTES + 1))
     try:
-        rows = preview_usage(file.read(MAX_TABLE_BYTES + 1), BILLING, amount_separator, columns)
+        rows = preview_usage(data, BILLING, amount_separator, columns)
     except TableUnreadable as error:
         raise click.ClickException(f"{getattr(file, 'name', 'the file')} {error}") from None
     if names := one_line(list(rows.ignored_columns)):

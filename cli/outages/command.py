@@ -8,6 +8,7 @@ import click
 
 from cli.outages.options import check_zone, import_options, read_period
 from cli.outages.prometheus import import_prometheus
+from cli.terminal.output import note_encoding
 from garant.client import STATUS
 from garant.errors import OperatorError
 
@@ -59,8 +60,9 @@ def import_outages(
     contents = [one.read(MAX_TABLE_BYTES + 1) for one in (file, *pages)]
     if pages and not all(map(is_json, contents)):
         raise click.UsageError("Several files must all be Statuspage's JSON. Import tables one at a time.")
+    note_encoding(data := b"".join(contents))
     known = read_known_targets(STATUS)
-    found = read_outages(b"".join(contents), period, check_zone(zone), named, known, count_partial)
+    found = read_outages(data, period, check_zone(zone), named, known, count_partial)
     notes = list(found.notes)
     if found.downtime_ms:
         major, both = map(format_downtime, found.downtime_ms)

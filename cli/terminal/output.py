@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Callable, Iterable
+from pathlib import Path
 from typing import Any, TypeVar
 
 import click
@@ -14,6 +15,7 @@ from rich.text import Text
 
 from garant.text import blank_unprintable
 from garant.time import format_instant
+from shared.user_input.text_files import find_code_page
 
 T = TypeVar("T")
 
@@ -81,3 +83,13 @@ def one_line(value: object) -> str:
 def is_interactive() -> bool:
     """Whether standard input and output are both terminals, so that the user can answer a question."""
     return sys.stdin.isatty() and sys.stdout.isatty()
+
+
+def note_encoding(file: bytes | Path) -> None:
+    """Says on standard error how a file is read, unless it is Unicode. Give the bytes of a pipe, because it
+    cannot be read twice."""
+    if isinstance(file, Path):
+        file = file.read_bytes() if file.is_file() else b""
+    if page := find_code_page(file):
+        read = f"The file is not Unicode. Read as {page.name}, it has: {one_line(page.examples)}."
+        click.echo(f"note: {read} If that is garbled, save the file as UTF-8.", err=True)

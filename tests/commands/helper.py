@@ -29,7 +29,7 @@ def serve_api(api: FastAPI, name: str) -> Iterator[None]:
         yield
 
 
-def run(command: str, *arguments: str, typed: str | None = None) -> Result:
+def run(command: str, *arguments: str, typed: str | bytes | None = None) -> Result:
     """Runs `garant COMMAND ARGUMENTS`; `command` is split at blanks."""
     return CliRunner().invoke(app, [*command.split(), *arguments], input=typed)
 

@@ -36,6 +36,12 @@ def test_a_sheet_is_previewed_imported_and_repeated():
     assert garant("usage import - --json", typed=SHEET).count("unchanged") == 2
 
 
+def test_a_sheet_that_is_not_unicode_is_named_so():
+    preview = run("usage import - --dry-run", typed=SHEET.encode("cp1252"))
+    assert "not Unicode. Read as Windows-1252, it has: müller, 1’200.50." in preview.stderr
+    assert "Unicode" not in run("usage import - --dry-run", typed=SHEET).stderr
+
+
 def test_each_wrong_row_is_named_and_nothing_is_imported():
     wrong = {
         "A-1;Maps;2025-11;1": "another row",

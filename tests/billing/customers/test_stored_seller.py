@@ -145,6 +145,9 @@ def test_the_command_takes_options_or_a_file(billing: Billing, tmp_path: Path) -
         shown = garant("seller show")
         assert all(text in shown for text in ("0800", "012345", "+41310000000"))
         assert "EUR" not in shown
+        file = tmp_path / "seller.yaml"
+        file.write_bytes(file.read_text().replace("town: B", "town: Zürich").encode("cp1252"))
+        assert "Read as Windows-1252, it has: Zürich." in run("seller set --dry-run", str(file)).stderr
 
 
 def test_the_overview_counts_what_runs_today(billing: Billing) -> None:

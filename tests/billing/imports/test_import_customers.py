@@ -68,6 +68,12 @@ def test_files_as_people_save_them_give_what_a_clean_one_does(vendor):
     assert (subscriptions()["S-9"]["targets"], subscriptions()["S-9"]["currency"]) == (["shop"], "EUR")
 
 
+def test_the_preview_of_a_file_that_is_not_unicode_shows_how_its_names_are_read(vendor):
+    sheet = f"{SOLD},name\nS-3,A,1200.00,year,2027-02-01,Müller AG"
+    assert "Read as Windows-1252, it has: Müller." in vendor.run(sheet.encode("cp1252"), "--dry-run").stderr
+    assert "Unicode" not in vendor.run(sheet, "--dry-run").stderr
+
+
 @ON_BOTH
 def test_a_sheet_brings_addresses_and_contacts_and_changes_nothing_the_second_time(vendor):
     sheet = (
