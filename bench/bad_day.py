@@ -27,6 +27,7 @@ from bench.row import Row
 from bench.throughput import Line
 from bench.workload import record
 from garant import events
+from garant.choices import LANGUAGES
 from garant.client.tokens import environment_token
 from garant.events.codec import decode_event
 from garant.time import HOUR, Instant
@@ -37,7 +38,6 @@ from shared.kafka.blocking_reader import read_topic
 from shared.kafka.ordered_producer import partition_of
 from shared.kafka.publish import publish_events
 from shared.kafka.security import aiokafka_arguments
-from shared.locales.locale import LANGUAGES
 from shared.runtime.shared_process import SHARING_SERVICES
 from shared.settings import KafkaSettings
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES

@@ -45,9 +45,10 @@ from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.ledger import ReceivedCredit, book_credits
 from services.billing.credits.limits import CreditLimits
 from services.billing.imports.store import import_rows
-from services.billing.tables import BILLING_DATABASE, MAX_IN_QUERY, invoice_lines
+from services.billing.tables import BILLING_DATABASE, invoice_lines
 from shared.calendar import add_months, local_date, month_of
 from shared.database import migrate, open_engine, read_transaction, wall_clock, write_transaction
+from shared.database.long_lists import MAX_IN_QUERY
 from shared.kafka.topic_admin import ensure_topics
 from shared.requests.billing.imports import ImportRow
 from shared.settings import KafkaSettings

@@ -57,18 +57,12 @@ from garant.events.codec import decode_credit, decode_emitted_event
 from garant.terms import BUILT_IN, WEEKDAYS, Week
 from garant.time import DAY, HOUR, MINUTE, Instant, parse_instant
 from services.billing.imports.store import import_rows
-from services.billing.tables import (
-    BILLING_DATABASE,
-    MAX_IN_QUERY,
-    closed_months,
-    credit_outbox,
-    ledger_entries,
-    outbox,
-)
+from services.billing.tables import BILLING_DATABASE, closed_months, credit_outbox, ledger_entries, outbox
 from services.sla.runtime.journal_entries import encode_record, read_entry
 from services.sla.runtime.journal_routing import ACCOUNT_TOPICS, INPUT_TOPICS
 from shared.calendar import add_months, day_start, local_date, month_of, next_month, term_of
 from shared.database import read_transaction, wall_clock, write_transaction
+from shared.database.long_lists import MAX_IN_QUERY
 from shared.kafka.blocking_reader import partition_offsets, read_topic
 from shared.kafka.ordered_producer import OutgoingRecord, append_to_partitions
 from shared.kafka.publish import publish_events, service_broker

@@ -40,7 +40,8 @@ from services.sla.late_facts.facts import Facts
 from services.sla.late_facts.finder import find_late_facts
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import JournalCorrupted, SlaProjection
-from services.sla.projections.states.uptime_projection import TargetState, apply_probe_event
+from services.sla.projections.states.target_state import TargetState
+from services.sla.projections.states.uptime_projection import apply_probe_event
 from shared.runtime.rare_collections import rare_collections
 from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable

@@ -17,8 +17,8 @@ from shared.customer_import.sheet import Sheet, SheetOptions, read_mapped_sheet
 from shared.customer_import.targets import has_targets
 from shared.terms.plan_names import sells_plans
 from shared.user_input.dates import DateOrder
+from shared.user_input.errors import TableUnreadable
 from shared.user_input.sheets.amounts import Separator
-from shared.user_input.sheets.tables import TableUnreadable
 from shared.user_input.words import fold_text
 
 

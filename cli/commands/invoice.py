@@ -13,6 +13,7 @@ from cli.commands.seller import fetch_seller
 from cli.terminal.options import LANGUAGES, account_option, author_option, json_option
 from cli.terminal.output import print_json, print_table
 from cli.terminal.typed_values import AMOUNT, DATE
+from garant.choices import Language
 from garant.client import BILLING, SUPPORT
 from garant.client.billing.imports import (
     LIST_WAITING_INVOICES,
@@ -44,7 +45,6 @@ from garant.client.billing.seller import GET_SELLER
 from garant.client.endpoint import Endpoint
 from garant.errors import OperatorError
 from shared.figures.report_csv import CSV_FORMATS
-from shared.locales.locale import Language
 
 app = click.Group(help="View, issue and void invoices.")
 

@@ -210,7 +210,8 @@ def import_subscriptions(
     from cli.commands.import_mapping import read_with_mapping
     from shared.customer_import.currency import fill_currency, find_rows_without_currency, is_from_abroad
     from shared.customer_import.run_import import ImportChoices, Services, apply_import, preview_import
-    from shared.user_input.sheets.tables import MAX_TABLE_BYTES, TableUnreadable
+    from shared.user_input.errors import TableUnreadable
+    from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 
     note_encoding(data := file.read(MAX_TABLE_BYTES + 1))
     try:

@@ -58,7 +58,8 @@ def import_usage(
     input.
     """
     from shared.customer_import.usage_sheet import preview_usage, send_usage  # only this command needs these
-    from shared.user_input.sheets.tables import MAX_TABLE_BYTES, TableUnreadable
+    from shared.user_input.errors import TableUnreadable
+    from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 
     note_encoding(data := file.read(MAX_TABLE_BYTES + 1))
     try:

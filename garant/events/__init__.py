@@ -6,6 +6,7 @@ what a field means, add an event with a new name. No event holds personal data.
 
 # `X as X` tells the type checkers of other programs that X is exported.
 # isort: skip_file
+from garant.choices import Severity as Severity, State as State
 from garant.events.billing import (
     BillingEvent as BillingEvent,
     CreditApproved as CreditApproved,
@@ -16,7 +17,6 @@ from garant.events.billing import (
 from garant.events.fields import (
     CreditCause as CreditCause,
     Deployment as Deployment,
-    Severity as Severity,
     TicketKind as TicketKind,
 )
 from garant.events.journal import (
@@ -60,7 +60,6 @@ from garant.events.probe import (
     ProbeResult as ProbeResult,
     ProbeResults as ProbeResults,
     RequestsCounted as RequestsCounted,
-    State as State,
     TargetConfigured as TargetConfigured,
     TargetDeclared as TargetDeclared,
     TargetObserved as TargetObserved,

@@ -8,8 +8,6 @@ from typing import Annotated, Literal
 
 from msgspec import Meta
 
-from garant.choices import Severity as Severity
-from garant.choices import Term as Term
 from garant.time import FIRST_YEAR, LAST_YEAR
 
 Id = Annotated[str, Meta(min_length=1, max_length=200)]

@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, Struct, field
 
-from garant.choices import State as State
+from garant.choices import State
 from garant.events.fields import Error, Id, Text
 from garant.events.operations import ImportBatch
 from garant.time import Instant

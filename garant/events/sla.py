@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 from msgspec import Meta, Struct
 
-from garant.choices import PeriodLength
-from garant.events.fields import CreditCause, CreditId, Currency, Duration, Id, Int32, Offset, Severity
+from garant.choices import PeriodLength, Severity
+from garant.events.fields import CreditCause, CreditId, Currency, Duration, Id, Int32, Offset
 from garant.events.journal import Source
 from garant.money import Amount
 from garant.time import Instant

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal
 from msgspec import UNSET, Meta, Struct, UnsetType
 from msgspec.structs import force_setattr
 
-from garant.choices import V2_TERMS
-from garant.events.fields import Currency, Deployment, Id, Term, check_year
+from garant.choices import V2_TERMS, Term
+from garant.events.fields import Currency, Deployment, Id, check_year
 from garant.money import Amount, format_amount
 from garant.time import Instant
 

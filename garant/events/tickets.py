@@ -6,7 +6,8 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
-from garant.events.fields import Id, Severity, Text, TicketKind
+from garant.choices import Severity
+from garant.events.fields import Id, Text, TicketKind
 from garant.time import Instant
 
 MAX_MINUTES = 100_000

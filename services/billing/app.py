@@ -56,7 +56,6 @@ from services.billing.tables import (
     BRANDS,
     CREDIT_OUTBOX,
     EVENT_OUTBOX,
-    MAX_IN_QUERY,
     invoice_emails,
     terms_records,
 )
@@ -77,6 +76,7 @@ from shared.database import (
 )
 from shared.database.event_outbox import publish_outbox
 from shared.database.leader_election import leadership
+from shared.database.long_lists import MAX_IN_QUERY
 from shared.database.queues import run_queue
 from shared.kafka.connection import KafkaConnection
 from shared.restore.watch import RestoreWatch

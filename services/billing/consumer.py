@@ -32,9 +32,10 @@ from services.billing.credits.limits import CreditLimits
 from services.billing.subscriptions.closed_months import decode_closed_month
 from services.billing.subscriptions.published import store_published, store_published_usage
 from services.billing.subscriptions.quota_warnings import decode_warning, store_warning
-from services.billing.tables import MAX_IN_QUERY, positions
+from services.billing.tables import positions
 from shared.database import Clock, write_transaction
 from shared.database.consumer_offsets import advance_offsets, consume_topics, partition_name
+from shared.database.long_lists import MAX_IN_QUERY
 from shared.kafka.blocking_reader import to_record
 from shared.kafka.connection import KafkaConnection
 from shared.kafka.dead_letters import send_to_dead_letters

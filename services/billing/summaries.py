@@ -32,9 +32,10 @@ from services.billing.subscriptions.describe import summarize_subscription
 from services.billing.subscriptions.plans import needs_monitoring
 from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
 from services.billing.subscriptions.target_dependents import list_targets
-from services.billing.tables import MAX_IN_QUERY, Among
+from services.billing.tables import Among
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
+from shared.database.long_lists import MAX_IN_QUERY
 from shared.figures.customer_rows import CustomerRow, build_rows, cut_customer_page, sort_accounts
 from shared.requests.billing.customers import CustomerSearch
 from shared.user_input.words import fold_text

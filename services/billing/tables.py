@@ -41,7 +41,6 @@ from shared.database.author_column import author_column
 from shared.database.consumer_offsets import offsets_table
 from shared.database.event_outbox import EventOutbox
 from shared.database.leavers import Leavers, leavers_table
-from shared.database.long_lists import MAX_IN_QUERY as MAX_IN_QUERY
 from shared.database.recovery import PARTLY_REBUILT, PRIMARY, REBUILT, rebuilt_except
 from shared.profile.brand_store import BrandStore
 from shared.terms.store import terms_records_table

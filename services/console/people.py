@@ -6,8 +6,6 @@ from msgspec import Struct
 
 from garant.choices import Role
 
-__all__ = ["LOCAL_PEOPLE", "Person", "Role"]
-
 
 class Person(Struct, frozen=True):
     """A member of staff. Events and databases store only `id`, which does not reveal who the person is."""

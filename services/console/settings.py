@@ -8,9 +8,10 @@ from urllib.parse import urlsplit
 from pydantic import Field, SecretStr, field_validator
 from pydantic_settings import SettingsConfigDict
 
+from garant.choices import Role
 from garant.client.tokens import Token
 from garant.errors import OperatorError
-from services.console.people import LOCAL_PEOPLE, Person, Role
+from services.console.people import LOCAL_PEOPLE, Person
 from shared.security.ip_addresses import is_loopback_host
 from shared.security.proxies import is_local_url
 from shared.settings import Settings, ZoneName, check_web_address

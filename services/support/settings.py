@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from pydantic import AfterValidator, BeforeValidator, Field, SecretStr, field_validator, model_validator
 from pydantic_settings import NoDecode, SettingsConfigDict
 
+from garant.choices import Language
 from garant.client.support.setup import Login
 from garant.client.tokens import Token
 from garant.email_address import InvalidAddress, domain_of, normalize_address
@@ -19,7 +20,6 @@ from services.support.mail_servers.mail_providers import FREE_GMAIL_PER_DAY, PRO
 from services.support.mail_servers.oauth_grant import access_tokens, login_kind
 from services.support.mail_servers.options import DeliveryOptions, Mailbox, SendingLimits, SmtpRelay, Tls
 from shared.alerts.kinds import parse_kinds
-from shared.locales.locale import Language
 from shared.settings import ServiceSettings, ZoneName, check_web_address
 
 

@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import date, timedelta
 from functools import cache
 
+from garant.choices import Language
 from garant.client import BILLING, STATUS, SUPPORT, RequestRefused
 from garant.client.activity import LIST_ACTIVITY, Activity
 from garant.client.author import escape_author
@@ -13,7 +14,7 @@ from garant.client.billing.subscriptions import LIST_SUBSCRIPTION_EVENTS
 from garant.client.tokens import TokenMissing
 from garant.time import FIRST_YEAR, LAST_YEAR, format_instant
 from shared.calendar import day_start
-from shared.locales.locale import Language, read_translations
+from shared.locales.locale import read_translations
 
 _TIMEOUT_S = 10.0
 

@@ -8,6 +8,7 @@ from urllib.parse import quote
 
 from msgspec import Struct
 
+from garant.choices import Language
 from garant.client.support.help_desks import NO_SLA
 from garant.client.support.staff_alerts import (
     SETTLED_MINUTES,
@@ -32,7 +33,7 @@ from shared.calendar import UnknownZone
 from shared.conditions.wording import link_case, word_advice, word_case
 from shared.figures.month_wording import word_termination
 from shared.locales.durations import format_downtime_nowrap
-from shared.locales.locale import Language, Locale, read_translations
+from shared.locales.locale import Locale, read_translations
 from shared.terms.wording.locale import terms_locale
 
 UNUSABLE_VALUE = (

@@ -6,11 +6,12 @@ from datetime import date
 from functools import cache
 from typing import NamedTuple
 
+from garant.choices import Language
 from garant.client.status.late_facts import FieldChange, LateFact
 from garant.money import format_amount
 from shared.calendar import local_date
 from shared.locales.durations import format_duration, format_minutes_nowrap, nowrap
-from shared.locales.locale import Language, Locale, read_translations
+from shared.locales.locale import Locale, read_translations
 from shared.terms.credit_periods import split_credit_id
 
 _CLAIM_LIMITS = ("claim_within_days", "claim_within_months")

@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from datetime import date
 from typing import NamedTuple
 
+from garant.choices import Language
 from garant.client.billing.portal import EarlyClaim
 from garant.client.status.account_month import (
     SeverityChange,
@@ -17,7 +18,7 @@ from garant.client.status.account_month import (
 from garant.money import format_amount
 from garant.time import parse_instant
 from shared.figures.late_wording import late_locale
-from shared.locales.locale import Language, Locale
+from shared.locales.locale import Locale
 from shared.terms.credit_periods import read_period
 
 

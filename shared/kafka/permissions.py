@@ -13,7 +13,8 @@ from aiokafka import errors as aiokafka_errors
 from kafka import errors as kafka_errors
 from msgspec import Struct
 
-from shared.kafka.security import SECURITY_GUIDE, BrokerRefused, identity
+from shared.kafka.login_errors import BrokerRefused
+from shared.kafka.security import SECURITY_GUIDE, identity
 from shared.settings import KafkaSettings
 from shared.topics import (
     BILLING_CREDITS,

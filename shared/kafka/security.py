@@ -24,8 +24,7 @@ from aiokafka.errors import (
 from aiokafka.protocol.metadata import MetadataRequest
 
 from shared.kafka.consumer_stop import mend_consumer_stop
-from shared.kafka.login_errors import BrokerRefused as BrokerRefused
-from shared.kafka.login_errors import NoToken, SecretUnusable
+from shared.kafka.login_errors import BrokerRefused, NoToken, SecretUnusable
 from shared.security.ip_addresses import is_loopback_host
 from shared.settings import KafkaSettings
 

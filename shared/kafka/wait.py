@@ -9,8 +9,8 @@ from collections.abc import Callable
 import structlog
 
 from shared.kafka.blocking_reader import BrokerUnreachable
-from shared.kafka.login_errors import NoToken
-from shared.kafka.security import UNREACHABLE, BrokerRefused, check_connection
+from shared.kafka.login_errors import BrokerRefused, NoToken
+from shared.kafka.security import UNREACHABLE, check_connection
 from shared.settings import KafkaSettings
 
 log = structlog.get_logger()

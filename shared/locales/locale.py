@@ -19,9 +19,7 @@ from typing import Any, Literal
 
 from markupsafe import Markup
 
-from garant.choices import LANGUAGES as LANGUAGES
-from garant.choices import Language as Language
-from garant.choices import PeriodLength
+from garant.choices import LANGUAGES, Language, PeriodLength
 from garant.money import has_minor_unit
 from garant.time import DAY, HOUR, MINUTE, SECOND
 from shared.calendar import local_date, zone

@@ -5,10 +5,10 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from importlib.resources import files
 
+from garant.choices import LANGUAGES
 from garant.client.billing.customers import SWISS
 from garant.terms import BUILT_IN
 from shared.calendar import zone
-from shared.locales.locale import LANGUAGES
 
 
 def list_country_zones(country: str) -> list[str]:

@@ -27,8 +27,9 @@ from shared.database.address_hashes import load_hasher
 from shared.database.leavers import Leavers
 from shared.database.outbox_check import DatabaseBehind
 from shared.kafka.blocking_reader import BrokerUnreachable, open_reader, read_topic
+from shared.kafka.login_errors import BrokerRefused
 from shared.kafka.permissions import PERMISSION_ERRORS, PermissionMissing
-from shared.kafka.security import UNREACHABLE, BrokerRefused, aiokafka_arguments, check_connection
+from shared.kafka.security import UNREACHABLE, aiokafka_arguments, check_connection
 from shared.kafka.topic_admin import ensure_topics
 from shared.requests.support.backups import RestoreReport
 from shared.restore.notes import forget_restore, note_restored, read_unreported

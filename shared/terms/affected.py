@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from datetime import date, timedelta
 from functools import lru_cache
 
+from garant.choices import LANGUAGES
 from garant.terms import Terms
-from shared.locales.locale import LANGUAGES
 from shared.terms.plans import ByDate
 from shared.terms.wording.changes import compare_sections
 from shared.terms.wording.describe import describe_terms

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from functools import cache
 
-from shared.locales.locale import LANGUAGES
+from garant.choices import LANGUAGES
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.words import fold_text, nearest, word_keys
 

@@ -9,9 +9,9 @@ from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
 from functools import cache
 from typing import Literal
 
+from garant.choices import LANGUAGES
 from garant.time import FIRST_YEAR, LAST_YEAR, SECOND, Instant
 from shared.calendar import local_date, zone
-from shared.locales.locale import LANGUAGES
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
 from shared.user_input.words import fold_text, plain_text
 

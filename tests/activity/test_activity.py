@@ -7,6 +7,7 @@ from typing import get_args
 import pytest
 from fastapi.routing import iter_route_contexts
 
+from garant.choices import LANGUAGES
 from garant.client import BILLING, SUPPORT
 from garant.events.codec import encode
 from services.billing.tables import EVENT_OUTBOX, activity
@@ -16,7 +17,7 @@ from shared.activity.actions import ACTIONS
 from shared.activity.published import find_published
 from shared.activity.requests import LENIENT_ROUTES
 from shared.activity.store import activity_row
-from shared.locales.locale import LANGUAGES, read_translations
+from shared.locales.locale import read_translations
 from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS, UPTIME_CHANGES
 from tests.billing.helper import CREDIT, ON_BOTH, book, credit, started
 from tests.commands.helper import garant, garant_json, refusal, run

@@ -12,6 +12,7 @@ import pytest
 from sqlalchemy import insert
 
 from garant import events
+from garant.choices import LANGUAGES
 from garant.client.status.targets import Condition
 from garant.client.support.staff_alerts import (
     AlertedTicket,
@@ -39,7 +40,7 @@ from services.support.tickets.people.erase_contact import erase_contact
 from shared.alerts.kinds import ALERT_KINDS
 from shared.alerts.wording import describe_alert
 from shared.database import read_transaction, write_transaction
-from shared.locales.locale import LANGUAGES, read_translations
+from shared.locales.locale import read_translations
 from shared.settings import SettingsInvalid
 from shared.web.support_client import SupportClient
 from tests.alerts.installation import CONSOLE, Installation

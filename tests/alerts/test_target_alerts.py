@@ -8,7 +8,7 @@ import pytest
 
 from garant import events
 from garant.time import DAY, HOUR, Instant
-from services.status.alert_state.pacing import BURST
+from shared.alerts.pacing import BURST
 from shared.topics import PROBE_TARGETS
 from tests.alerts.installation import Installation, Instance, words
 from tests.sla.story import announced, cancelled, started

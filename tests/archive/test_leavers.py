@@ -28,8 +28,7 @@ from services.support.tables import outgoing_emails
 from shared.database import read_transaction, write_transaction
 from shared.database.outbox_check import DatabaseBehind
 from shared.kafka.blocking_reader import read_topic
-from shared.kafka.login_errors import NoToken
-from shared.kafka.security import BrokerRefused
+from shared.kafka.login_errors import BrokerRefused, NoToken
 from shared.kafka.topic_admin import ensure_topics
 from shared.restore.notes import read_unreported
 from shared.restore.watch import RestoreWatch

@@ -2,9 +2,9 @@
 
 import pytest
 
+from garant.choices import LANGUAGES
 from garant.client.status.late_facts import for_customer
 from shared.figures.late_wording import is_harmless, word_late_fact
-from shared.locales.locale import LANGUAGES
 from tests.audit.test_late_facts import ERASED, LATER, OUTAGE, begun, effects, finish, late
 from tests.figures.exclusions import CAUSE, excluded, withdrawn
 from tests.sla.story import corrected, instant, started

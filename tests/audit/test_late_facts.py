@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from cli.audit.replay import journal_entries, late_facts_of_file
 from cli.main import app
 from garant import events
+from garant.choices import LANGUAGES
 from garant.client.status.late_facts import FieldChange
 from garant.events.codec import decode_entry_with_event, encode_state, state_decoder
 from garant.events.count_batches import batch_counts
@@ -33,7 +34,6 @@ from services.sla.projections.engine.tickets import Tickets
 from shared.calendar import local_date
 from shared.figures.late_wording import word_late_fact
 from shared.kafka.blocking_reader import Record
-from shared.locales.locale import LANGUAGES
 from shared.terms.credit_periods import read_period
 from tests.effort import tries
 from tests.oracle.random_exclusions import exclusion_history

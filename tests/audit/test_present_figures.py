@@ -7,12 +7,12 @@ import json
 
 import pytest
 
+from garant.choices import LANGUAGES
 from garant.events import ClockAdvanced, DowntimeCorrected
 from garant.time import HOUR, Instant, parse_instant
 from services.console.background import credit_explanations
 from services.sla.audit.explain.quick_explanation import explain_from_snapshot
 from services.sla.checkpoints.writer import update_checkpoints
-from shared.locales.locale import LANGUAGES
 from tests.audit import test_checkpoints
 from tests.audit.example_journal import OUTAGE, UPTIME, credits, journal, october_with_outages
 from tests.audit.test_capped_and_late_credits import page_of

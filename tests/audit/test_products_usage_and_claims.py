@@ -8,6 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from cli.audit.replay import journal_entries
+from garant.choices import LANGUAGES
 from garant.events import UsageCharged, terms_event
 from garant.events.codec import encode
 from garant.money import parse_amount
@@ -20,7 +21,6 @@ from services.sla.checkpoints import store
 from services.sla.checkpoints.credit_revisions import replay_records
 from services.sla.checkpoints.writer import update_checkpoints
 from shared.figures.late_wording import is_harmless, word_late_fact
-from shared.locales.locale import LANGUAGES
 from tests.archive.test_archive import other as other
 from tests.audit.example_journal import credits
 from tests.audit.test_checkpoints import garant, record, wrong_checkpoints

@@ -18,7 +18,7 @@ from click.testing import CliRunner, Result
 from msgspec.structs import replace
 from sqlalchemy import Engine, text
 
-from cli.audit.checks.verification import WHAT_TO_DO
+from cli.audit.checks.advice import WHAT_TO_DO
 from cli.main import app
 from garant.events import CreditGranted, EmittedEvent, JournalPosition, TermsPublished
 from garant.events.codec import encode

@@ -9,6 +9,7 @@ from typing import Any
 
 from msgspec import structs
 
+from garant.choices import Language
 from garant.client.billing.customers import Customer
 from garant.client.billing.seller import Seller
 from garant.money import format_amount, parse_amount
@@ -23,7 +24,6 @@ from services.billing.invoices.documents.document import (
     write_invoice,
 )
 from services.billing.invoices.draft import PriceChange, draft_invoice
-from shared.locales.locale import Language
 
 SELLER = """\
 name: Beispiel Software AG

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from pydantic import SecretStr
 from sqlalchemy import update
 
+from cli.audit.checks.advice import WHAT_TO_DO
 from cli.audit.checks.deductions import check_deductions
-from cli.audit.checks.verification import WHAT_TO_DO
 from garant.money import parse_amount
 from garant.time import DAY, HOUR, MINUTE, Instant, parse_instant
 from services.billing.api import build_api

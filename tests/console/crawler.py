@@ -12,10 +12,10 @@ from urllib.parse import urldefrag, urlencode, urljoin, urlsplit
 
 import httpx2 as httpx
 
+from garant.choices import LANGUAGES
 from services.console.pages.renderer import read_locale
 from services.console.people import LOCAL_PEOPLE
 from services.console.staff.screen import find_screens
-from shared.locales.locale import LANGUAGES
 from tests.console.console import OWN
 from tests.effort import THOROUGH
 from tests.waiting import WITHIN_S

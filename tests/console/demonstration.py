@@ -11,10 +11,10 @@ from urllib.parse import quote
 import httpx2 as httpx
 
 from cli.local.ports import HOST
+from garant.choices import LANGUAGES
 from garant.client import BILLING, STATUS, SUPPORT
 from services.console.people import LOCAL_PEOPLE
 from services.console.screens.credits.screen import address_of
-from shared.locales.locale import LANGUAGES
 from tests.console.console import OWN, form_token
 from tests.console.crawler import Page, crawl, find_route, signed_in_client
 from tests.garant_up import garant_in

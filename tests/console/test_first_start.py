@@ -7,6 +7,7 @@ import pytest
 from PIL import Image
 from playwright.sync_api import expect
 
+from garant.choices import LANGUAGES
 from garant.client import SUPPORT
 from services.billing.api import build_api
 from services.billing.invoices.documents.document import invoice_locale
@@ -14,7 +15,7 @@ from services.billing.tables import BRANDS
 from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
 from shared.database import wall_clock
-from shared.locales.locale import LANGUAGES, Locale, format_for_country
+from shared.locales.locale import Locale, format_for_country
 from shared.profile.region import suggest_settings
 from shared.terms.drafts.public_holidays import read_region
 from shared.terms.drafts.shapes import shape_terms

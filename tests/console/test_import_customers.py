@@ -5,11 +5,11 @@ import re
 import pytest
 from playwright.sync_api import expect
 
+from garant.choices import LANGUAGES
 from garant.client import BILLING, SUPPORT
 from services.console.pages.renderer import read_locale
 from services.console.screens.customers.import_report import explain_finding
 from shared.customer_import.findings import MESSAGES, Finding
-from shared.locales.locale import LANGUAGES
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, TARGETS, open_vendor
 from tests.billing.helper import Billing, billing_database

@@ -12,13 +12,13 @@ import httpx2 as httpx
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
+from garant.choices import LANGUAGES
 from garant.client import STATUS, ServiceClient
 from garant.client.status.locations import GET_RECEIVER
 from garant.time import HOUR, MINUTE, format_instant
 from services.console.people import LOCAL_PEOPLE
 from shared.clock import wall_clock
 from shared.kafka.publish import publish_events
-from shared.locales.locale import LANGUAGES
 from shared.locations.formats import FORMATS
 from shared.settings import KafkaSettings
 from tests.console.conftest import find_accessibility_problems, follow_main_action, pick, signed_in

@@ -6,8 +6,9 @@ import pytest
 from fastapi import FastAPI
 from structlog.testing import capture_logs
 
+from garant.choices import LANGUAGES
 from services.console.staff.screen import find_screens
-from shared.locales.locale import LANGUAGES, read_translations
+from shared.locales.locale import read_translations
 from tests.commands.helper import serve_api
 from tests.console.console import new_console, sign_in
 from tests.databases import SetClock

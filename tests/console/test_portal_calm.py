@@ -13,6 +13,7 @@ import pytest
 from markupsafe import Markup
 from msgspec.structs import replace
 
+from garant.choices import LANGUAGES
 from garant.client.status.account_month import SeverityChange, TicketChanges
 from garant.client.status.late_facts import FieldChange, LateFact
 from garant.terms import BUILT_IN, LateCredit
@@ -25,7 +26,6 @@ from services.console.portal.vendor import Vendor
 from services.console.screens.credits.explanation import word_settlements
 from services.sla.figures.account_month import read_account_month
 from shared.figures.late_wording import is_harmless
-from shared.locales.locale import LANGUAGES
 from tests.billing.helper import RULES
 from tests.billing.invoices.test_invoice_documents import text_of
 from tests.console import portal_services

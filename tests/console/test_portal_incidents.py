@@ -9,12 +9,12 @@ import pytest
 from msgspec.structs import replace
 from playwright.sync_api import expect
 
+from garant.choices import LANGUAGES
 from garant.client.status.own_incidents import GET_OWN_INCIDENT, LIST_OWN_INCIDENTS
 from services.console.portal.customer_request import STATUS
 from services.status.site.model import MaintenanceText, OutageChoice, PostMortem
 from services.status.targets.target_view import TargetViews
 from services.status.writing.text_watcher import WrittenTexts
-from shared.locales.locale import LANGUAGES
 from shared.web.api import new_api
 from tests.commands.helper import serve_api
 from tests.console.conftest import find_accessibility_problems

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from playwright.sync_api import expect
 from sqlalchemy import event
 
+from garant.choices import LANGUAGES
 from garant.client import send_request
 from garant.terms import CreditTerms
 from services.billing.api import build_api
@@ -16,7 +17,6 @@ from services.billing.credits.claims.store import list_claims
 from services.status.figures.account_api import account_routes
 from services.status.figures.budget_api import account_budget_routes
 from services.status.unconfirmed.downtime import ReportedSpan
-from shared.locales.locale import LANGUAGES
 from shared.security.signatures import verify
 from shared.web.api import add_portal_routes, new_api
 from tests.billing.helper import DEFAULT_LIMITS, RULES, credit

@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 from starlette.testclient import TestClient
 
+from garant.choices import LANGUAGES
 from services.console import app as console
 from services.console.portal import app as portal
 from services.console.portal.settings import PortalSettings
 from services.console.settings import ConsoleSettings
-from shared.locales.locale import LANGUAGES
 from shared.runtime.demonstration import PROGRESS_FILE, STEPS
 from shared.settings import KafkaSettings
 

@@ -12,9 +12,9 @@ import pytest
 from playwright.sync_api import Browser, Page, expect
 
 from cli.local.ports import free_port
+from garant.choices import LANGUAGES
 from garant.client import STATUS, SUPPORT
 from services.console.staff.screen import find_screens
-from shared.locales.locale import LANGUAGES
 from tests.console.conftest import find_accessibility_problems, follow_main_action, signed_in
 from tests.console.console import new_console, sign_in
 from tests.console.crawler import list_main_buttons

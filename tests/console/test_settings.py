@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from garant.choices import LANGUAGES
 from garant.client import STATUS, SUPPORT
 from garant.client.status.webhooks import LIST_WEBHOOKS
 from services.status.api import build_api as status_api
@@ -14,7 +15,6 @@ from services.status.tables import BRANDS
 from services.support.api import build_api
 from services.support.settings import SupportSettings
 from shared.database import read_transaction
-from shared.locales.locale import LANGUAGES
 from shared.web.support_client import SupportClient
 from tests.billing.statement_services import closed_port
 from tests.commands.helper import TOKEN, serve_api

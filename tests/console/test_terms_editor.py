@@ -12,6 +12,7 @@ import pytest
 from msgspec.structs import replace
 from playwright.sync_api import expect
 
+from garant.choices import LANGUAGES
 from garant.client import STATUS
 from garant.events import TermsPublishedV2
 from garant.terms import (
@@ -33,7 +34,6 @@ from garant.terms import (
 from services.console.pages.renderer import read_locale
 from services.console.screens.terms.findings import describe_warnings, group_warnings
 from services.console.screens.terms.wording import describe_value, find_label
-from shared.locales.locale import LANGUAGES
 from shared.terms.drafts.findings import CONTRADICTIONS, TRAPS
 from shared.terms.drafts.preview import compare_terms
 from shared.terms.drafts.shapes import SHAPES

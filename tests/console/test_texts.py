@@ -10,7 +10,8 @@ from string import Formatter
 
 import pytest
 
-from shared.locales.locale import LANGUAGES, Language, read_translations
+from garant.choices import LANGUAGES, Language
+from shared.locales.locale import read_translations
 from shared.terms.fields.lookup import all_fields
 
 FOLDERS = sorted(folder.name for folder in files("services.console").joinpath("templates").iterdir())

@@ -10,7 +10,7 @@ from typing import Any, get_args
 
 import pytest
 
-from cli.audit.checks.verification import WHAT_TO_DO
+from cli.audit.checks.advice import WHAT_TO_DO
 from cli.audit.replay import replay_lines
 from cli.platform.check_home import settings_variables
 from garant import events, terms

@@ -16,12 +16,12 @@ from msgspec.structs import replace
 
 from cli.commands.report import report as command
 from cli.local.ports import HOST, free_port
+from garant.choices import LANGUAGES
 from garant.client import BILLING
 from services.billing.credits.api.goodwill import goodwill_routes
 from services.billing.customers.api import customer_routes
 from services.console.screens.reports.chart_layout import Column, lay_out_chart
 from services.status.figures.report_api import report_routes
-from shared.locales.locale import LANGUAGES
 from tests.billing.helper import Billing, billing_database
 from tests.console.console import new_console, sign_in
 from tests.databases import SetClock

@@ -13,6 +13,7 @@ import pytest
 from click.testing import CliRunner
 
 from cli.commands.roll_forward import show_roll_forward
+from garant.choices import LANGUAGES
 from garant.client import BILLING, STATUS
 from garant.money import Amount, format_amount
 from services.billing.credits.offsets import offset_credits
@@ -22,7 +23,6 @@ from services.billing.invoices.settlements import settle_credit
 from services.billing.restore.history import note_backdated, note_restore
 from services.status.figures.expected_api import expected_credit_routes
 from shared.database import write_transaction
-from shared.locales.locale import LANGUAGES
 from shared.web.support_client import SupportClient
 from tests.billing.helper import Billing, billing_database, credit
 from tests.console.console import new_console, sign_in

@@ -6,12 +6,12 @@ import pytest
 from msgspec.structs import replace
 
 from garant import events
+from garant.choices import LANGUAGES
 from garant.terms import BUILT_IN, Allowances, FirstResponseTerms
 from services.sla.figures.account_month import read_account_month
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_store import ReportStore
 from shared.figures.month_wording import word_ticket_changes
-from shared.locales.locale import LANGUAGES
 from tests.figures.replicas import replica_of
 from tests.sla.other_terms import publish
 from tests.sla.story import Story, instant, started

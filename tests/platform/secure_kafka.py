@@ -36,8 +36,9 @@ from rich.console import Console
 from cli.local.local_kafka import fetch_kafka, start_local_kafka
 from cli.local.ports import HOST, free_port
 from cli.platform.permissions import apply_grants
+from shared.kafka.login_errors import BrokerRefused
 from shared.kafka.permissions import user
-from shared.kafka.security import BrokerRefused, check_connection, connect
+from shared.kafka.security import check_connection, connect
 from shared.settings import KafkaSettings
 from tests.broker import WITHOUT_JMX
 from tests.waiting import eventually

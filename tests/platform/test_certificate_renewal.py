@@ -14,7 +14,8 @@ from cli.platform.check_certificates import diagnose_certificates
 from cli.platform.check_settings import ServiceInputs
 from garant.client import send_request
 from garant.time import DAY, format_instant
-from shared.kafka.security import BrokerRefused, aiokafka_arguments, connect
+from shared.kafka.login_errors import BrokerRefused
+from shared.kafka.security import aiokafka_arguments, connect
 from shared.settings import KafkaSettings
 from tests.certificates import NOW, authority_pem, issue
 from tests.faults.garant_processes import process_starter

@@ -18,8 +18,9 @@ from aiokafka import conn
 from cli.platform.permissions import apply_grants
 from shared.kafka import oauth as kafka_oauth
 from shared.kafka.blocking_reader import BrokerUnreachable, open_reader, partition_offsets, read_topic
+from shared.kafka.login_errors import BrokerRefused
 from shared.kafka.publish import send_record, service_broker
-from shared.kafka.security import TOKEN_PROVIDER, BrokerRefused, aiokafka_arguments, check_connection
+from shared.kafka.security import TOKEN_PROVIDER, aiokafka_arguments, check_connection
 from shared.kafka.topic_admin import describe_layout, ensure_topics
 from shared.kafka.topic_reader import open_consumer
 from shared.kafka.wait import wait_for_broker

@@ -48,9 +48,10 @@ from services.probe.results.records import encode_record
 from services.sla.audit.evidence.replay_file import fetch_evidence
 from services.sla.audit.explain.quick_explanation import explain_progressively
 from shared.kafka.blocking_reader import BrokerUnreachable, read_topic
+from shared.kafka.login_errors import BrokerRefused
 from shared.kafka.permissions import ACCESS, ACCESSES, Access, user
 from shared.kafka.publish import send_record, service_broker
-from shared.kafka.security import BrokerRefused, blocking_arguments, watch_connection
+from shared.kafka.security import blocking_arguments, watch_connection
 from shared.kafka.topic_admin import ensure_topics
 from shared.kafka.wait import wait_for_broker
 from shared.settings import KafkaSettings

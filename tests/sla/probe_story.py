@@ -16,7 +16,8 @@ from garant.events import (
     TargetStateChanged,
 )
 from garant.time import MINUTE, Instant, parse_instant
-from services.sla.projections.states.uptime_projection import TargetState, UptimeEvent, apply_probe_event
+from services.sla.projections.states.target_state import TargetState
+from services.sla.projections.states.uptime_projection import UptimeEvent, apply_probe_event
 
 T0 = parse_instant("2026-11-02T10:01:00.000Z")
 """Slot 0 of these tests; a minute after a full hour, so that hours do not come up by chance."""

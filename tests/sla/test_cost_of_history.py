@@ -17,7 +17,8 @@ from garant.time import DAY, HOUR, MINUTE, Instant, format_instant
 from services.sla.projections.engine import sla_projection
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
-from services.sla.projections.states.uptime_projection import TargetState, apply_probe_event
+from services.sla.projections.states.target_state import TargetState
+from services.sla.projections.states.uptime_projection import apply_probe_event
 from tests.sla.probe_story import declared, result
 from tests.sla.story import (
     Story,

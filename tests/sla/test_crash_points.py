@@ -16,7 +16,8 @@ from msgspec.structs import replace
 from garant.events import Check, Event, ProbeResult, TargetDeclared
 from garant.events.codec import decode_probe_event, encode, encode_entry
 from garant.time import MINUTE, Instant
-from services.sla.projections.states.uptime_projection import TargetState, apply_probe_event
+from services.sla.projections.states.target_state import TargetState
+from services.sla.projections.states.uptime_projection import apply_probe_event
 from services.sla.runtime.journal_writer import now_ms
 from services.sla.runtime.state_store import read_manifest
 from shared.kafka.blocking_reader import read_topic

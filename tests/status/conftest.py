@@ -16,10 +16,10 @@ from rich.console import Console
 from sqlalchemy import Engine
 
 from cli.local.jars import fetch_jars
+from garant.choices import LANGUAGES
 from services.status.pages.page_folder import PageFolder
 from services.status.pages.renderer import PageRenderer, asset_name
 from services.status.settings import DATABASE
-from shared.locales.locale import LANGUAGES
 from tests.databases import migrated_database
 from tests.status import sites
 

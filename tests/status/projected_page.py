@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from garant.choices import LANGUAGES
 from garant.client.status.targets import Condition
 from garant.events import TermsPublished
 from garant.events.codec import encode
@@ -15,7 +16,6 @@ from garant.time import MINUTE
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.site.config import ComponentConfig, GroupConfig, PageConfig
 from services.status.site.model import Component, Site
-from shared.locales.locale import LANGUAGES
 from shared.topics import TOPIC_OF
 from tests.sla.story import When, instant
 

@@ -8,6 +8,7 @@ from random import Random
 
 import msgspec
 
+from garant.choices import LANGUAGES
 from garant.client.status.maintenance import Phase
 from garant.client.status.targets import Condition
 from garant.terms import BUILT_IN, BUILT_IN_SUPPORT, Plan
@@ -32,7 +33,6 @@ from services.status.site.model import (
     mark_incidents,
 )
 from services.status.terms.public_terms import public_terms
-from shared.locales.locale import LANGUAGES
 from shared.terms.versions import TermsVersion
 
 ZONE = "Europe/Zurich"

@@ -4,12 +4,13 @@ from collections.abc import Callable, Iterable
 from datetime import date
 from typing import Any, Generic, TypeVar
 
+from garant.choices import Language
 from garant.client.status.late_facts import LateFact
 from services.console.pages.forms import Form
 from services.console.people import Person
 from services.console.staff.request import RequestContext
 from shared.figures.late_wording import WordedFact
-from shared.locales.locale import Language, Locale
+from shared.locales.locale import Locale
 
 _A = TypeVar("_A")
 _B = TypeVar("_B")

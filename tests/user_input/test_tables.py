@@ -13,9 +13,10 @@ from openpyxl import Workbook
 from garant.time import HOUR, format_instant
 from shared.user_input.dates import read_date, read_moment
 from shared.user_input.durations import read_duration
+from shared.user_input.errors import TableUnreadable
 from shared.user_input.numbers import find_currency, read_amount, read_percent
 from shared.user_input.sheets.spreadsheet_output import as_text_cell, from_text_cell
-from shared.user_input.sheets.tables import MAX_LINE, MAX_ROWS, MAX_TABLE_BYTES, TableUnreadable, read_table
+from shared.user_input.sheets.tables import MAX_LINE, MAX_ROWS, MAX_TABLE_BYTES, read_table
 
 COLUMNS = {"id": ("number",), "name": ("company", "Société"), "price": ("Preis",), "starts_on": ("Beginn",)}
 HEADER = ["id", "name", "price", "starts_on"]

@@ -5,7 +5,7 @@ import zipfile
 
 import pytest
 
-from shared.user_input.sheets.tables import TableUnreadable
+from shared.user_input.errors import TableUnreadable
 from shared.user_input.sheets.xlsx_archive import XmlPart
 from tests.user_input.test_tables import read
 

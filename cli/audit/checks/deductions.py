@@ -14,7 +14,7 @@ from typing import Any, cast
 from msgspec import Struct
 from sqlalchemy import Engine, Row
 
-from cli.audit.checks.verification import Difference
+from cli.audit.checks.findings import Difference
 from garant.errors import OperatorError
 from garant.money import Amount, format_amount
 from services.billing.subscriptions.store import read_subscriptions

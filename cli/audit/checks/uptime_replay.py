@@ -18,13 +18,8 @@ from garant.events import Check, ProbeEvent, TargetDeclared, TargetsObserved
 from garant.time import HOUR, SECOND, Instant
 from services.sla.projections.states.quorum import QuorumPolicy
 from services.sla.projections.states.silence import end_measuring
-from services.sla.projections.states.uptime_projection import (
-    MAX_CLOCK_AHEAD,
-    MAX_LAG,
-    TargetState,
-    UptimeEvent,
-    apply_probe_event,
-)
+from services.sla.projections.states.target_state import MAX_LAG, TargetState
+from services.sla.projections.states.uptime_projection import MAX_CLOCK_AHEAD, UptimeEvent, apply_probe_event
 
 
 class UptimeReplay:

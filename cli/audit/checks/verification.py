@@ -19,7 +19,6 @@ from msgspec.structs import replace
 from sqlalchemy import Engine, RowMapping, select
 
 from cli.archive.topic_source import KafkaTopics, TopicSource
-from cli.audit.checks.advice import WHAT_TO_DO
 from cli.audit.checks.findings import Difference, Findings, differing_fields
 from cli.audit.replay_progress import ReplayProgress
 from cli.audit.snapshot_proof import (
@@ -45,8 +44,6 @@ from shared.database.consumer_offsets import partition_name, read_offsets
 from shared.locales.plurals import counted
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, REJECTED, TOPIC_OF, Topic
-
-__all__ = ["WHAT_TO_DO", "Difference", "compare_replay", "find_differences"]
 
 _CREDIT_COLUMNS = ["account", "subscription", "credit", "cause", "period", "revision", "currency"]
 """The columns of a ledger entry that repeat fields of the credit, beside `amount` and `total`."""

@@ -13,7 +13,8 @@ from garant.time import Instant
 from services.billing.credits.balances import PRICE, CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.events import publish_approved, record_use
 from services.billing.credits.ledger import read_entries
-from services.billing.invoices.price_settlement import NOT_OWED, read_changes_of_all
+from services.billing.credits.purposes import NOT_OWED
+from services.billing.invoices.price_settlement import read_changes_of_all
 from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
 from services.billing.tables import CREDIT_OUTBOX, ledger_entries
 from shared.clock import wall_clock

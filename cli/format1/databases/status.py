@@ -15,11 +15,11 @@ from cli.format1.databases.announcements import find_new_keys
 from cli.format1.databases.history import read_events
 from cli.format1.databases.new_database import NewDatabase
 from cli.format1.databases.old_database import OldDatabase, Values
+from garant.choices import LANGUAGES
 from garant.client.status.incidents import Impact
 from garant.events.codec import decode_event
 from services.status.publishing.idempotency import digest_request
 from services.status.site.model import in_every_language
-from shared.locales.locale import LANGUAGES
 from shared.requests.status.page import NewIncident, NewUpdate
 from shared.topics import UPTIME_CHANGES
 

@@ -12,6 +12,7 @@ from msgspec import Struct, convert
 from sqlalchemy import Engine
 
 from cli.local.demo.probe_history import Outage
+from garant.choices import Language
 from garant.events import SubscriptionStarted
 from garant.money import parse_amount
 from garant.terms import BUILT_IN
@@ -19,7 +20,6 @@ from garant.time import HOUR, MINUTE
 from services.billing import backdate
 from services.billing.customers.parties import InvoicingRules
 from shared.calendar import add_months, day_start, local_date, month_of
-from shared.locales.locale import Language
 from shared.user_input.yaml_document import read_bundled
 
 _CUSTOMERS = Path(__file__).parent / "customers.yaml"

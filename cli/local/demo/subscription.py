@@ -27,7 +27,6 @@ from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS
 
 ACCOUNT = "demo"
 SUBSCRIPTION = TARGET = "demo-app"
-TERMS = DEMO_TERMS
 EVERY_OUTAGE = replace(BUILT_IN, outage=replace(BUILT_IN_OUTAGE, longer_than_hours=0))
 PRICE = "290.00"
 ADDRESS = {
@@ -53,13 +52,13 @@ def set_up_demo(now_ms: int, *, invoice: bool = True) -> str:
             BILLING.call(ISSUE_INVOICES, body={"through": today.isoformat()})
     kafka = find_kafka()
     if not are_terms_published(kafka):
-        terms = TermsPublished(TERMS, today, major=False, terms=EVERY_OUTAGE)
+        terms = TermsPublished(DEMO_TERMS, today, major=False, terms=EVERY_OUTAGE)
         asyncio.run(publish_events(kafka, [terms], "/garant/demo"))
     anna = {"account": ACCOUNT, "addresses": [CUSTOMER], "name": "Anna Keller", "language": "en"}
     SUPPORT.call(PUT_CONTACT, "anna", body={**anna, "subscription": SUBSCRIPTION})
     return (
         f"Account {ACCOUNT} has subscription {SUBSCRIPTION} at CHF {PRICE} a month. By the terms of the "
-        f"demonstration ({TERMS}) every outage earns a credit, not only those over 24 hours. {CUSTOMER} "
+        f"demonstration ({DEMO_TERMS}) every outage earns a credit, not only those over 24 hours. {CUSTOMER} "
         "writes to support."
     )
 

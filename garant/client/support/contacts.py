@@ -12,7 +12,7 @@ from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
 
 NO_CUSTOMER = "unknown"
-"""The special account id for tickets that belong to no customer."""
+"""The special account id for tickets that belong to no customer. No SLA covers them."""
 
 
 @dataclass(frozen=True)

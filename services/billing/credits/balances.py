@@ -17,8 +17,6 @@ from msgspec.structs import force_setattr, replace
 from garant.choices import CreditStatus
 from garant.money import Amount
 from garant.time import Instant
-from services.billing.credits.purposes import OFFSET_NOTE as OFFSET_NOTE
-from services.billing.credits.purposes import RESTORED as RESTORED
 from services.billing.credits.purposes import Purpose, infer_purpose
 
 EntryKind = Literal["credit", "deduction", "reversal", "settlement", "write-off"]

@@ -20,8 +20,9 @@ from garant.events.billing import SettledBy
 from garant.events.codec import decode_billing_event
 from garant.money import Amount
 from garant.time import Instant
-from services.billing.credits.balances import RESTORED, CreditBalance, LedgerEntry, UnsettledCredit
+from services.billing.credits.balances import CreditBalance, LedgerEntry, UnsettledCredit
 from services.billing.credits.email_queue import queue_credits
+from services.billing.credits.purposes import RESTORED
 from services.billing.tables import CREDIT_OUTBOX, credit_events, ledger_entries
 from shared.clock import Clock
 

@@ -55,7 +55,6 @@ from services.billing.credits.write_offs.declines import adjust_declines, find_r
 from services.billing.credits.write_offs.entries import IS_DECLINE, book_write_offs, find_written_off
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import (
-    MAX_IN_QUERY,
     claim_holds,
     claims,
     credit_conditions,
@@ -71,6 +70,7 @@ from services.billing.tables import (
 from shared.calendar import local_date
 from shared.database import Clock, insert_all, lock_name, lock_names, write_transaction
 from shared.database.consumer_offsets import advance_offsets
+from shared.database.long_lists import MAX_IN_QUERY
 from shared.runtime.failpoints import failpoint
 from shared.terms.credit_periods import split_credit_id
 

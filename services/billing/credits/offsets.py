@@ -10,9 +10,10 @@ from collections.abc import Iterable, Sequence
 from sqlalchemy import Connection
 
 from garant.time import Instant
-from services.billing.credits.balances import OFFSET_NOTE, CreditBalance, LedgerEntry, compute_balances
+from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
+from services.billing.credits.purposes import OFFSET_NOTE
 
 
 def offset_credits(connection: Connection, subscription: str, now: Instant) -> list[CreditBalance]:

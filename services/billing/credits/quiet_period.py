@@ -18,13 +18,8 @@ from garant.events import SubscriptionCancelled, SubscriptionChanged
 from garant.time import DAY, MINUTE, Instant
 from services.billing.credits.balances import UNDONE
 from services.billing.subscriptions.store import select_with_event
-from services.billing.tables import (
-    MAX_IN_QUERY,
-    closed_months,
-    ledger_entries,
-    subscription_events,
-    usage_fees,
-)
+from services.billing.tables import closed_months, ledger_entries, subscription_events, usage_fees
+from shared.database.long_lists import MAX_IN_QUERY
 
 _LONGEST_MS = DAY
 """The maximum length of a quiet period. Without a maximum, constant changes would keep a credit from the

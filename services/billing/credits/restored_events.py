@@ -18,9 +18,9 @@ from garant.events import CreditApproved, CreditDecision, CreditSettled
 from garant.events.billing import SettledBy
 from garant.events.codec import decode_billing_event
 from garant.time import Instant
-from services.billing.credits.balances import DECLINE, OFFSET_NOTE, PRICE, RESTORED
+from services.billing.credits.balances import DECLINE, PRICE
 from services.billing.credits.claims.coverage import hold_revision
-from services.billing.credits.purposes import CREDIT_NOTE, Purpose
+from services.billing.credits.purposes import CREDIT_NOTE, OFFSET_NOTE, RESTORED, Purpose
 from services.billing.credits.restated import is_restated
 from services.billing.credits.write_offs.declines import book_decline, end_increase_hold
 from services.billing.subscriptions.accepted_terms import accepted_terms

@@ -23,8 +23,9 @@ from services.billing.customers.parties import (
     iso_country,
 )
 from services.billing.customers.seller.store import current_seller
-from services.billing.tables import MAX_IN_QUERY, customers
+from services.billing.tables import customers
 from shared.database import Clock, insert_missing, upsert
+from shared.database.long_lists import MAX_IN_QUERY
 from shared.database.text_search import contains_text
 from shared.user_input.countries import country_names, list_missing_parts
 

@@ -30,10 +30,11 @@ from services.billing.invoices.store import lock_invoices
 from services.billing.invoices.waiting_terms import sum_fees
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import find_held_subscriptions, read_subscriptions
-from services.billing.tables import MAX_IN_QUERY, invoices, subscriptions
+from services.billing.tables import invoices, subscriptions
 from shared.calendar import local_date
 from shared.customer_import.report import InvoiceState, PlannedInvoice
 from shared.database import Clock, lock_names
+from shared.database.long_lists import MAX_IN_QUERY
 from shared.requests.billing.imports import ImportRow
 
 

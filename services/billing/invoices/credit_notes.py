@@ -20,6 +20,7 @@ from garant.time import Instant
 from services.billing.credits.balances import PRICE, UnsettledCredit
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
+from services.billing.credits.purposes import CREDIT_NOTE
 from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.credits.quoted_figures import read_quoted_credits
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, rates_for
@@ -38,7 +39,7 @@ from services.billing.invoices.documents.document import (
 from services.billing.invoices.draft import InvoiceDraft, InvoiceLine, PriceChange, credit_rate, round_payable
 from services.billing.invoices.emails import queue_email
 from services.billing.invoices.invoiced_terms import read_charged_rates, with_vat_number
-from services.billing.invoices.price_settlement import CREDIT_NOTE, read_price_changes
+from services.billing.invoices.price_settlement import read_price_changes
 from services.billing.invoices.schedule import is_last_month_closed, list_fully_closed
 from services.billing.invoices.store import encode_with_brand, lock_invoices, next_invoice_number
 from services.billing.invoices.unsettled import Unsettled, list_unsettled, read_unsettled

@@ -16,9 +16,10 @@ from sqlalchemy import Connection, Engine, func, insert, select
 
 from garant.errors import InvalidRequest
 from garant.time import MINUTE, Instant
-from services.billing.credits.balances import RESTORED, compute_balances
+from services.billing.credits.balances import compute_balances
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries, reverse_write_offs
+from services.billing.credits.purposes import RESTORED
 from services.billing.credits.quoted_figures import read_quoted_credits
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.ibans import record_ibans

@@ -18,8 +18,6 @@ from sqlalchemy import Connection, Row, bindparam, select
 
 from garant.money import Amount, round_half_up
 from services.billing.credits.balances import PRICE, CreditBalance, LedgerEntry
-from services.billing.credits.purposes import CREDIT_NOTE as CREDIT_NOTE
-from services.billing.credits.purposes import NOT_OWED as NOT_OWED
 from services.billing.credits.sums import read_ledgers
 from services.billing.invoices.draft import PriceChange
 from services.billing.invoices.invoiced_terms import InvoicedTerm, read_invoiced_terms, read_terms_of_all

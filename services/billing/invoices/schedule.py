@@ -45,16 +45,9 @@ from services.billing.subscriptions.store import (
     list_subscription_ids,
     read_subscription_pages,
 )
-from services.billing.tables import (
-    MAX_IN_QUERY,
-    Among,
-    import_holds,
-    invoice_starts,
-    invoices,
-    subscriptions,
-    voids,
-)
+from services.billing.tables import Among, import_holds, invoice_starts, invoices, subscriptions, voids
 from shared.calendar import day_start, local_date, next_month
+from shared.database.long_lists import MAX_IN_QUERY
 
 MAX_TERMS_AT_ONCE = 2
 HELD = "a restore may have lost its invoices; set a date with `garant subscription invoice-from`"

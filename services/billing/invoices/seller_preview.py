@@ -22,8 +22,8 @@ from services.billing.invoices.invoiced_terms import InvoicedTerm, read_terms_of
 from services.billing.invoices.schedule import is_last_month_closed, scan_pending_invoices
 from services.billing.invoices.unsettled import list_unsettled
 from services.billing.subscriptions.store import list_subscription_ids, read_subscription
-from services.billing.tables import MAX_IN_QUERY
 from shared.calendar import local_date
+from shared.database.long_lists import MAX_IN_QUERY
 
 
 class SellerPreview(Struct, frozen=True):

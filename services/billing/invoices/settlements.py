@@ -15,7 +15,6 @@ from garant.money import Amount, format_amount
 from garant.time import Instant
 from services.billing.credits.balances import (
     PRICE,
-    RESTORED,
     UNDONE,
     CreditBalance,
     LedgerEntry,
@@ -26,6 +25,7 @@ from services.billing.credits.batch_lines import find_credit_note_date, settle_l
 from services.billing.credits.events import read_approved, record_use
 from services.billing.credits.ledger import publish_credit, read_entries, reverse_write_offs
 from services.billing.credits.offsets import book_offsets, list_overruled
+from services.billing.credits.purposes import RESTORED
 from services.billing.credits.search import credit_subscription, read_credit
 from services.billing.credits.write_offs.declines import lower_decline
 from services.billing.invoices.price_settlement import price_credit, read_price_changes

@@ -16,16 +16,9 @@ from services.billing.customers.store import has_name
 from services.billing.invoices.documents.document import InvoiceDocument, decode_document, encode_document
 from services.billing.invoices.draft import InvoiceDraft, InvoiceLine
 from services.billing.subscriptions.state import Subscription
-from services.billing.tables import (
-    BRANDS,
-    MAX_IN_QUERY,
-    credit_notes,
-    invoice_emails,
-    invoice_lines,
-    invoices,
-    voids,
-)
+from services.billing.tables import BRANDS, credit_notes, invoice_emails, invoice_lines, invoices, voids
 from shared.database import lock_name, next_number
+from shared.database.long_lists import MAX_IN_QUERY
 
 
 class Invoice(InvoiceDraft, frozen=True, kw_only=True):

@@ -30,7 +30,8 @@ from services.billing.subscriptions.store import (
     read_subscriptions,
     select_with_event,
 )
-from services.billing.tables import MAX_IN_QUERY, Among, invoices
+from services.billing.tables import Among, invoices
+from shared.database.long_lists import MAX_IN_QUERY
 
 
 class Unsettled(Struct, frozen=True):

@@ -24,8 +24,9 @@ from services.billing.invoices.import_holds import IS_WAITING, read_holds
 from services.billing.invoices.preview import draft_for_parties
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import read_subscription, read_subscriptions
-from services.billing.tables import MAX_IN_QUERY, Among, import_holds, invoice_starts, is_among, subscriptions
+from services.billing.tables import Among, import_holds, invoice_starts, is_among, subscriptions
 from shared.database import Clock, lock_names, read_transaction, write_transaction
+from shared.database.long_lists import MAX_IN_QUERY
 
 Decision = Literal["released", "invoiced-elsewhere"]
 

@@ -16,9 +16,10 @@ from sqlalchemy import Connection, Engine, func, insert, select
 from garant.errors import Conflict, InvalidRequest
 from garant.money import Amount, format_amount
 from garant.time import Instant
-from services.billing.credits.balances import RESTORED, compute_balances
+from services.billing.credits.balances import compute_balances
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries, reverse_write_offs
+from services.billing.credits.purposes import RESTORED
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.draft import InvoiceLine
 from services.billing.invoices.issue import reopen_restored_credits

@@ -14,7 +14,8 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 
 from services.billing.restore.invoices import UNCONFIRMED, is_restore_unconfirmed
 from shared.database import read_transaction
-from shared.kafka.security import UNREACHABLE, BrokerRefused, check_connection
+from shared.kafka.login_errors import BrokerRefused
+from shared.kafka.security import UNREACHABLE, check_connection
 from shared.runtime.checkout import link_docs
 from shared.settings import KafkaSettings
 

@@ -15,7 +15,6 @@ from sqlalchemy import Connection, Select, bindparam, column, func, select, tabl
 from garant.events import SubscriptionCancelled
 from garant.time import HOUR, Instant
 from services.billing.tables import (
-    MAX_IN_QUERY,
     Among,
     change_log,
     claim_holds,
@@ -38,6 +37,7 @@ from services.billing.tables import (
     voids,
     write_offs,
 )
+from shared.database.long_lists import MAX_IN_QUERY
 
 T = TypeVar("T")
 V = TypeVar("V")

@@ -9,6 +9,7 @@ from typing import Annotated
 from fastapi import APIRouter, Path, Query, Response
 from sqlalchemy import Engine, select
 
+from garant.choices import Language
 from garant.client.billing.statements import GET_STATEMENT, ListedStatement
 from services.billing.customers.parties import InvoicingRules
 from services.billing.statements.months import read_account_months
@@ -18,7 +19,6 @@ from services.billing.statements.statement import Statement, gather_statement
 from services.billing.tables import sent_statements
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
-from shared.locales.locale import Language
 from shared.web.api import AnyId
 
 MonthName = Annotated[str, Path(pattern=r"^[12][0-9]{3}-(0[1-9]|1[0-2])$", examples=["2027-01"])]

@@ -7,6 +7,7 @@ from typing import Any
 
 from msgspec import json, structs, to_builtins
 
+from garant.choices import Language
 from garant.client.billing.customers import SWISS
 from garant.client.status.monthly_list import ATTACHMENT
 from garant.errors import InvalidRequest
@@ -19,7 +20,7 @@ from services.billing.invoices.documents.typesetting import TypesettingFailed, t
 from services.billing.statements.sections import Section, write_sections
 from services.billing.statements.statement import Statement
 from services.billing.statements.wording import statement_locale
-from shared.locales.locale import Language, Locale
+from shared.locales.locale import Locale
 from shared.locales.postal_address import format_address, paper_size, window_side
 
 MOST_ROWS = 400

@@ -14,6 +14,7 @@ from msgspec import json
 from pydantic import Field, ValidationError
 from sqlalchemy import Connection, Engine, select
 
+from garant.choices import LANGUAGES, Language
 from garant.client.billing import statements
 from garant.client.billing.credits import CreditReviews
 from garant.client.billing.customers import Customer
@@ -37,7 +38,6 @@ from services.billing.subscriptions.products import read_products
 from services.billing.tables import BRANDS, quarantine
 from shared.calendar import local_date, month_of, next_month
 from shared.database import Clock, read_transaction
-from shared.locales.locale import LANGUAGES, Language
 from shared.profile.subscription_names import name_subscriptions
 from shared.requests.support.customer_emails import Tax
 from shared.terms.credit_periods import is_for_month

@@ -6,10 +6,11 @@ from collections.abc import Mapping
 from functools import cache
 from typing import Any
 
+from garant.choices import Language
 from garant.money import Amount
 from services.billing.invoices.documents.document import describe_credit, invoice_locale
 from services.billing.invoices.draft import InvoiceLine
-from shared.locales.locale import Language, Locale, read_translations
+from shared.locales.locale import Locale, read_translations
 from shared.terms.credit_periods import split_credit_id
 
 

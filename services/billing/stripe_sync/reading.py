@@ -16,11 +16,11 @@ from itertools import groupby
 import structlog
 from msgspec.structs import replace
 
+from garant.choices import LANGUAGES
 from services.billing.stripe_sync.account import Account
 from services.billing.stripe_sync.history import NEVER, History, Item, Version
 from services.billing.stripe_sync.prices import read_discounts, read_invoiced, read_item, read_period
 from services.billing.transfers.connectors.stripe.client import Json, metadata_of
-from shared.locales.locale import LANGUAGES
 
 log = structlog.get_logger()
 

@@ -6,8 +6,9 @@ from collections.abc import Iterable, Mapping
 
 from sqlalchemy import Connection, select
 
-from services.billing.tables import MAX_IN_QUERY, product_names
+from services.billing.tables import product_names
 from shared.database import upsert_all
+from shared.database.long_lists import MAX_IN_QUERY
 
 
 def read_products(connection: Connection, subscriptions: Iterable[str]) -> dict[str, str]:

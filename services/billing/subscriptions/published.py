@@ -24,8 +24,9 @@ from garant.events.origin import ORIGIN, Origin, parse_origin
 from services.billing.subscriptions.state import apply_event
 from services.billing.subscriptions.store import record_event
 from services.billing.subscriptions.usage.store import store_usage
-from services.billing.tables import EVENT_OUTBOX, MAX_IN_QUERY, subscription_events, subscriptions
+from services.billing.tables import EVENT_OUTBOX, subscription_events, subscriptions
 from shared.database import Clock, insert_all, lock_names, read_transaction, write_transaction
+from shared.database.long_lists import MAX_IN_QUERY
 from shared.kafka.blocking_reader import Record
 from shared.kafka.cloudevents import AUTHOR
 from shared.kafka.earlier_events import read_earlier_events

@@ -24,7 +24,6 @@ from services.billing.subscriptions.state import Subscription, apply_event, fold
 from services.billing.tables import (
     EVENT_OUTBOX,
     IS_NOT_USAGE,
-    MAX_IN_QUERY,
     invoice_starts,
     ledger_entries,
     quota_warnings,
@@ -34,6 +33,7 @@ from services.billing.tables import (
 )
 from shared.calendar import local_date
 from shared.database import Clock, insert_all, lock_name, write_transaction
+from shared.database.long_lists import MAX_IN_QUERY
 
 
 def record_event(

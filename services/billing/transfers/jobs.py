@@ -16,6 +16,7 @@ import structlog
 from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, Row, func, insert, select, union_all, update
 
+from garant.choices import LANGUAGES
 from garant.client.billing.customers import SWISS
 from garant.errors import Conflict, InvalidRequest
 from garant.money import Amount, format_amount
@@ -33,7 +34,7 @@ from services.billing.invoices.settlements import settle_credit
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.products import read_product
 from services.billing.subscriptions.store import find_subscription
-from services.billing.tables import BRANDS, MAX_IN_QUERY, Among, credit_transfers, is_among, ledger_entries
+from services.billing.tables import BRANDS, Among, credit_transfers, is_among, ledger_entries
 from services.billing.transfers.connectors.connector import (
     Call,
     Connector,
@@ -60,8 +61,9 @@ from services.billing.transfers.store import IS_BATCHED, NO_CONNECTOR
 from services.billing.transfers.upserted_lines import list_to_remove, open_line
 from shared.calendar import day_start, local_date
 from shared.database import Clock, allow_long_transaction, lock_name, read_transaction, write_transaction
+from shared.database.long_lists import MAX_IN_QUERY
 from shared.database.queues import select_due
-from shared.locales.locale import LANGUAGES, Locale
+from shared.locales.locale import Locale
 from shared.terms.credit_periods import credit_day, limit_document_dates, read_period
 
 log = structlog.get_logger()

@@ -12,7 +12,7 @@ from typing import Any
 from sqlalchemy import ColumnElement, Engine, Row, select, update
 
 from garant.time import DAY, HOUR, MINUTE, Instant
-from services.billing.tables import IS_NOT_USAGE, MAX_IN_QUERY, credit_transfers, subscription_events
+from services.billing.tables import IS_NOT_USAGE, credit_transfers, subscription_events
 from services.billing.transfers.connectors.connector import (
     Connector,
     CreditWaits,
@@ -22,6 +22,7 @@ from services.billing.transfers.connectors.connector import (
     WatchesInvoices,
 )
 from shared.database import read_transaction, write_transaction
+from shared.database.long_lists import MAX_IN_QUERY
 from shared.database.queues import back_off
 
 CHECK_EVERY_MS = 15 * MINUTE

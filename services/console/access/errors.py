@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from services.console.people import Role
+from garant.choices import Role
 
 
 class SignInNeeded(Exception):

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from services.console.people import Role
+from garant.choices import Role
 from services.console.settings import ConsoleSettings
 
 GOOGLE = "https://accounts.google.com"

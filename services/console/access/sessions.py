@@ -17,9 +17,10 @@ from typing import Any
 import msgspec
 from msgspec import Struct, structs
 
+from garant.choices import Role
 from garant.decoding import decoded_in_threads
 from garant.time import HOUR, MINUTE, SECOND
-from services.console.people import Person, Role
+from services.console.people import Person
 from shared.clock import Clock
 
 LONGEST_MS, UNUSED_MS = 12 * HOUR, HOUR

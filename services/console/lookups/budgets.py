@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 from urllib.parse import urlencode
 
+from garant.choices import Language
 from garant.client import ServiceClient
 from garant.client.endpoint import Endpoint
 from garant.client.status.budgets import Budget, BudgetCause
@@ -15,7 +16,6 @@ from services.console.pages.renderer import read_locale
 from shared.figures.late_wording import late_locale
 from shared.figures.month_wording import name_period
 from shared.locales.durations import format_downtime_nowrap
-from shared.locales.locale import Language
 from shared.web.refusals import ignore_refusal
 
 TIGHT: dict[str, Any] = {"used_percent": 50, "or_down": True}

@@ -17,7 +17,7 @@ from fastapi import Request
 from fastapi.responses import HTMLResponse, RedirectResponse, Response
 from starlette.datastructures import FormData
 
-from garant.choices import Severity
+from garant.choices import LANGUAGES, Language, Severity
 from garant.client import RequestRefused, ServiceAway
 from garant.client.support.profile import SeverityTexts
 from garant.terms import BUILT_IN
@@ -26,7 +26,7 @@ from services.console.access.sessions import cookie_arguments
 from services.console.pages.forms import Form
 from services.console.pages.renderer import render_page
 from shared.calendar import local_date
-from shared.locales.locale import LANGUAGES, Language, Locale, preferred_language
+from shared.locales.locale import Locale, preferred_language
 from shared.profile.features import Feature
 from shared.terms.credit_periods import credit_day, read_period, split_credit_id
 

@@ -12,6 +12,7 @@ from typing import Any, Protocol
 
 from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescape
 
+from garant.choices import LANGUAGES, Language
 from garant.client.answer import Answer
 from garant.time import format_instant, parse_instant
 from services.console.pages.forms import Form
@@ -24,7 +25,7 @@ from shared.figures.month_wording import (
     word_zero_credit,
 )
 from shared.locales.durations import format_minutes
-from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
+from shared.locales.locale import Locale, read_translations
 from shared.locations.formats import FORMATS
 from shared.targets.kinds import list_kinds
 

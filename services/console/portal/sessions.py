@@ -10,9 +10,9 @@ from hashlib import sha256
 
 from msgspec import Struct
 
+from garant.choices import Language
 from garant.client import ServiceClient
 from garant.client.support.portal import CHECK_SESSION
-from shared.locales.locale import Language
 from shared.web.refusals import ignore_refusal
 
 SECRET = re.compile(r"[A-Za-z0-9_-]{43}")

@@ -16,6 +16,7 @@ from fastapi import APIRouter, Depends, Request
 from fastapi.responses import RedirectResponse, Response
 from starlette.concurrency import run_in_threadpool
 
+from garant.choices import LANGUAGES
 from garant.client import RequestRefused
 from garant.client.support.portal import END_SESSION, REQUEST_SIGN_IN_LINK, START_SESSION
 from garant.time import DAY
@@ -28,7 +29,6 @@ from services.console.portal.customer_request import (
     read_session,
 )
 from services.console.portal.sessions import Session
-from shared.locales.locale import LANGUAGES
 from shared.web.refusals import ignore_refusal
 
 log = structlog.get_logger()

@@ -6,10 +6,10 @@ from typing import Any
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client.billing import batches
 from services.console.pages.forms import name_choices
 from services.console.pages.paging import cut_page
-from services.console.people import Role
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Screen
 from shared.user_input.countries import country_names

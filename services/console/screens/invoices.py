@@ -9,6 +9,7 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client import quote_path
 from garant.client.billing.batches import LIST_CREDITS_TO_BATCH
 from garant.client.billing.imports import (
@@ -40,7 +41,6 @@ from garant.time import parse_instant
 from services.console.pages.forms import name_choices
 from services.console.pages.paging import cut_page
 from services.console.pages.pdf_response import pass_on_pdf
-from services.console.people import Role
 from services.console.screens.credits.screen import read_reason
 from services.console.screens.reports.report import guess_csv_format
 from services.console.staff.request import RequestContext, StaffRequest

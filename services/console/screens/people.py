@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from fastapi import HTTPException
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client import RequestRefused
 from garant.client.support import staff
-from services.console.people import Role
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
 

@@ -7,15 +7,14 @@ from urllib.parse import urlsplit
 
 from fastapi.responses import Response
 
+from garant.choices import LANGUAGES, Role
 from garant.client import RequestRefused
 from garant.client.status import webhooks
 from garant.client.support.profile import GET_BRAND, GET_PROFILE, MAX_LOGO_BYTES, UPDATE_PROFILE
-from services.console.people import Role
 from services.console.screens.customers.screen import LANGUAGE_CHOICES
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
 from shared.alerts.kinds import ALERT_KINDS
-from shared.locales.locale import LANGUAGES
 from shared.profile.colours import read_colour
 from shared.profile.features import Feature
 from shared.user_input.countries import country_names

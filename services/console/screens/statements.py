@@ -6,10 +6,10 @@ from typing import Literal
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client.billing.statements import DISMISS_CORRECTIONS, LIST_OUTDATED_STATEMENTS, SEND_CORRECTIONS
 from garant.time import format_instant
 from services.console.pages.paging import cut_page
-from services.console.people import Role
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
 from shared.figures.month_wording import name_period

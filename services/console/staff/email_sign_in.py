@@ -15,6 +15,7 @@ from fastapi import APIRouter, Depends, Request
 from fastapi.responses import RedirectResponse, Response
 from msgspec import structs
 
+from garant.choices import Role
 from garant.client import SUPPORT, RequestRefused
 from garant.client.support import staff
 from garant.client.support.backups import GET_BACKUPS
@@ -22,7 +23,7 @@ from garant.time import DAY
 from services.console.access.browser_security import local_path
 from services.console.access.sessions import LONGEST_MS, Session
 from services.console.pages.renderer import read_locale
-from services.console.people import Person, Role
+from services.console.people import Person
 from services.console.staff.request import RequestContext
 from shared.web.refusals import ignore_refusal
 

@@ -11,6 +11,7 @@ import structlog
 from fastapi import APIRouter, Request
 from fastapi.responses import RedirectResponse, Response
 
+from garant.choices import LANGUAGES
 from garant.client import SUPPORT, RequestRefused
 from garant.client.support.staff import END_STAFF_SESSION, PUT_STAFF_MEMBER
 from garant.client.tokens import TokenMissing
@@ -19,7 +20,6 @@ from services.console.access.browser_security import local_path
 from services.console.access.sign_in_errors import GroupsMissing, NoRole, SignInFailed
 from services.console.people import Person
 from services.console.staff.request import LANGUAGE_COOKIE, Console, RequestContext, StaffRequest
-from shared.locales.locale import LANGUAGES
 
 if TYPE_CHECKING:
     from services.console.access.openid_connect import IdentityProvider

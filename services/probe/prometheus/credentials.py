@@ -8,7 +8,7 @@ from pathlib import Path
 
 from services.probe.configuration.prometheus import Header, PrometheusLocation, Secret
 from services.probe.prometheus.client import PrometheusServer, QueryFailed
-from shared.security.certificate_sources import tls_context as tls_context
+from shared.security.certificate_sources import tls_context
 
 
 def load_server(source: PrometheusLocation) -> PrometheusServer:

@@ -27,13 +27,13 @@ from shared.kafka.whole_topic import follow_whole_topic
 from shared.locations import monitors
 from shared.locations.formats import FORMATS
 from shared.locations.heard import HeardLocations
+from shared.locations.monitors import MAX_ALERTS
 from shared.locations.protocol import Assignment, CheckIn, SentSlot
 from shared.settings import KafkaSettings
 from shared.topics import PROBE_TARGETS
 
 log = structlog.get_logger()
 
-MAX_ALERTS = monitors.MAX_ALERTS
 _CLIENT = "garant-receiver"
 _KAFKA_WITHIN_S, _RETRY_S = 10.0, 2.0
 _NOTE_AGENT_EVERY_MS = 30 * SECOND

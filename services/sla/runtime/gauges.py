@@ -11,7 +11,7 @@ from aiokafka import TopicPartition
 
 from garant.time import DAY
 from services.sla.projections.states.quorum import QuorumPolicy
-from services.sla.projections.states.uptime_projection import TargetState
+from services.sla.projections.states.target_state import TargetState
 from services.sla.runtime import metrics
 from services.sla.runtime.partition_ownership import PartitionOwnership
 from services.sla.runtime.sla_worker import SlaWorker

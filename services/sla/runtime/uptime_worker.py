@@ -33,7 +33,8 @@ from services.sla.projections.states.state_codec import (
     decode_states,
     encode_states,
 )
-from services.sla.projections.states.uptime_projection import TargetState, UptimeEvent
+from services.sla.projections.states.target_state import TargetState
+from services.sla.projections.states.uptime_projection import UptimeEvent
 from services.sla.runtime import metrics
 from services.sla.runtime.fetching.record_runs import MAX_BYTES, RecordRun, RunReader
 from services.sla.runtime.partition_ownership import MembershipLost, PartitionOwnership

@@ -8,8 +8,7 @@ from collections.abc import Iterable, Sequence
 from garant.client.support.staff_alerts import SETTLED_MINUTES
 from garant.time import HOUR, MINUTE
 from services.status.alert_state.checkpoints import Checkpoints, Finding, RecentAlerts, checkpoint_of
-from shared.alerts.pacing import BURST as BURST
-from shared.alerts.pacing import is_flooding
+from shared.alerts.pacing import BURST, is_flooding
 
 SETTLED_MS = SETTLED_MINUTES * MINUTE
 SAME_OUTAGE_MS = 15 * MINUTE

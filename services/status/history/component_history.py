@@ -26,7 +26,6 @@ from services.sla.projections.measures.periods import period_bounds
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from services.sla.projections.measures.timeline import NEVER, Timeline
 from services.status.history.conditions import (
-    SHORT_GAP_MS,
     ConditionSpan,
     component_outages,
     condition_changes,
@@ -53,6 +52,7 @@ from services.status.site.config import ComponentConfig
 from services.status.site.model import (
     DAYS,
     MONTHS,
+    SHORT_GAP_MS,
     Component,
     ConditionChange,
     Correction,

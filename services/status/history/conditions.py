@@ -28,8 +28,7 @@ from services.status.history.target_history import (
     shown_causes,
     state_index,
 )
-from services.status.site.model import SHORT_GAP_MS as SHORT_GAP_MS
-from services.status.site.model import ComponentOutage, ConditionChange, FailureCause
+from services.status.site.model import SHORT_GAP_MS, ComponentOutage, ConditionChange, FailureCause
 
 ConditionSpan = tuple[int, int, Condition]
 """The start and end (ms, half-open) of a component's condition. Adjacent spans have different conditions."""

@@ -8,6 +8,7 @@ from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
+from garant.choices import LANGUAGES
 from garant.client.support.outages import PUT_OUTAGES, TicketIncident
 from garant.errors import Unavailable
 from garant.time import DAY, MINUTE, SECOND
@@ -24,7 +25,6 @@ from services.status.targets.target_name import name_of_target
 from services.status.writing.text_watcher import TextWatcher
 from shared.clock import Clock
 from shared.database.handover import keep_handing_over
-from shared.locales.locale import LANGUAGES
 from shared.requests.support.outages import DownTarget, Downtime, RecentIncident, RecentOutages
 from shared.web.support_client import SupportAway, SupportClient
 

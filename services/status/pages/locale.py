@@ -10,13 +10,13 @@ from typing import Any
 from babel.units import format_unit
 from markupsafe import Markup, escape
 
+from garant.choices import LANGUAGES, Language
 from garant.time import MINUTE, SECOND, format_instant
 from services.status.pages.plain_text import one_line
 from services.status.site.model import MaintenanceWindow, Texts
 from shared.calendar import local_date
 from shared.locales import locale
 from shared.locales.durations import nowrap
-from shared.locales.locale import LANGUAGES, Language
 
 _format_unit = lru_cache(maxsize=1_024)(format_unit)
 

@@ -16,10 +16,11 @@ from typing import Any, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.choices import LANGUAGES, Language
 from garant.time import DAY, MINUTE
 from services.status.pages.badges import component_badge, favicon, overall_badge
-from services.status.pages.feeds import CHANGES_MOST as CHANGES_MOST
 from services.status.pages.feeds import (
+    CHANGES_MOST,
     FEEDS,
     ROOT_FEEDS,
     make_feed,
@@ -33,7 +34,6 @@ from services.status.pages.statuspage_api import statuspage_documents, uptime_do
 from services.status.pages.timeline import TimelineEntry, last_edit, list_entries
 from services.status.site.model import Component, ConditionChange, Group, MaintenanceWindow, Site
 from shared.calendar import add_months, day_start, local_date
-from shared.locales.locale import LANGUAGES, Language
 from shared.profile.brand_files import brand_files
 from shared.terms.wording.locale import terms_locale
 

@@ -11,13 +11,13 @@ from pathlib import Path
 
 from msgspec import Struct, json
 
+from garant.choices import Language
 from garant.time import format_instant
 from services.status.pages.page_files import PageFile, SiteFiles
 from services.status.pages.renderer import PageRenderer, renew_as_of
 from services.status.pages.timeline import last_edit
 from services.status.public.served_files import write_whole
 from services.status.site.model import Component, Incident, Site
-from shared.locales.locale import Language
 
 OLD_AFTER_MS = 20_000
 """A page is rewritten once its "as of" time is this old. Unless many components change at once, no page gets

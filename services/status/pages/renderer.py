@@ -16,6 +16,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined, pass_context
 from jinja2.runtime import Context
 from markupsafe import Markup
 
+from garant.choices import Language
 from garant.time import format_instant
 from services.status.pages import uptime_bars
 from services.status.pages.locale import LOCALES, Locale
@@ -24,7 +25,6 @@ from services.status.pages.plain_text import displayable, one_line
 from services.status.pages.text_links import feed_html, linked_paragraphs
 from services.status.pages.timeline import describe_outages, list_own_entries
 from services.status.site.model import Component, ConditionChange, Day, Site
-from shared.locales.locale import Language
 from shared.profile.brand_files import brand_files
 from shared.web.markdown import render_markdown
 

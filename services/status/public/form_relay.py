@@ -14,9 +14,10 @@ from starlette.responses import PlainTextResponse, Response
 from starlette.routing import Route
 from starlette.types import ASGIApp
 
+from garant.choices import LANGUAGES, Language
 from services.status.public.origin_client import Origin
 from services.status.public.protocol import FORMS, VISITOR_HEADER
-from shared.locales.locale import LANGUAGES, Language, read_translations
+from shared.locales.locale import read_translations
 
 log = structlog.get_logger()
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from shared.locales.locale import LANGUAGES
+from garant.choices import LANGUAGES
 
 FORMS = (
     ("POST", "subscribe/"),

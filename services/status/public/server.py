@@ -10,8 +10,9 @@ from urllib.parse import urlsplit
 
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+from garant.choices import Language
 from services.status.public.page_cache import CACHE_CONTROL, CachedFile, Headers, PageCache
-from shared.locales.locale import Language, preferred_language
+from shared.locales.locale import preferred_language
 
 _ACCEPTS_GZIP = re.compile(rb"gzip(?!\s*;\s*q=0(\.0*)?\s*(,|$))")
 _NOT_FOUND = b"<!doctype html><html lang=en><meta charset=utf-8><title>404</title><p>There is no such page.\n"

@@ -16,9 +16,9 @@ from typing import Annotated, Any
 
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, model_validator
 
+from garant.choices import LANGUAGES, Language
 from garant.events import TargetConfigured
 from services.status.site.model import in_every_language
-from shared.locales.locale import LANGUAGES, Language
 from shared.user_input.config import parse_model
 from shared.user_input.last_good import last_good
 from shared.user_input.words import fold_text

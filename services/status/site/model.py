@@ -16,7 +16,7 @@ from typing import Literal, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
-from garant.choices import PeriodLength
+from garant.choices import LANGUAGES, Language, PeriodLength
 from garant.client.status.incidents import Impact, Status
 from garant.client.status.maintenance import Phase
 from garant.client.status.targets import Condition
@@ -24,7 +24,6 @@ from garant.client.support.profile import Brand
 from garant.time import MINUTE
 from services.sla.projections.promises.uptime import format_percent
 from shared.calendar import local_date, month_of
-from shared.locales.locale import LANGUAGES, Language
 from shared.terms.rules import measured_time
 from shared.terms.wording.sections import Section
 

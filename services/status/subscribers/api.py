@@ -8,6 +8,7 @@ from collections.abc import Callable
 from fastapi import APIRouter, Response
 from sqlalchemy import Engine
 
+from garant.choices import Language
 from garant.client.status.webhooks import (
     AddedWebhookResponse,
     TestCallResponse,
@@ -29,7 +30,6 @@ from services.status.subscribers.webhooks import (
 )
 from shared.alerts.kinds import ALERT_KINDS
 from shared.database import Clock, read_transaction, write_transaction
-from shared.locales.locale import Language
 from shared.requests.status.webhooks import NewWebhook
 from shared.web.api import AnyId, IdempotencyKey
 

@@ -14,6 +14,7 @@ from msgspec import Struct, to_builtins
 from msgspec.structs import replace
 from sqlalchemy import Connection, func, select
 
+from garant.choices import LANGUAGES, Language
 from garant.client.status.maintenance import Phase
 from services.sla.figures.replica import JournalReplica
 from services.status.incidents.customers import affected_targets, find_affected
@@ -24,7 +25,6 @@ from services.status.subscribers.notifications import change_body, clip_names, m
 from services.status.subscribers.posts import read_audience
 from services.status.tables import announced, notifications
 from shared.database import insert_missing
-from shared.locales.locale import LANGUAGES, Language
 
 CUSTOMERS = "customers"
 """The `recipient` of customer posts in `notifications`, and the prefix of their keys in `announced`."""

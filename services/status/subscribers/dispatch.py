@@ -35,8 +35,7 @@ from services.status.subscribers.announcements import (
 )
 from services.status.subscribers.customer_posts import FindParts, find_customer_posts, queue_customer_posts
 from services.status.subscribers.notifications import change_body
-from services.status.subscribers.paced_changes import PREFIX, PacedMessage, find_messages
-from services.status.subscribers.paced_changes import STALE_MS as STALE_MS
+from services.status.subscribers.paced_changes import PREFIX, STALE_MS, PacedMessage, find_messages
 from services.status.subscribers.posts import drop_withdrawn, read_audience
 from services.status.subscribers.subscriptions import list_subscribers
 from services.status.subscribers.webhooks import queue_calls, queue_chat_message, rewrite_calls

@@ -24,6 +24,7 @@ from starlette.responses import Response
 from starlette.routing import Route
 from starlette.types import ASGIApp
 
+from garant.choices import LANGUAGES, Language
 from garant.client.support.notifications import OPT_OUT_CONTACT
 from garant.email_address import normalize_address
 from garant.time import HOUR, Instant
@@ -43,7 +44,6 @@ from services.status.subscribers.subscriptions import (
     unsubscribe,
 )
 from shared.database import Clock, read_transaction, write_transaction
-from shared.locales.locale import LANGUAGES, Language
 from shared.requests.support.status_notifications import OPT_OUT_TOKEN
 from shared.web.support_client import Refusal, SupportAway, SupportClient
 

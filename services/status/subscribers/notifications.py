@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from garant.choices import Language
 from garant.client.status.maintenance import Phase
 from garant.client.status.targets import Condition
 from garant.time import HOUR, format_instant
@@ -21,7 +22,6 @@ from services.status.site.model import (
     in_every_language,
 )
 from services.status.subscribers.announcements import Announcement, merge_corrections, outage_ms
-from shared.locales.locale import Language
 from shared.requests.support import status_notifications as messages
 from shared.requests.support.status_notifications import MAX_NAME_LENGTH, MAX_TEXT_LENGTH
 

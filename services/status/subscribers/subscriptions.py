@@ -16,6 +16,7 @@ from typing import Any
 from msgspec import Struct
 from sqlalchemy import Connection, Row, String, cast, delete, func, insert, select, update
 
+from garant.choices import Language
 from garant.client.status.subscribers import ImportedSubscribers, SkippedSubscriber, SkipReason, Subscriber
 from garant.email_address import domain_of, mailbox_key
 from garant.time import DAY, HOUR, Instant, format_instant
@@ -29,7 +30,6 @@ from services.status.tables import (
 )
 from shared.database import Clock, insert_missing, lock_name
 from shared.database.long_lists import select_in
-from shared.locales.locale import Language
 
 _ERASE_AGAIN_MS = HOUR
 """The delay before support is asked a second time to erase an address. An email may be on its way to support

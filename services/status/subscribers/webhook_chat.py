@@ -19,13 +19,14 @@ from urllib.parse import quote
 
 import msgspec
 
+from garant.choices import Language
 from garant.client.status.webhooks import WebhookFormat
 from services.status.pages.feeds import feed_entry
 from services.status.pages.locale import LOCALES
 from services.status.pages.plain_text import clip, displayable, one_line
 from services.status.site.model import ConditionChange, Correction, Site
 from services.status.subscribers.announcements import Announcement, merge_corrections
-from shared.locales.locale import Language, Locale
+from shared.locales.locale import Locale
 
 _HEADER_LENGTH, _SECTION_LENGTH, _SECTIONS_MOST = 150, 3_000, 4
 """The size limits of a chat message. Slack rejects a message with a longer header or section."""

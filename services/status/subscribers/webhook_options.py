@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from garant.choices import AlertKind
+from garant.choices import AlertKind, Language
 from garant.client.status.webhooks import WebhookFormat
-from shared.locales.locale import Language
 
 
 class WebhookOptions(Struct, frozen=True):

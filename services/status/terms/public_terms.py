@@ -11,10 +11,10 @@ from datetime import date
 from functools import partial
 from itertools import groupby
 
+from garant.choices import LANGUAGES, Language
 from garant.terms import Terms
 from services.status.site.config import PageConfig, public_id
 from services.status.site.model import SlaDocument, SlaVersion
-from shared.locales.locale import LANGUAGES, Language
 from shared.terms.versions import TermsVersion
 from shared.terms.wording.describe import describe_terms, shown_version
 from shared.terms.wording.sections import Section

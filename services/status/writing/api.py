@@ -10,6 +10,7 @@ from fastapi.responses import HTMLResponse, Response
 from msgspec.structs import replace
 from sqlalchemy import Engine
 
+from garant.choices import Language
 from garant.client.status.maintenance import Phase
 from garant.errors import NotFound, Unavailable
 from services.status.history.maintenance import exclusion_at, is_excluded
@@ -27,7 +28,6 @@ from services.status.site.model import (
 from services.status.terms.api import read_new_terms
 from services.status.terms.public_terms import public_terms
 from shared.database import Clock, read_transaction
-from shared.locales.locale import Language
 from shared.profile.brand_files import brand_files
 from shared.requests.status.page import NewIncident, NewMaintenance, NewPostMortem, NewUpdate
 from shared.requests.status.terms import NewTerms

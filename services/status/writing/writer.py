@@ -18,6 +18,7 @@ from pathlib import Path
 import structlog
 from msgspec.structs import replace
 
+from garant.choices import Language
 from services.status import metrics
 from services.status.history.consumer import EventConsumer
 from services.status.history.projection import PageProjection
@@ -27,7 +28,6 @@ from services.status.site.config import public_id
 from services.status.site.model import Site
 from services.status.writing.text_watcher import SHOWN_MS, TextWatcher
 from shared.clock import Clock
-from shared.locales.locale import Language
 from shared.runtime.demonstration import read_step
 
 log = structlog.get_logger()

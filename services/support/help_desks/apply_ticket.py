@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from sqlalchemy import Connection, Row, select
 
 from garant import events
+from garant.client.support.contacts import NO_CUSTOMER
 from garant.errors import InvalidRequest
 from garant.events.codec import decode_event
 from garant.time import Instant
@@ -21,7 +22,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import counters, desk_tickets, ticket_events, tickets
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.move_ticket import keep_raises
-from services.support.tickets.requester import UNKNOWN_ACCOUNT, find_requester
+from services.support.tickets.requester import find_requester
 from services.support.tickets.restored_tickets import LAST_RESTORED_AT, complete_ticket
 from services.support.tickets.ticket_events import (
     NewTicket,
@@ -53,14 +54,14 @@ def apply_ticket(
         if (at := ticket.received_at) is None:
             return None, []
         ticket = _start_history(ticket, at, settings.default_severity)
-        who = find_requester(connection, settings, account or UNKNOWN_ACCOUNT, contact, at)
+        who = find_requester(connection, settings, account or NO_CUSTOMER, contact, at)
         severity, kind = ticket.severities[0][1], ticket.kinds[0][1]
         new = NewTicket(who, severity, at, ticket.origin, kind, ticket.subject[:300], own_id)
         open_ticket(connection, new, clock)
         index_ticket(connection, own_id)
         recorded.append("TicketOpened")
     elif origin != ticket.origin:
-        who = find_requester(connection, settings, account or UNKNOWN_ACCOUNT, contact, ticket.updated_at)
+        who = find_requester(connection, settings, account or NO_CUSTOMER, contact, ticket.updated_at)
         complete_ticket(connection, own_id, ticket.origin, ticket.subject[:300], who)
     if origin != ticket.origin:
         link["matched_account"] = None if contact else matched

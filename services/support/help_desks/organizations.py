@@ -1,4 +1,4 @@
-"""Matches help desks' organizations to customers' accounts. The fallback is UNKNOWN_ACCOUNT, with no SLA."""
+"""Matches help desks' organizations to customers' accounts. The fallback is NO_CUSTOMER, with no SLA."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from itertools import chain, count
 
 from sqlalchemy import Connection, func, select, update
 
-from garant.client.support.contacts import Contact
+from garant.client.support.contacts import NO_CUSTOMER, Contact
 from garant.client.support.help_desks import Organization
 from garant.errors import InvalidRequest, NotFound
 from services.support.help_desks.desk_ticket import DeskOrganization
@@ -14,7 +14,6 @@ from services.support.settings import SupportSettings
 from services.support.tables import desk_tickets, organizations, subscriptions, tickets
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.move_ticket import reassign_ticket
-from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.ticket_events import get_ticket, lock_current_ticket, update_ticket
 from shared.database import Clock, lock_name, upsert
 
@@ -28,7 +27,7 @@ _WAITING = (
     .where(
         *_ITS_TICKETS,
         _ACCOUNT.is_(None),
-        tickets.c.account == UNKNOWN_ACCOUNT,
+        tickets.c.account == NO_CUSTOMER,
         tickets.c.status != "withdrawn",
     )
     .scalar_subquery()
@@ -77,7 +76,7 @@ def match_organization(
     match = update(organizations).filter_by(organization=organization).values(account=account)
     if not connection.execute(match).rowcount:
         raise NotFound(f"no organization {organization}; GET /organizations lists them")
-    if account != UNKNOWN_ACCOUNT and not connection.scalar(select(subscriptions).filter_by(account=account)):
+    if account != NO_CUSTOMER and not connection.scalar(select(subscriptions).filter_by(account=account)):
         raise InvalidRequest(f"account {account} has no subscription; add one first")
     its_tickets = sorted(
         connection.scalars(select(desk_tickets.c.ticket).filter_by(organization=organization))
@@ -101,7 +100,7 @@ def move_to_account(
     account. Returns whether the ticket was moved."""
     row = lock_current_ticket(connection, own_id)
     matched = connection.scalar(select(desk_tickets.c.matched_account).filter_by(ticket=own_id))
-    if row.account == account or row.account not in (UNKNOWN_ACCOUNT, matched):
+    if row.account == account or row.account not in (NO_CUSTOMER, matched):
         return False
     if row.status == "withdrawn" or row.origin != get_ticket(connection, own_id).origin:
         return False

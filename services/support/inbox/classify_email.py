@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
+from garant.client.support.contacts import NO_CUSTOMER
 from garant.client.support.inbox import MessageState
 from garant.email_address import domain_of
 from garant.events import FirstResponseSent, TicketEvent, TicketReopened
@@ -16,7 +17,6 @@ from services.support.inbox.email_context import EmailContext, ReferencedTicket
 from services.support.inbox.received_email import ReceivedEmail
 from services.support.inbox.staff_email import find_why_internal, is_written_by_program, went_to_customer
 from services.support.settings import SupportSettings
-from services.support.tickets.requester import UNKNOWN_ACCOUNT
 
 REACTION = "an emoji reaction"
 
@@ -129,7 +129,7 @@ def _joinable_tickets(
         if is_for_outsider(email, settings):  # our web form has one sender for all visitors
             return False
         has_asked = (ticket.requester or "").lower() == email.sender
-        if has_asked and ticket.account in (UNKNOWN_ACCOUNT, *context.domain_accounts):
+        if has_asked and ticket.account in (NO_CUSTOMER, *context.domain_accounts):
             return True
         return email.sender in ticket.members
 
@@ -137,7 +137,7 @@ def _joinable_tickets(
 
 
 def _is_of_account(context: EmailContext, ticket: ReferencedTicket) -> bool:
-    return context.contact is not None and context.contact.account == ticket.account != UNKNOWN_ACCOUNT
+    return context.contact is not None and context.contact.account == ticket.account != NO_CUSTOMER
 
 
 def _find_internal_discussion(

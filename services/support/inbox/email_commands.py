@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from sqlalchemy import ColumnElement, Connection, Row, func, select, update
 
 from garant.client.author import current_author
-from garant.client.support.contacts import Contact
+from garant.client.support.contacts import NO_CUSTOMER, Contact
 from garant.email_address import domain_of
 from garant.errors import InvalidRequest, NotFound
 from garant.events import Severity, TicketReopened
@@ -39,13 +39,7 @@ from services.support.subscriptions.accepted_terms import read_severity_words
 from services.support.tables import messages, ticket_message_ids
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.people.participant_choices import copy_choices
-from services.support.tickets.requester import (
-    UNKNOWN_ACCOUNT,
-    Requester,
-    choose_account,
-    contact_of_account,
-    find_requester,
-)
+from services.support.tickets.requester import Requester, choose_account, contact_of_account, find_requester
 from services.support.tickets.restored_tickets import complete_ticket, find_restored_ticket
 from services.support.tickets.ticket_events import (
     NewTicket,
@@ -179,7 +173,7 @@ def split_email(
         )
     person = _find_sender(connection, row)
     account = _find_account(connection, settings, row, person, clock)
-    if account == UNKNOWN_ACCOUNT and person is None and not was_added:
+    if account == NO_CUSTOMER and person is None and not was_added:
         account = old.account
     requester = find_requester(
         connection, settings, account, person, row.received_at, preferred=old.subscription

@@ -8,6 +8,7 @@ from hashlib import sha256
 from msgspec.structs import replace
 from sqlalchemy import Connection, func, select
 
+from garant.client.support.contacts import NO_CUSTOMER
 from garant.client.support.profile import Profile
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.events import TicketOpened
@@ -28,7 +29,7 @@ from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
 from services.support.subscriptions.plans import plan_on, read_plans
 from services.support.tables import messages, subscriptions
-from services.support.tickets.requester import UNKNOWN_ACCOUNT, find_requester
+from services.support.tickets.requester import find_requester
 from services.support.tickets.ticket_events import NewTicket, email_origin, event_with_key, open_ticket
 from shared.calendar import local_date
 from shared.database import Clock, next_number
@@ -47,7 +48,7 @@ def can_open_tickets(settings: SupportSettings, profile: Profile, account: str) 
     is_on = (
         (is_help_desk and bool(profile.zone)) if settings.portal_tickets is None else settings.portal_tickets
     )
-    return is_on and account != UNKNOWN_ACCOUNT
+    return is_on and account != NO_CUSTOMER
 
 
 def read_active_plans(

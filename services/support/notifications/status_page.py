@@ -12,6 +12,7 @@ from typing import Any
 import structlog
 from sqlalchemy import Connection, select
 
+from garant.choices import Language
 from garant.client.support.contacts import Recipient
 from garant.client.support.notifications import NotificationState
 from garant.client.support.staff_alerts import SETTLED_MINUTES
@@ -25,7 +26,6 @@ from services.support.email.writing.render_email import render_email
 from services.support.email.writing.translations import email_locale, format_instant
 from services.support.email.writing.write_email import AUTOMATIC_HEADERS, write_email
 from services.support.installation.profile.store import apply_profile
-from services.support.notifications.paused_addresses import MOST_BOUNCES as MOST_BOUNCES
 from services.support.notifications.paused_addresses import find_paused, resume_address
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
@@ -33,7 +33,6 @@ from shared.calendar import UnknownZone
 from shared.clock import Clock
 from shared.database import lock_name
 from shared.locales.durations import format_minutes_nowrap
-from shared.locales.locale import Language
 from shared.requests.support.status_notifications import (
     MAX_NAME_LENGTH,
     MAX_TEXT_LENGTH,

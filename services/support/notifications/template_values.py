@@ -8,6 +8,7 @@ from typing import Any
 from urllib.parse import quote
 
 from garant import events
+from garant.choices import Language
 from garant.terms import Terms
 from garant.time import Instant
 from services.support.email.writing.translations import (
@@ -18,7 +19,6 @@ from services.support.email.writing.translations import (
 )
 from services.support.notifications.terms_notices import CustomerPlan
 from shared.locales.durations import format_minutes_nowrap
-from shared.locales.locale import Language
 from shared.terms.wording.changes import compare_sections
 from shared.terms.wording.describe import describe_terms, describe_transition, shown_version
 from shared.terms.wording.locale import terms_locale

@@ -12,6 +12,7 @@ import structlog
 from sqlalchemy import Connection, Engine, Row, select
 
 from garant import events
+from garant.choices import Language
 from garant.client.support.contacts import Recipient
 from garant.events.codec import decode_emitted_event
 from garant.time import MINUTE, SECOND, Instant
@@ -38,7 +39,6 @@ from shared.alerts.wording import alert_locale, name_customer
 from shared.calendar import add_months, local_date, term_of
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.database.queues import rest_until_work, run_queue, select_due
-from shared.locales.locale import Language
 from shared.runtime.failpoints import failpoint
 
 log = structlog.get_logger()

@@ -8,13 +8,13 @@ from typing import Any
 
 from sqlalchemy import Connection, select
 
+from garant.choices import LANGUAGES
 from garant.client.support.outages import TicketIncident, TicketOutage
 from garant.events import Severity
 from garant.terms import NEXT_BUSINESS_DAY, SupportTerms, minutes_of_allowance
 from services.support.installation.profile.store import read_profile
 from services.support.tables import recent_outages
 from shared.database import upsert
-from shared.locales.locale import LANGUAGES
 from shared.requests.support.outages import DownTarget, RecentIncident, RecentOutages
 
 

@@ -10,7 +10,8 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, func, select
 
-from garant.client.support.contacts import Recipient
+from garant.choices import Language
+from garant.client.support.contacts import NO_CUSTOMER, Recipient
 from garant.client.support.outages import TicketIncident, TicketOutage
 from garant.time import HOUR
 from services.support.contacts.tagged_addresses import find_by_sender
@@ -24,11 +25,9 @@ from services.support.subscriptions.accepted_terms import local_zone, read_sever
 from services.support.tables import outgoing_emails
 from services.support.tickets.people.participant_choices import address_digest
 from services.support.tickets.people.participants import read_participants
-from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.ticket_emails import queue_ticket_email
 from services.support.tickets.ticket_events import update_ticket
 from shared.clock import Clock
-from shared.locales.locale import Language
 
 _PURPOSES = ("acknowledgement", "uncovered")
 _HEADERS = (("Auto-Submitted", "auto-replied"), ("X-Auto-Response-Suppress", "All"))
@@ -52,7 +51,7 @@ def acknowledge_ticket(
     if to is None:
         return "nobody"
     # Only for a known account, or any stranger could make us write to a list of people with one email.
-    for address in people.also_asked if ticket.account != UNKNOWN_ACCOUNT else ():
+    for address in people.also_asked if ticket.account != NO_CUSTOMER else ():
         other = Recipient(address, "", to.language, to.contact)
         _queue_acknowledgement(
             connection, settings, ticket, other, due_at, clock, address_digest(address)[:24]
@@ -107,7 +106,7 @@ def render_acknowledgement(
         "sender": settings.sender_name,
     }
     if due_at is None and not without_support:
-        values["subscription_ended"] = ticket.account != UNKNOWN_ACCOUNT
+        values["subscription_ended"] = ticket.account != NO_CUSTOMER
         return render_email("uncovered", to.language, values)
     values |= {
         "severity": (severity_names(to.language) | (own_names or {}))[ticket.severity],

@@ -13,6 +13,7 @@ from typing import Any, Literal
 from msgspec import Struct
 from sqlalchemy import Connection, Row, Select, func, select
 
+from garant.client.support.contacts import NO_CUSTOMER
 from garant.email_address import domain_of
 from services.support.contacts.domains import list_domains
 from services.support.contacts.tagged_addresses import read_owners
@@ -20,7 +21,6 @@ from services.support.email.reading.own_addresses import is_colleague, is_same_o
 from services.support.settings import SupportSettings
 from services.support.tables import addresses, contacts, messages, outgoing_emails, ticket_events, tickets
 from services.support.tickets.people.thread_emails import ThreadEmail, read_thread_emails
-from services.support.tickets.requester import UNKNOWN_ACCOUNT
 
 
 class SharedEmail(Struct, frozen=True):
@@ -65,7 +65,7 @@ def _find_foreign_pasts(
     successors = {one.ticket: one.moved_to for one in (*within, *earlier)}
     pasts: dict[str, list[Row[Any]]] = {}
     for one in earlier:
-        if one.account not in (account, UNKNOWN_ACCOUNT):
+        if one.account not in (account, NO_CUSTOMER):
             ticket = one.ticket
             while ticket in successors:
                 ticket = successors[ticket]

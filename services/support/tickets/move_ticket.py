@@ -11,6 +11,7 @@ from typing import Any
 from sqlalchemy import Connection, Row, select, update
 
 from garant import events
+from garant.client.support.contacts import NO_CUSTOMER
 from garant.errors import Conflict, InvalidRequest
 from garant.events.codec import decode_event
 from garant.time import Instant
@@ -24,7 +25,7 @@ from services.support.tickets.people.participant_choices import copy_choices, re
 from services.support.tickets.people.participants import Participants, read_participants
 from services.support.tickets.people.recipient import find_recipient
 from services.support.tickets.people.thread_emails import read_thread_emails
-from services.support.tickets.requester import UNKNOWN_ACCOUNT, Requester, contact_of_account, find_requester
+from services.support.tickets.requester import Requester, contact_of_account, find_requester
 from services.support.tickets.ticket_commands import describe_work, list_work, next_entry
 from services.support.tickets.ticket_events import (
     NewTicket,
@@ -146,7 +147,7 @@ def merge_tickets(connection: Connection, ticket: str, other: str, clock: Clock)
             f"ticket {goes.ticket} belongs to account {goes.account}, not to {stays.account}: move it there "
             "first"
         )
-    if stays.account == UNKNOWN_ACCOUNT:
+    if stays.account == NO_CUSTOMER:
         raise InvalidRequest(
             f"tickets {stays.ticket} and {goes.ticket} may belong to different customers: assign "
             "them to one first"
@@ -180,7 +181,7 @@ def _leave_people_behind(
     replies. Everybody stays if the old ticket had no customer and the recipient is unchanged."""
     now = read_participants(connection, settings, new)
     was, stays = ({one.recipient.address.lower()} if one.recipient else set() for one in (before, now))
-    if old.account == UNKNOWN_ACCOUNT and was == stays:
+    if old.account == NO_CUSTOMER and was == stays:
         return
     emails = read_thread_emails(connection, settings, new.ticket)
     named = {one for email in emails for one in (email.sender, *email.reply_to, *email.recipients)}
@@ -271,7 +272,7 @@ def _move_history(connection: Connection, old: Row[Any], new: str, contact: str 
         entry = next_entry(taken) if work.entry in taken else work.entry
         record_event(connection, events.WorkLogged(target.account, new, entry, work.minutes, at), clock)
         record_event(connection, events.WorkCorrected(old.account, old.ticket, work.entry, 0, at), clock)
-        if old.account in (target.account, UNKNOWN_ACCOUNT):  # another customer must not read the description
+        if old.account in (target.account, NO_CUSTOMER):  # another customer must not read the description
             describe_work(connection, new, entry, work.description)
             describe_work(connection, old.ticket, work.entry, None)
     _move_texts(connection, old, new, contact)

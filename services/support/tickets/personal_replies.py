@@ -6,6 +6,7 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, select
 
+from garant.choices import Language
 from garant.client.author import current_author
 from services.support.email.reading.received_emails import get_message
 from services.support.email.sending.outbox import with_text
@@ -18,7 +19,6 @@ from services.support.subscriptions.accepted_terms import local_zone
 from services.support.tables import messages, outgoing_emails, staff_signatures
 from services.support.tickets.people.recipient import BY_CUSTOMER
 from services.support.tickets.people.thread_emails import read_thread_emails
-from shared.locales.locale import Language
 from shared.user_input.quoted_history import read_new_text
 
 _MAX_QUOTE_LENGTH = 10_000

@@ -9,6 +9,7 @@ from typing import Any
 from msgspec import Struct
 from sqlalchemy import Connection, Row, select
 
+from garant.choices import LANGUAGES
 from garant.client.support.contacts import NO_CUSTOMER, Contact
 from garant.errors import InvalidRequest, NotFound
 from services.support.contacts.contacts import get_contact
@@ -17,10 +18,6 @@ from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
 from services.support.tables import subscriptions
 from shared.calendar import local_date
-from shared.locales.locale import LANGUAGES
-
-UNKNOWN_ACCOUNT = NO_CUSTOMER
-"""The account for tickets whose requester is no known customer. They are accepted, but no SLA covers them."""
 
 
 class Requester(Struct, frozen=True):
@@ -76,7 +73,7 @@ def choose_account(contact: Contact | None, domain_accounts: Sequence[str]) -> s
     the sender's domain. If several have the domain, the ticket has no customer until staff choose."""
     if contact is not None:
         return contact.account
-    return domain_accounts[0] if len(domain_accounts) == 1 else UNKNOWN_ACCOUNT
+    return domain_accounts[0] if len(domain_accounts) == 1 else NO_CUSTOMER
 
 
 def choose_subscription(preferred: str | None, rows: Sequence[Row[Any]], day: date) -> str | None:

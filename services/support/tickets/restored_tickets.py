@@ -13,13 +13,14 @@ from msgspec.structs import replace
 from sqlalchemy import Connection, select
 
 from garant import events
+from garant.client.support.contacts import NO_CUSTOMER
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.time import MINUTE, SECOND
 from services.support.settings import SupportSettings
 from services.support.tables import EVENT_OUTBOX, counters, ticket_events, tickets
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.move_ticket import repeat_move
-from services.support.tickets.requester import UNKNOWN_ACCOUNT, Requester, find_requester
+from services.support.tickets.requester import Requester, find_requester
 from services.support.tickets.ticket_events import (
     DESK_KEY,
     NewTicket,
@@ -106,11 +107,11 @@ def find_restored_ticket(
         if is_in_doubt:
             fits = is_exact and is_same and by_staff
         elif is_exact:  # the sender may have become a contact since the dump, or ceased to be one
-            fits = is_same or UNKNOWN_ACCOUNT in (account, row.account)
+            fits = is_same or NO_CUSTOMER in (account, row.account)
         else:  # if the mail server's clock is ahead, the ticket has our time, which is not in whole seconds
             fits = is_same and not by_staff and row.received_at % SECOND != 0
         if fits:
-            found.append(((not is_exact, not is_same and account != UNKNOWN_ACCOUNT, by_staff), row.ticket))
+            found.append(((not is_exact, not is_same and account != NO_CUSTOMER, by_staff), row.ticket))
     return min(found, key=lambda one: one[0])[1] if found else None
 
 

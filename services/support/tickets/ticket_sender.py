@@ -12,7 +12,7 @@ from typing import Any, cast
 from sqlalchemy import Connection, Row, Select, func, select, update
 
 from garant.choices import Language
-from garant.client.support.contacts import Contact
+from garant.client.support.contacts import NO_CUSTOMER, Contact
 from garant.client.support.tickets import LikelyCustomer, TicketSender
 from garant.email_address import domain_of
 from garant.errors import InvalidRequest
@@ -24,7 +24,6 @@ from services.support.settings import SupportSettings
 from services.support.tables import addresses, contacts, messages, tickets
 from services.support.tickets.people.recipient import BY_CUSTOMER
 from services.support.tickets.people.thread_emails import find_emails_naming, read_thread_emails
-from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.ticket_events import (
     email_origin,
     lock_current_ticket,
@@ -51,7 +50,7 @@ def describe_sender(
     is_verified, domain = email.is_verified and not is_ours, domain_of(address)
     is_company = bool(keep_company_domains(connection, settings, [domain]))
     is_addable = is_verified and is_company and not list_domain_accounts(connection, domain)
-    needs_customer = ticket.account == UNKNOWN_ACCOUNT and not is_colleague(address, settings)
+    needs_customer = ticket.account == NO_CUSTOMER and not is_colleague(address, settings)
     return TicketSender(
         address=address,
         is_verified=is_verified,
@@ -74,7 +73,7 @@ def _suggest_customers(connection: Connection, address: str, is_company: bool) -
         found += [(account, "contact_domain", None) for account in sorted(connection.scalars(query))]
     likely: dict[str, LikelyCustomer] = {}
     for account, reason, ticket in found:
-        if account != UNKNOWN_ACCOUNT:
+        if account != NO_CUSTOMER:
             likely.setdefault(account, LikelyCustomer(account=account, reason=reason, ticket=ticket))
     return list(likely.values())[:_MAX_SUGGESTIONS]
 
@@ -95,7 +94,7 @@ def add_sender_as_contact(
     new. Raises InvalidRequest if the ticket has no customer, or its sender cannot become a contact."""
     lock_name(connection, "contacts")  # erasing takes this lock before the ticket's, too
     row = lock_current_ticket(connection, ticket)
-    if row.account == UNKNOWN_ACCOUNT:
+    if row.account == NO_CUSTOMER:
         raise InvalidRequest(f"ticket {row.ticket} has no customer; assign it first")
     email, sender = opening_email(connection, row), describe_sender(connection, settings, row)
     known = find_by_sender(connection, email.sender or "") if email else None

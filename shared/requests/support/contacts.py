@@ -6,10 +6,10 @@ from typing import Annotated
 
 from pydantic import AfterValidator, Field, StringConstraints
 
+from garant.choices import Language
 from garant.client.fields import Id
 from garant.client.support.fields import EmailAddress, Line
 from garant.email_address import normalize_address
-from shared.locales.locale import Language
 from shared.requests.request_body import RequestBody
 from shared.web.api import Text
 from shared.web.paging import PageById

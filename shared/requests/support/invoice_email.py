@@ -10,8 +10,8 @@ from typing import Annotated, Literal
 
 from pydantic import AfterValidator, Base64Bytes, BaseModel, ConfigDict, Field
 
+from garant.choices import Language
 from garant.email_address import normalize_address
-from shared.locales.locale import Language
 from shared.web.api import ShortText
 from shared.web.paging import PageById
 

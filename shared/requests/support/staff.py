@@ -6,11 +6,10 @@ from typing import Annotated
 
 from pydantic import AfterValidator, Field, StringConstraints
 
-from garant.choices import Role
+from garant.choices import Language, Role
 from garant.client.support.fields import EmailAddress, Line, check_one_line
 from garant.client.support.staff import TemplateText
 from garant.email_address import is_valid_address
-from shared.locales.locale import Language
 from shared.requests.request_body import RequestBody
 from shared.requests.support.portal import Secret
 

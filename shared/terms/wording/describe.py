@@ -10,8 +10,8 @@ import re
 from collections.abc import Iterable
 from datetime import date
 
+from garant.choices import Language
 from garant.terms import Terms
-from shared.locales.locale import Language
 from shared.profile.features import list_features
 from shared.terms.rules import pays_even_if_met
 from shared.terms.wording import credits, support, uptime

@@ -8,9 +8,10 @@ from decimal import Decimal
 from functools import cache
 from itertools import groupby
 
+from garant.choices import Language
 from garant.terms import NEXT_BUSINESS_DAY, WEEKDAYS, AnyAllowance, Interval, Severities, Week
 from shared.locales.durations import nowrap
-from shared.locales.locale import Language, Locale, plural_form, read_translations
+from shared.locales.locale import Locale, plural_form, read_translations
 from shared.terms.wording.sections import Paragraph, Table
 
 _CHOSEN = {

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from garant.choices import Language
 from garant.terms import Terms
-from shared.locales.locale import Language
 from shared.terms.wording.locale import TermsLocale
 from shared.terms.wording.sections import Paragraph, Section, Table
 

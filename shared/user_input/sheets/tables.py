@@ -19,8 +19,6 @@ from shared.user_input.sheets.work_budget import WorkBudget
 from shared.user_input.text_files import TextUnreadable, decode_text
 from shared.user_input.words import fold_text, nearest, plain_text
 
-__all__ = ["MAX_TABLE_BYTES", "Row", "Table", "TableUnreadable", "read_table"]
-
 MAX_TABLE_BYTES = 10_000_000
 MAX_ROWS = 50_000
 MAX_COLUMNS = 256

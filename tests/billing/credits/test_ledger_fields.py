@@ -9,8 +9,9 @@ from sqlalchemy import column, insert, inspect, select, table, update
 from sqlalchemy.exc import DBAPIError
 
 from garant.money import Amount
-from services.billing.credits.balances import OFFSET_NOTE, compute_balances
+from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import read_entries
+from services.billing.credits.purposes import OFFSET_NOTE
 from services.billing.credits.roll_forward.rows import sum_rows
 from services.billing.credits.roll_forward.store import read_rows
 from services.billing.invoices.settlements import list_undoable, settle_credit

@@ -6,11 +6,11 @@ from datetime import date
 
 import pytest
 
+from garant.choices import LANGUAGES
 from garant.money import Amount
 from services.billing.customers.vat import VatRate
 from services.billing.invoices.documents.document import describe_credit, invoice_locale
 from services.billing.invoices.draft import InvoiceLine, credit_rate
-from shared.locales.locale import LANGUAGES
 from shared.terms.credit_periods import credit_day
 
 MISSED = {"uptime_percent": "98.500", "target_percent": "99.9"}

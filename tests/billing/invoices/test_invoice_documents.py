@@ -21,6 +21,7 @@ from pypdf import PdfReader
 from stdnum import iban, iso11649
 from stdnum.ch import esr
 
+from garant.choices import LANGUAGES, Language
 from garant.client.billing.customers import Customer, check_vat_number
 from garant.client.support.profile import Brand
 from garant.errors import InvalidRequest
@@ -39,7 +40,6 @@ from services.billing.invoices.store import Invoice, list_invoices, read_documen
 from services.billing.tables import BRANDS
 from services.support.tables import outgoing_emails
 from shared.database import write_transaction
-from shared.locales.locale import LANGUAGES, Language
 from shared.user_input.yaml_text import ConfigurationInvalid
 from shared.web.support_client import SupportAway, SupportClient
 from tests.billing.helper import RULES, Billing, credit, month_closed

@@ -7,6 +7,7 @@ import pypdfium2
 import pytest
 from msgspec import structs
 
+from garant.choices import LANGUAGES
 from garant.client.support.profile import Brand
 from garant.money import parse_amount
 from services.billing.invoices.documents.document import is_customer_number
@@ -17,7 +18,6 @@ from services.billing.statements.sources import Sources
 from services.billing.statements.statement import Statement
 from services.billing.statements.wording import statement_locale
 from services.billing.tables import BRANDS
-from shared.locales.locale import LANGUAGES
 from shared.web.support_client import SupportClient
 from tests.audit.test_evidence_check import check, evidence
 from tests.billing.customers.test_seller_abroad import BARE, client

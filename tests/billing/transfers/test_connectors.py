@@ -20,8 +20,8 @@ import pytest
 from pydantic import SecretStr
 from sqlalchemy import delete, text
 
+from cli.audit.checks.advice import WHAT_TO_DO
 from cli.audit.checks.deductions import DeductionCheck, check_deductions
-from cli.audit.checks.verification import WHAT_TO_DO
 from garant.errors import OperatorError
 from garant.money import parse_amount
 from garant.time import HOUR, Instant

@@ -7,15 +7,9 @@ from decimal import Decimal
 
 import pytest
 
+from garant.choices import LANGUAGES, Language
 from garant.time import DAY, HOUR, MINUTE, parse_instant
-from shared.locales.locale import (
-    LANGUAGES,
-    Language,
-    Locale,
-    format_for_country,
-    plural_form,
-    read_translations,
-)
+from shared.locales.locale import Locale, format_for_country, plural_form, read_translations
 
 NOW = parse_instant("2026-11-24T12:00:00.000Z")
 LOCALES = {language: Locale(language, {}) for language in LANGUAGES}

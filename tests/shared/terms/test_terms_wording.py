@@ -8,8 +8,9 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from garant.choices import LANGUAGES
 from garant.terms import BUILT_IN, LONGEST_WORDS, Claim, CreditTerms, Terms
-from shared.locales.locale import LANGUAGES, read_translations
+from shared.locales.locale import read_translations
 from shared.terms.fields.descriptions import WORD_KEYS
 from shared.terms.fields.lookup import all_fields
 from shared.terms.wording.changes import compare_sections

@@ -9,8 +9,8 @@ from string import Formatter
 
 import pytest
 
+from garant.choices import LANGUAGES, Language
 from services.status.pages.locale import LOCALES, read_translations
-from shared.locales.locale import LANGUAGES, Language
 from tests.status.sites import DAY, HOUR, MINUTE, ms
 
 SOURCES = "\n".join(

@@ -11,12 +11,12 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
+from garant.choices import LANGUAGES
 from garant.client.status.targets import Condition
 from garant.time import parse_instant
 from services.status.pages.page_folder import FILES_AT_LEAST, PageFolder
 from services.status.public import served_files
 from services.status.site.model import Component, Site
-from shared.locales.locale import LANGUAGES
 from tests.status import helper, sites
 from tests.status.sites import NOW
 from tests.waiting import until

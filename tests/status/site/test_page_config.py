@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from garant.choices import LANGUAGES
 from garant.events import TargetConfigured
 from services.probe.configuration.agents_file import load as load_probes
 from services.status.site.config import EXAMPLE, add_components, load, new_id, parse, public_id
-from shared.locales.locale import LANGUAGES
 from shared.user_input.yaml_text import ConfigurationInvalid
 
 PLAIN = """

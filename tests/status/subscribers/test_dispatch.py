@@ -16,7 +16,8 @@ from garant.client.status.maintenance import Phase
 from garant.client.status.targets import Condition
 from garant.time import DAY, HOUR, MINUTE, format_instant
 from services.status.site.model import Correction, Site
-from services.status.subscribers.dispatch import STALE_MS, Dispatcher
+from services.status.subscribers.dispatch import Dispatcher
+from services.status.subscribers.paced_changes import STALE_MS
 from services.status.subscribers.webhooks import add_webhook
 from services.status.tables import metadata
 from shared.database import write_transaction

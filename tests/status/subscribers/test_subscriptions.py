@@ -13,13 +13,13 @@ import httpx2 as httpx
 import pytest
 from sqlalchemy import Engine, select
 
+from garant.choices import LANGUAGES
 from garant.time import DAY, HOUR, Instant
 from services.status.site.model import Site
 from services.status.subscribers.forms import RequestCounter, build_forms
 from services.status.subscribers.subscriptions import Limits, delete_unconfirmed
 from services.status.tables import notifications, subscribers, subscription_requests
 from shared.database import read_transaction, write_transaction
-from shared.locales.locale import LANGUAGES
 from tests.status.helper import ANNA, NO_LIMITS, NOW, ON_BOTH, clock, component, rows, site
 
 PAGE = site(component("api"), component("web"))

@@ -11,6 +11,7 @@ from fastapi import FastAPI
 from cli.commands import target as commands
 from cli.commands.target_options import FLAGS
 from cli.outages.prometheus_history import list_targets
+from garant.choices import LANGUAGES
 from garant.client.reading import read
 from garant.client.status.checks import OptionsResponse
 from garant.client.status.targets import ResultResponse
@@ -24,7 +25,7 @@ from services.probe.checks.tcp import Tcp
 from services.probe.checks.web.config import Http
 from services.probe.configuration.agents_file import Configuration, Target
 from services.probe.configuration.configured_targets import read_target
-from shared.locales.locale import LANGUAGES, Locale, read_translations
+from shared.locales.locale import Locale, read_translations
 from shared.requests.status.checks import ProbeOptions
 from shared.requests.status.targets import NewTarget
 from shared.targets.check_options import COMMON_OPTIONS

@@ -4,13 +4,13 @@ import re
 
 import pytest
 
+from garant.choices import LANGUAGES
 from garant.client.support.profile import Brand
 from services.support.email.writing.brand_email import brand_email
 from services.support.email.writing.compose_email import Email
 from services.support.email.writing.render_email import render_email
 from services.support.notifications.status_page import write_status_email
 from services.support.settings import SupportSettings
-from shared.locales.locale import LANGUAGES
 from shared.requests.support.status_notifications import StatusNotification
 from tests.support.notifications.test_status_notifications import ABOUT, NOW, notification
 

@@ -8,8 +8,9 @@ from typing import get_args
 import pytest
 from jinja2 import UndefinedError
 
+from garant.choices import LANGUAGES, Language
 from services.support.email.writing.render_email import render_email
-from shared.locales.locale import LANGUAGES, Language, read_translations
+from shared.locales.locale import read_translations
 from shared.requests.support.customer_emails import DocumentKind
 
 TEMPLATES = "\n".join(

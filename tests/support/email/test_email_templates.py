@@ -13,13 +13,13 @@ import pytest
 from msgspec.structs import replace
 
 from garant import events
+from garant.choices import LANGUAGES, Language
 from garant.terms import BUILT_IN, Exact, HolidayHours, Maintenance, Terms, Tier, Tiers, Week
 from garant.time import parse_instant
 from services.support.email.writing import translations
 from services.support.email.writing.render_email import RenderedEmail, render_email, render_reply
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
 from shared.locales.durations import format_minutes_nowrap
-from shared.locales.locale import LANGUAGES, Language
 
 ZONE = "Europe/Zurich"
 NOW = parse_instant("2026-11-24T15:21:00.000Z")

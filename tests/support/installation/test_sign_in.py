@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from sqlalchemy import delete, select, update
 
+from garant.choices import LANGUAGES
 from garant.client.support.contacts import Contact
 from garant.errors import NotFound
 from garant.time import DAY, HOUR, MINUTE
@@ -20,7 +21,6 @@ from services.support.installation.sign_in.sessions import end_session
 from services.support.tables import addresses, contacts, metadata, outgoing_emails, sign_in_links
 from services.support.tickets.people.erase_contact import erase_contact
 from shared.database import read_transaction, wall_clock, write_transaction
-from shared.locales.locale import LANGUAGES
 from tests.support.email.test_bounces import FAILED, report
 from tests.support.email.test_delivery import delivering
 from tests.support.helper import ANNA, Inbox, add_customers, email, support_settings

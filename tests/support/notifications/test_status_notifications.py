@@ -10,13 +10,14 @@ import httpx2 as httpx
 import pytest
 from sqlalchemy import Engine, update
 
+from garant.choices import LANGUAGES, Language
 from garant.time import parse_instant
 from services.support.email.writing.compose_email import compose_email
-from services.support.notifications.status_page import MOST_BOUNCES, write_status_email
+from services.support.notifications.paused_addresses import MOST_BOUNCES
+from services.support.notifications.status_page import write_status_email
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.database import write_transaction
-from shared.locales.locale import LANGUAGES, Language
 from shared.requests.support.status_notifications import StatusNotification
 
 AT = "2026-11-24T15:21:00.000Z"

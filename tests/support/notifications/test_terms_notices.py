@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from cli.local.ports import free_port
 from garant import events
+from garant.choices import LANGUAGES
 from garant.client.support.contacts import Contact
 from garant.events.codec import encode
 from garant.events.terms import terms_event
@@ -24,7 +25,6 @@ from services.support.tables import SUPPORT_DATABASE
 from shared.calendar import local_date
 from shared.database import migrate, open_engine, wall_clock
 from shared.kafka.publish import publish_events
-from shared.locales.locale import LANGUAGES
 from shared.terms.wording.describe import describe_terms
 from shared.topics import NOTICES
 from tests.ordered_producer import ordered_producer

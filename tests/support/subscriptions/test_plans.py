@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from cli.local.ports import free_port
 from garant import events
+from garant.choices import LANGUAGES
 from garant.client.support.contacts import Contact, Recipient
 from garant.events.terms import terms_event
 from garant.terms import BUILT_IN, Allowances, ElapsedAllowances, FirstResponseTerms, OutOfHours, Plan
@@ -30,7 +31,6 @@ from services.support.tickets.without_support import find_tickets_without_suppor
 from services.support.tickets.worklist import read_worklist
 from shared.database import migrate, open_engine, wall_clock, write_transaction
 from shared.kafka.publish import publish_events
-from shared.locales.locale import LANGUAGES
 from tests.sla.service import sla_service
 from tests.sla.story import cancelled, changed, started
 from tests.stored_terms import store_terms

@@ -12,6 +12,7 @@ import pytest
 from msgspec.structs import replace
 from sqlalchemy import Engine, update
 
+from garant.choices import LANGUAGES, Language
 from garant.client.support.contacts import Recipient
 from garant.events import (
     FirstResponseSent,
@@ -45,7 +46,6 @@ from services.support.tables import (
 from services.support.tickets.acknowledgements import render_acknowledgement
 from services.support.tickets.ticket_events import record_event
 from shared.database import write_transaction
-from shared.locales.locale import LANGUAGES, Language
 from shared.topics import DEADLINES, QUOTA, SUBSCRIPTION_EVENTS, Topic
 from tests.billing.helper import started
 from tests.support.helper import (

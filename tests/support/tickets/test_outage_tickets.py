@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from sqlalchemy import text as sql
 from sqlalchemy import update
 
+from garant.choices import LANGUAGES
 from garant.events import FirstResponseSent, ResponseDue, SeverityChanged, TicketOpened
 from garant.terms import BUILT_IN, BUILT_IN_SUPPORT, SupportTerms
 from garant.time import DAY, HOUR, MINUTE, format_instant
@@ -20,7 +21,6 @@ from services.support.tickets.ticket_commands import record_response
 from services.support.tickets.ticket_events import lock_ticket
 from shared.database import migrate, open_engine, write_transaction
 from shared.database.schema import apply_migrations
-from shared.locales.locale import LANGUAGES
 from tests.databases import KINDS, empty_url
 from tests.stored_terms import store_terms
 from tests.support.helper import ANNA, OUR_ADDRESS, Inbox, add_customers, email, open_ticket

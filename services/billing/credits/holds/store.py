@@ -19,9 +19,10 @@ from services.billing.credits.ledger import lock_bookings, read_entries
 from services.billing.credits.search import credit_subscription
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.closed_months import put_closed_months
-from services.billing.tables import MAX_IN_QUERY, credit_reviews, ledger_entries
+from services.billing.tables import credit_reviews, ledger_entries
 from shared.calendar import period_containing
 from shared.database import Clock, insert_all, lock_names, read_transaction, wall_clock, write_transaction
+from shared.database.long_lists import MAX_IN_QUERY
 
 log = structlog.get_logger()
 

@@ -21,14 +21,9 @@ from garant.events.codec import decode_credit
 from services.billing.credits.holds.store import credit_of_period, update_reviews
 from services.billing.credits.search import read_last_revisions
 from services.billing.credits.sums import UNDER_REVIEW
-from services.billing.tables import (
-    MAX_IN_QUERY,
-    counters,
-    credit_reviews,
-    ledger_entries,
-    unconfirmed_credits,
-)
+from services.billing.tables import counters, credit_reviews, ledger_entries, unconfirmed_credits
 from shared.database import Clock, insert_missing, read_transaction, write_transaction
+from shared.database.long_lists import MAX_IN_QUERY
 from shared.database.outbox_restore import advance_counter, read_counter
 from shared.web.support_client import Refusal, SupportAway, SupportClient
 

@@ -22,16 +22,9 @@ from services.billing.credits.roll_forward.rows import (
     reconcile_documents,
 )
 from services.billing.subscriptions.store import read_subscription_pages
-from services.billing.tables import (
-    MAX_IN_QUERY,
-    batch_lines,
-    claims,
-    earlier_reviews,
-    ledger_entries,
-    releases,
-    restores,
-)
+from services.billing.tables import batch_lines, claims, earlier_reviews, ledger_entries, releases, restores
 from shared.calendar import day_start, local_date
+from shared.database.long_lists import MAX_IN_QUERY
 from shared.terms.credit_periods import credit_day, period_dates
 
 _DAY = timedelta(days=1)

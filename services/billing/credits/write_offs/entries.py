@@ -14,8 +14,7 @@ from sqlalchemy import Connection, insert, select
 from garant.events import CreditApproved
 from garant.time import Instant
 from services.billing.credits.balances import CreditBalance
-from services.billing.credits.purposes import REVERSED_NOTE as REVERSED_NOTE
-from services.billing.credits.purposes import UNPROMISED_NOTE
+from services.billing.credits.purposes import REVERSED_NOTE, UNPROMISED_NOTE
 from services.billing.tables import ledger_entries, write_offs
 
 IS_DECLINE = ledger_entries.c.purpose == "decline"

@@ -14,6 +14,7 @@ from typing import Any, Literal
 
 from msgspec import UNSET, Struct, UnsetType, json, structs
 
+from garant.choices import LANGUAGES, Language
 from garant.client.billing.customers import Customer, Party
 from garant.client.billing.seller import Seller
 from garant.client.support.profile import Brand
@@ -27,7 +28,7 @@ from services.billing.invoices.documents.qr_bill import Address, bare_postal_cod
 from services.billing.invoices.draft import InvoiceDraft, InvoiceLine, draft_invoice, round_payable
 from shared.calendar import month_of, next_month
 from shared.locales.durations import format_started_minutes
-from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
+from shared.locales.locale import Locale, read_translations
 from shared.terms.credit_periods import credit_day, period_dates, period_length, split_credit_id
 from shared.user_input.words import spellings
 

@@ -15,6 +15,7 @@ from typing import Any, get_args
 from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, Row, delete, select, update
 
+from garant.choices import LANGUAGES
 from garant.client.support.notifications import QUEUE_CREDIT_EMAIL
 from garant.time import Instant, parse_instant
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
@@ -36,7 +37,6 @@ from services.billing.tables import credit_queue, sent_statements
 from shared.calendar import day_start, local_date, next_month
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.queues import select_due
-from shared.locales.locale import LANGUAGES
 from shared.requests.support.customer_emails import (
     MOST_CREDITS,
     AnnouncedCredit,

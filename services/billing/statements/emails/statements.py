@@ -15,6 +15,7 @@ from typing import Any
 import structlog
 from sqlalchemy import Connection, Engine, Row, delete, insert, literal, select, union, update
 
+from garant.choices import LANGUAGES, Language
 from garant.client.support.contacts import LIST_CONTACTS
 from garant.client.support.notifications import QUEUE_STATEMENT_CORRECTION, QUEUE_STATEMENT_EMAIL
 from garant.errors import Unavailable
@@ -42,7 +43,6 @@ from services.billing.tables import (
 from shared.calendar import day_start, local_date, month_of, next_month
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.queues import select_due
-from shared.locales.locale import LANGUAGES, Language
 from shared.requests.support.customer_emails import StatementCorrection, StatementEmail
 from shared.web.support_client import Refusal, SupportClient
 

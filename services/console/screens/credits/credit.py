@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client.billing.credits import (
     CREATE_CREDIT_LINK,
     DECLINE_CREDITS,
@@ -28,7 +29,6 @@ from garant.client.status.locations import LIST_UNCONFIRMED_OUTAGES
 from garant.money import format_amount, parse_amount
 from garant.time import parse_instant
 from services.console.background.evidence_files import EvidenceFiles, evidence_download
-from services.console.people import Role
 from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.customer_page import link_address
 from services.console.screens.credits.explanation import add_explanation, read_last_revision

@@ -7,6 +7,7 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client.billing.credits import (
     LIST_CREDIT_STATUSES,
     LIST_CREDITS,
@@ -16,7 +17,6 @@ from garant.client.billing.credits import (
 )
 from garant.money import format_amount, parse_amount
 from services.console.pages.paging import cut_page
-from services.console.people import Role
 from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason
 from services.console.staff.request import RequestContext, StaffRequest

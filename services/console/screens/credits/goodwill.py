@@ -8,11 +8,11 @@ from typing import Any
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client.billing.credits import GIVE_GOODWILL, WITHDRAW_GOODWILL
 from garant.time import format_instant, parse_instant
 from services.console.pages.forms import local_moment
 from services.console.pages.renderer import read_locale
-from services.console.people import Role
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason
 from services.console.staff.request import RequestContext, StaffRequest
 

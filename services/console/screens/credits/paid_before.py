@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client.billing.credits import MAX_CREDITS_AT_ONCE
 from garant.client.billing.paid_before import LIST_UNPAID_BEFORE, MARK_PAID_BEFORE
-from services.console.people import Role
 from services.console.screens.credits.screen import SCREEN
 from services.console.staff.request import StaffRequest
 

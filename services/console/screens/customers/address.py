@@ -6,10 +6,10 @@ from typing import Any
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client import RequestRefused
 from garant.client.billing.customers import GET_CUSTOMER, GET_VAT_RATE, PUT_CUSTOMER, Customer
 from garant.client.billing.seller import SALES_TAX
-from services.console.people import Role
 from services.console.screens.customers.screen import (
     LANGUAGE_CHOICES,
     SCREEN,

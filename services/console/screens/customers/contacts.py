@@ -6,14 +6,13 @@ import hashlib
 
 from fastapi.responses import Response
 
+from garant.choices import LANGUAGES, Role
 from garant.client import RequestRefused
 from garant.client.support.contacts import FIND_PERSON, GET_CONTACT, PUT_CONTACT, REMOVE_CONTACT, Contact
 from garant.client.support.notifications import LIST_PAUSED_ADDRESSES
-from services.console.people import Role
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of
 from services.console.staff.request import StaffRequest
 from shared.erasure import erase_person
-from shared.locales.locale import LANGUAGES
 
 _NEW = "new"
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client import RequestRefused
 from garant.client.support.contacts import ADD_DOMAIN, REMOVE_DOMAIN
-from services.console.people import Role
 from services.console.screens.customers.customer import show
 from services.console.screens.customers.screen import SCREEN, address_of
 from services.console.staff.request import StaffRequest

@@ -16,13 +16,13 @@ import structlog
 from fastapi.responses import Response
 from msgspec import json, structs
 
+from garant.choices import Role
 from garant.client import RequestRefused, ServiceAway
 from garant.client.billing.imports import PUT_COLUMN_MAPPING
 from garant.client.billing.seller import GET_CURRENCIES
 from garant.errors import OperatorError
 from garant.events import MAX_TARGETS
 from services.console.pages.progress_response import Progress, respond_with_progress
-from services.console.people import Role
 from services.console.screens.customers.import_options import ask_about_values, choose_options
 from services.console.screens.customers.import_report import (
     describe_report,
@@ -47,8 +47,9 @@ from shared.customer_import.run_import import (
 from shared.customer_import.sheet import read_mapped_sheet
 from shared.customer_import.targets import has_targets
 from shared.terms.plan_names import sells_plans
+from shared.user_input.errors import TableUnreadable
 from shared.user_input.numbers import read_currency
-from shared.user_input.sheets.tables import MAX_TABLE_BYTES, TableUnreadable
+from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 
 log = structlog.get_logger()
 

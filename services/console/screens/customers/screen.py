@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
+from garant.choices import LANGUAGES
 from garant.client import quote_path
 from garant.client.billing.stripe_sync import GET_STRIPE_SYNC
 from services.console.pages.renderer import read_locale
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
-from shared.locales.locale import LANGUAGES
 from shared.web.refusals import ignore_refusal
 
 T = TypeVar("T")

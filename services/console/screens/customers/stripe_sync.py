@@ -7,6 +7,7 @@ from typing import cast
 from fastapi.responses import Response
 from msgspec import convert
 
+from garant.choices import Role
 from garant.client.billing.stripe_sync import (
     COMPARE_WITH_STRIPE,
     FOLLOW_STRIPE,
@@ -21,7 +22,6 @@ from garant.client.status.targets import LIST_TARGETS
 from garant.client.support.contacts import IMPORT_CONTACTS
 from garant.events import SubscriptionEvent
 from garant.events.codec import decode_event
-from services.console.people import Role
 from services.console.screens.customers.import_report import describe_with_credits, explain_finding
 from services.console.screens.customers.screen import SCREEN
 from services.console.screens.customers.subscriptions import DEPLOYMENTS, name_deployments

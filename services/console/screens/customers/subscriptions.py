@@ -10,7 +10,7 @@ from typing import Any
 
 from fastapi.responses import Response
 
-from garant.choices import TERM_MONTHS
+from garant.choices import LANGUAGES, TERM_MONTHS, Role
 from garant.client import RequestRefused
 from garant.client.billing.customers import PUT_CUSTOMER
 from garant.client.billing.invoices import GET_NEXT_INVOICE
@@ -35,14 +35,12 @@ from garant.events import SubscriptionCancelled
 from garant.events.codec import decode_event, encode
 from garant.money import format_amount, parse_amount
 from services.console.pages.forms import name_choices
-from services.console.people import Role
 from services.console.screens.customers.following_credits import describe_credits
 from services.console.screens.customers.new_ids import propose_subscription, read_ids, refuse_account
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of, comes_from_stripe
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.credit_preview import CreditPreview
-from shared.locales.locale import LANGUAGES
 from shared.terms.drafts.quota_currency import fetch_quota_mismatch
 from shared.terms.plan_names import fetch_plans
 

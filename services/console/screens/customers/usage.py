@@ -9,11 +9,11 @@ from typing import Any
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client.billing.subscriptions import GET_SUBSCRIPTION, LIST_SUBSCRIPTIONS
 from garant.client.billing.usage import ENTER_USAGE, LIST_MISSING_USAGE, USAGE_PROBLEMS
 from services.console.pages.column_questions import ColumnQuestions
 from services.console.pages.forms import describe_unreadable
-from services.console.people import Role
 from services.console.screens.customers.screen import SCREEN, address_of
 from services.console.screens.customers.subscriptions import read_price
 from services.console.staff.request import StaffRequest

@@ -6,6 +6,7 @@ from typing import Any
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client.status.locations import (
     CHANGE_LOCATION,
     GET_LOCATION,
@@ -14,7 +15,6 @@ from garant.client.status.locations import (
     REPLACE_LOCATION_TOKEN,
 )
 from garant.client.status.targets import ADD_TARGET
-from services.console.people import Role
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.screens.locations.screen import SCREEN, address_of, is_local, read_settings, show_token
 from services.console.staff.request import RequestContext, StaffRequest

@@ -6,8 +6,8 @@ import re
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client.status.locations import ADD_LOCATION, GET_RECEIVER, LIST_LOCATIONS
-from services.console.people import Role
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.screens.locations.screen import SCREEN, is_local, read_settings, show_token
 from services.console.staff.request import RequestContext, StaffRequest

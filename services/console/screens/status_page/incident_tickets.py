@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from fastapi.responses import Response
 
+from garant.choices import LANGUAGES, Role
 from garant.client.support.outages import ANSWER_INCIDENT_TICKETS
-from services.console.people import Role
 from services.console.screens.status_page.incidents import show
 from services.console.screens.status_page.screen import SCREEN, TEXT_MOST, address_of
 from services.console.staff.request import StaffRequest
-from shared.locales.locale import LANGUAGES
 
 
 @SCREEN.post("/incidents/{incident}/replies", Role.SUPPORT, is_routine=True)

@@ -7,6 +7,7 @@ from typing import Any
 
 from fastapi.responses import Response
 
+from garant.choices import LANGUAGES
 from garant.client.status.incidents import GET_INCIDENT, OPEN_INCIDENT, UPDATE_INCIDENT, IncidentResponse
 from garant.client.status.page import GET_PAGE, PageResponse
 from garant.client.status.targets import GET_TARGET
@@ -29,7 +30,6 @@ from services.console.screens.status_page.screen import (
     read_texts,
 )
 from services.console.staff.request import RequestContext, StaffRequest
-from shared.locales.locale import LANGUAGES
 from shared.targets.components import implied_targets
 from shared.web.markdown import render_markdown
 

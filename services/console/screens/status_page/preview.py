@@ -6,12 +6,12 @@ from typing import Any
 
 from fastapi.responses import Response
 
+from garant.choices import LANGUAGES
 from garant.client import RequestRefused, quote_path
 from garant.time import HOUR, format_instant
 from services.console.screens.status_page.incidents import IMPACTS, STATUSES
 from services.console.screens.status_page.screen import SCREEN, WRITERS, read_components
 from services.console.staff.request import RequestContext, StaffRequest
-from shared.locales.locale import LANGUAGES
 
 ASSETS = "/status-page/preview"
 _UNWRITTEN = "…"

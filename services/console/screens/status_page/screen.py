@@ -7,14 +7,12 @@ from typing import Annotated, Any
 
 from fastapi import Query
 
-from garant.choices import Language
+from garant.choices import LANGUAGES, Language, Role
 from garant.client import quote_path
 from garant.client.status.page import PageResponse
 from services.console.pages.forms import Form
-from services.console.people import Role
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
-from shared.locales.locale import LANGUAGES
 
 SCREEN = Screen("status-page", position=1, shortcut="p")
 

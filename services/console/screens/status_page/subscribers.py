@@ -10,6 +10,7 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client import RequestRefused, ServiceAway
 from garant.client.status.page import GET_PAGE
 from garant.client.status.subscribers import (
@@ -21,7 +22,6 @@ from garant.client.status.subscribers import (
 from garant.client.support.notifications import LIST_PAUSED_ADDRESSES, RESUME_ADDRESS
 from services.console.pages.column_questions import ColumnQuestions
 from services.console.pages.renderer import read_locale
-from services.console.people import Role
 from services.console.screens.customers.screen import LANGUAGE_CHOICES
 from services.console.screens.status_page.screen import SCREEN, WRITERS, name_components
 from services.console.staff.request import StaffRequest

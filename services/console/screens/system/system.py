@@ -8,11 +8,11 @@ from functools import partial
 from fastapi.responses import Response
 from msgspec import Struct
 
+from garant.choices import Role
 from garant.client.conditions import ActiveCondition
 from garant.client.support.backups import GET_BACKUPS
 from garant.client.support.setup import GET_SETUP
 from services.console.lookups.service_health import Metric, read_metrics
-from services.console.people import Role
 from services.console.screens.system.connections import show_mailbox, try_connection
 from services.console.screens.system.customer_emails_page import save_customer_emails, show_customer_emails
 from services.console.screens.system.seller_page import choose_issuer, save_seller, show_seller

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client.status.locations import LIST_UNCONFIRMED_OUTAGES
 from garant.client.status.targets import CORRECT_DOWNTIME
 from garant.time import parse_instant
-from services.console.people import Role
 from services.console.screens.credits.screen import address_of as address_of_credit
 from services.console.screens.targets.screen import SCREEN, address_of
 from services.console.staff.request import StaffRequest

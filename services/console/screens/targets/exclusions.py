@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client.status.targets import EXCLUDE_DOWNTIME, GET_TARGET, WITHDRAW_EXCLUSION
 from garant.client.status.terms import LIST_TERMS
 from garant.terms import Texts
 from garant.time import format_instant
-from services.console.people import Role
 from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.screen import SCREEN, address_of
 from services.console.screens.targets.target import render_interval, review_change

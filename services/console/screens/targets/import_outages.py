@@ -9,10 +9,10 @@ from typing import Any
 from fastapi.responses import Response
 from msgspec.structs import asdict
 
+from garant.choices import Role
 from garant.errors import OperatorError
 from services.console.background.outage_imports import OutageImports
 from services.console.pages.forms import describe_unreadable
-from services.console.people import Role
 from services.console.screens.targets.screen import SCREEN
 from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.outage_import.period import read_period_end, read_zone

@@ -9,6 +9,7 @@ from typing import Any
 from fastapi.responses import Response
 from msgspec import Struct
 
+from garant.choices import Role
 from garant.client import RequestRefused, quote_path
 from garant.client.status.budgets import LIST_BUDGET_CAUSES
 from garant.client.status.locations import (
@@ -24,7 +25,6 @@ from garant.events import Event, State
 from garant.time import format_instant, parse_instant
 from services.console.lookups.budgets import BudgetWording, fetch_budgets
 from services.console.pages.forms import local_moment, name_choices
-from services.console.people import Role
 from services.console.screens.status_page.screen import name_components
 from services.console.screens.targets.check_options import list_options
 from services.console.screens.targets.dependents import read_dependents

@@ -7,6 +7,7 @@ from typing import Any
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client.status.locations import LIST_LOCATIONS
 from garant.client.status.targets import (
     ADD_TARGET,
@@ -19,7 +20,6 @@ from garant.client.status.targets import (
 )
 from garant.time import DAY, SECOND
 from services.console.pages.forms import Form
-from services.console.people import Role
 from services.console.screens.targets.check_fields import (
     CHECKBOXES,
     PORT_FIELDS,

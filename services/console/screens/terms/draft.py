@@ -12,13 +12,13 @@ import msgspec
 from fastapi.responses import Response
 from msgspec import Struct
 
+from garant.choices import Role
 from garant.client import RequestRefused
 from garant.client.status.terms import LIST_TERMS, PUBLISH_TERMS, TermsResponse
 from garant.events import TermsPublished
 from garant.money import format_amount
 from garant.terms import BUILT_IN_VERSION, WEEKDAYS
 from services.console.background.terms_comparisons import ComparisonTask, TermsComparisons
-from services.console.people import Role
 from services.console.screens.terms.controls import CONTROLS
 from services.console.screens.terms.customer_page import fetch_customer_page
 from services.console.screens.terms.field_values import ZONE, read_field

@@ -15,6 +15,7 @@ import msgspec
 from fastapi.responses import Response
 from msgspec.structs import replace
 
+from garant.choices import Role
 from garant.client import RequestRefused
 from garant.client.billing.subscriptions import (
     CHANGE_SUBSCRIPTION,
@@ -27,7 +28,6 @@ from garant.client.status.terms import LIST_TERMS, TermsResponse
 from garant.events import TermsPublished
 from garant.terms import Plan
 from services.console.access.errors import RoleMissing
-from services.console.people import Role
 from services.console.screens.terms.screen import SCREEN
 from services.console.screens.terms.terms_fields import PLANS_MOST, write_fields
 from services.console.staff.request import RequestContext, StaffRequest

@@ -8,6 +8,7 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client.billing.customers import GET_CUSTOMER_NAMES
 from garant.client.support.help_desks import (
     GET_HELP_DESKS,
@@ -16,7 +17,6 @@ from garant.client.support.help_desks import (
     NO_SLA,
     Organization,
 )
-from services.console.people import Role
 from services.console.screens.tickets.screen import SCREEN
 from services.console.staff.request import StaffRequest
 from shared.user_input.words import fold_text, word_keys

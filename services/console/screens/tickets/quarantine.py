@@ -6,6 +6,7 @@ from functools import partial
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client import quote_path
 from garant.client.endpoint import Endpoint
 from garant.client.support.contacts import LIST_CONTACTS
@@ -18,7 +19,6 @@ from garant.client.support.inbox import (
     MessageWithText,
 )
 from garant.client.support.tickets import LIST_TICKETS
-from services.console.people import Role
 from services.console.screens.tickets.attachments import PICTURES
 from services.console.screens.tickets.screen import SCREEN, SEVERITIES, read_customer
 from services.console.staff.request import RequestContext, StaffRequest

@@ -6,12 +6,11 @@ from hashlib import sha256
 
 from fastapi.responses import Response
 
+from garant.choices import LANGUAGES, Role
 from garant.client.support.staff import DELETE_REPLY_TEMPLATE, LIST_REPLY_TEMPLATES, PUT_REPLY_TEMPLATE
 from garant.client.support.tickets import GET_SIGNATURE, PUT_SIGNATURE
-from services.console.people import Role
 from services.console.screens.tickets.screen import SCREEN
 from services.console.staff.request import StaffRequest
-from shared.locales.locale import LANGUAGES
 
 _ADDRESS = "/tickets/templates"
 

@@ -9,6 +9,7 @@ from typing import Any, Literal
 from fastapi.responses import Response
 from markupsafe import Markup
 
+from garant.choices import Role
 from garant.client import RequestRefused, quote_path
 from garant.client.billing.credits import GET_CREDIT, CreditRecordResponse
 from garant.client.billing.subscriptions import GET_SUBSCRIPTION, SubscriptionResponse
@@ -41,7 +42,7 @@ from garant.client.tokens import TokenMissing
 from garant.time import HOUR, MINUTE, Instant, format_instant
 from services.console.access.errors import SignInNeeded
 from services.console.pages.forms import is_id, name_choices
-from services.console.people import LOCAL_PEOPLE, Role
+from services.console.people import LOCAL_PEOPLE
 from services.console.screens.tickets import reply_form
 from services.console.screens.tickets.attachments import PICTURES
 from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, read_customer, read_past_moment

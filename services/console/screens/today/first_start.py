@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from fastapi.responses import Response
 
+from garant.choices import LANGUAGES
 from garant.client.billing.overview import GET_OVERVIEW
 from garant.client.billing.seller import GET_SELLER, PUT_ISSUER
 from garant.client.support.profile import GET_PROFILE, UPDATE_PROFILE
 from services.console.screens.customers.screen import LANGUAGE_CHOICES
 from services.console.staff.request import RequestContext
 from shared.calendar import list_zones
-from shared.locales.locale import LANGUAGES
 from shared.profile.region import list_country_zones, suggest_settings
 from shared.user_input.countries import country_names
 

@@ -7,10 +7,10 @@ from urllib.parse import urlencode
 
 from msgspec import Struct
 
+from garant.choices import Role
 from garant.client.reading import read
 from garant.client.support.rejections import LIST_REJECTIONS, Rejection
 from services.console.lookups.batch import Batch
-from services.console.people import Role
 from services.console.staff.request import RequestContext
 from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS, UPTIME_CHANGES
 

@@ -6,12 +6,12 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec import Struct
 
+from garant.choices import Role
 from garant.client.billing.overview import Overview
 from garant.client.billing.seller import SellerResponse
 from garant.client.status.terms import TermsResponse
 from garant.client.support.setup import SetupResponse
 from garant.time import DAY, parse_instant
-from services.console.people import Role
 from services.console.screens.system.connections import find_missing
 from services.console.settings import ConsoleSettings
 from shared.calendar import local_date

@@ -9,6 +9,7 @@ from typing import TypeVar
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client import quote_path
 from garant.client.batch import BatchedResponse
 from garant.client.billing.credits import LIST_HELD_CREDITS, HeldCreditResponse
@@ -40,7 +41,6 @@ from garant.time import parse_instant
 from services.console.lookups.batch import Batch
 from services.console.lookups.budgets import NO_BUDGETS, TIGHT, BudgetWording, address_of_cause
 from services.console.lookups.target_lists import TargetLists
-from services.console.people import Role
 from services.console.screens.status_page.screen import pick
 from services.console.screens.today import first_start, restore
 from services.console.screens.today.rejections import ROLES, ask_for_rejections

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from garant.choices import Language
 from garant.terms import (
     BUILT_IN,
     Blocks,
@@ -17,7 +18,6 @@ from garant.terms import (
     UptimeRule,
     UptimeTerms,
 )
-from shared.locales.locale import Language
 from shared.terms.fields.lookup import used_options
 from shared.terms.versions import TermsVersion
 from shared.terms.wording import describe

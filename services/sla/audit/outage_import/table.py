@@ -32,8 +32,8 @@ from services.sla.audit.outage_import.statuspage_json import is_json
 from services.sla.audit.outage_import.targets import KnownTargets
 from shared.user_input.dates import find_date_order, read_date, read_moment
 from shared.user_input.durations import read_duration
-from shared.user_input.errors import AmbiguousValue, UnreadableValue
-from shared.user_input.sheets.tables import Row, Table, TableUnreadable, read_table
+from shared.user_input.errors import AmbiguousValue, TableUnreadable, UnreadableValue
+from shared.user_input.sheets.tables import Row, Table, read_table
 from shared.user_input.words import fold_text, read_choice
 
 COLUMNS = {

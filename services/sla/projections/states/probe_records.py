@@ -17,8 +17,8 @@ from garant import events
 from garant.events import MAX_RESULTS, ProbeEvent, TargetDeclared
 from garant.events.codec import Undecodable, decode_probe_event
 from garant.time import Instant, parse_instant
+from services.sla.projections.states.target_state import TargetState
 from services.sla.projections.states.uptime_projection import (
-    TargetState,
     UptimeEvent,
     apply_probe_event,
     apply_results,

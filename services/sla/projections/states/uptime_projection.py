@@ -24,34 +24,12 @@ from services.sla.projections.states.quorum import declared_policy
 from services.sla.projections.states.shared_steps import Cause, apply_shared
 from services.sla.projections.states.state_confirmation import Effects
 from services.sla.projections.states.target_state import (
-    MAX_LAG,
-    MAX_UNDECIDED,
-    MIN_PATIENCE,
-    Numbers,
-    Report,
     Step,
     TargetState,
-    apply_reports,
     change_policy,
     initial_state,
     state_after,
 )
-
-__all__ = [
-    "MAX_CLOCK_AHEAD",
-    "MAX_LAG",
-    "MAX_UNDECIDED",
-    "MIN_PATIENCE",
-    "Numbers",
-    "Report",
-    "Step",
-    "TargetState",
-    "UptimeEvent",
-    "apply_probe_event",
-    "apply_reports",
-    "apply_results",
-    "events_of",
-]
 
 UptimeEvent = TargetStateChanged | TargetsObserved
 

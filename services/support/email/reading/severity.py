@@ -8,10 +8,10 @@ import unicodedata
 from collections.abc import Collection, Iterable, Mapping
 from typing import get_args
 
+from garant.choices import LANGUAGES
 from garant.events import Severity
 from services.support.email.reading.threads import strip_subject
 from services.support.email.writing.translations import severity_keywords, severity_names
-from shared.locales.locale import LANGUAGES
 
 SEVERITIES: tuple[Severity, ...] = get_args(Severity)
 

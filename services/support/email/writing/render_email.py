@@ -23,8 +23,9 @@ from typing import Any
 from jinja2 import Environment, PackageLoader, StrictUndefined, UndefinedError
 from msgspec import Struct
 
+from garant.choices import Language
 from services.support.email.writing.translations import email_locale
-from shared.locales.locale import Language, elide_articles
+from shared.locales.locale import elide_articles
 from shared.user_input.encoded_words import sanitize_header
 from shared.web.markdown import render_markdown
 

@@ -12,8 +12,9 @@ from datetime import datetime
 from decimal import Decimal
 from functools import cache
 
+from garant.choices import Language
 from shared.calendar import zone
-from shared.locales.locale import Language, Locale, read_translations
+from shared.locales.locale import Locale, read_translations
 from shared.terms.wording.locale import terms_locale
 
 

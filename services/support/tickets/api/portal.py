@@ -13,6 +13,8 @@ from typing import Annotated, Any
 from fastapi import APIRouter, Path, Query, Response
 from sqlalchemy import Connection, Engine, Row, select
 
+from garant.choices import LANGUAGES
+from garant.client.support.contacts import NO_CUSTOMER
 from garant.client.support.outages import TicketOutage
 from garant.client.support.portal import HowToWrite, OpenedTicket, OwnEmail, OwnThread, OwnTickets
 from garant.errors import NotFound
@@ -28,9 +30,7 @@ from services.support.subscriptions.accepted_terms import read_severity_words
 from services.support.subscriptions.outages import KnownOutages
 from services.support.tables import outgoing_emails, tickets
 from services.support.tickets.customer_thread import SharedEmail, list_shared_emails, read_own_subjects
-from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from shared.database import Clock, read_transaction, wall_clock, write_transaction
-from shared.locales.locale import LANGUAGES
 from shared.requests.support.portal import OpenOwnTicket, OwnTicketQuery
 from shared.user_input.quoted_history import Passage, QuotedHistory
 from shared.web.api import AnyId
@@ -49,7 +49,7 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock
     def list_tickets(account: AnyId, page: Annotated[OwnTicketQuery, Query()]) -> OwnTickets:
         """The customer's tickets, the newest first."""
         c = tickets.c
-        query = select(tickets).where(c.account == account, c.account != UNKNOWN_ACCOUNT)
+        query = select(tickets).where(c.account == account, c.account != NO_CUSTOMER)
         # The `+ 0` keeps the database from scanning the index of all customers' ticket numbers.
         query = query.where(c.status != "withdrawn").order_by((c.number + 0).desc()).limit(page.limit + 1)
         if page.after:
@@ -126,7 +126,7 @@ def _explain_how_to_write(connection: Connection, settings: SupportSettings, now
 
 
 def _get_own_ticket(connection: Connection, account: str, ticket: str) -> Row[Any]:
-    own = select(tickets).where(tickets.c.account == account, tickets.c.account != UNKNOWN_ACCOUNT)
+    own = select(tickets).where(tickets.c.account == account, tickets.c.account != NO_CUSTOMER)
     row = connection.execute(own.where(tickets.c.ticket == ticket)).one_or_none()
     if row is not None and row.moved_to is not None:
         return _get_own_ticket(connection, account, row.moved_to)

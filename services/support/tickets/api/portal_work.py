@@ -7,8 +7,8 @@ from typing import Annotated
 from fastapi import APIRouter, Query
 from sqlalchemy import Engine, select
 
+from garant.client.support.contacts import NO_CUSTOMER
 from services.support.tables import tickets
-from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.ticket_commands import list_work
 from shared.database import read_transaction
 from shared.web.api import AnyId
@@ -25,7 +25,7 @@ def portal_work_routes(engine: Engine) -> APIRouter:
         """The descriptions of the time entries on these tickets of the customer, by ticket and entry.
         `ticket` may be repeated."""
         c = tickets.c
-        own = select(c.ticket).where(c.account == account, c.account != UNKNOWN_ACCOUNT, c.ticket.in_(ticket))
+        own = select(c.ticket).where(c.account == account, c.account != NO_CUSTOMER, c.ticket.in_(ticket))
         with read_transaction(engine) as connection:
             work = {id: list_work(connection, id).values() for id in connection.scalars(own).all()}
         return {

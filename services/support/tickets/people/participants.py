@@ -12,7 +12,7 @@ from typing import Any
 from msgspec import Struct
 from sqlalchemy import Connection, Row, func, select
 
-from garant.client.support.contacts import Recipient
+from garant.client.support.contacts import NO_CUSTOMER, Recipient
 from garant.errors import InvalidRequest, NotFound
 from services.support.contacts.tagged_addresses import read_owners
 from services.support.email.reading.own_addresses import (
@@ -27,7 +27,6 @@ from services.support.tables import outgoing_emails
 from services.support.tickets.people.participant_choices import address_digest, read_choices, store_choice
 from services.support.tickets.people.recipient import find_recipient
 from services.support.tickets.people.thread_emails import ThreadEmail, read_thread_emails
-from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.ticket_events import email_origin, lock_ticket
 
 MOST_COPIES = 20
@@ -226,7 +225,7 @@ class _Thread:
             if email.sender != asked and not is_same_organization(email.sender, asked):
                 return False
         if email.sender in self._owners:
-            return bool(self._ticket.account == UNKNOWN_ACCOUNT)
+            return bool(self._ticket.account == NO_CUSTOMER)
         return email.contact is None
 
     def _list_reply_addresses(self, email: ThreadEmail) -> Iterator[str]:
@@ -234,7 +233,7 @@ class _Thread:
         replies of a customer's ticket. For example, a visitor could name any ticket in a web form's subject,
         and enter their own Reply-To. Or an unverified email could impersonate a customer."""
         is_request = email.has_opened_ticket
-        is_free = is_request and (email.is_verified or self._ticket.account == UNKNOWN_ACCOUNT)
+        is_free = is_request and (email.is_verified or self._ticket.account == NO_CUSTOMER)
         for address in email.reply_to:
             if not self._can_be_written_to(address, email.message):
                 continue

@@ -7,8 +7,8 @@ from datetime import date
 import pytest
 
 from cli.commands.terms import read_terms
+from garant.choices import LANGUAGES
 from garant.terms import BUILT_IN, HolidayHours, Week
-from shared.locales.locale import LANGUAGES
 from shared.terms.drafts.public_holidays import (
     default_years,
     list_public_holidays,

@@ -25,7 +25,8 @@ from garant.time import DAY, HOUR, MINUTE
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.states.state_codec import decode_states, encode_states
-from services.sla.projections.states.uptime_projection import TargetState, apply_probe_event
+from services.sla.projections.states.target_state import TargetState
+from services.sla.projections.states.uptime_projection import apply_probe_event
 from shared.topics import MAX_RECORD_BYTES
 from tests.sla.extreme_values import Extremes
 from tests.sla.story import instant

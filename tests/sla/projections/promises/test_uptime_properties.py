@@ -19,7 +19,8 @@ from garant.events import (
 )
 from garant.time import HOUR, MINUTE, SECOND, Instant
 from services.sla.projections.states.state_codec import decode_states, encode_states
-from services.sla.projections.states.uptime_projection import TargetState, UptimeEvent
+from services.sla.projections.states.target_state import TargetState
+from services.sla.projections.states.uptime_projection import UptimeEvent
 from tests.effort import tries
 from tests.sla.probe_story import T0, Outcome, UptimeStory, declared, result
 

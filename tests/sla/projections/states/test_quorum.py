@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from garant.time import HOUR, MINUTE, SECOND
-from services.sla.projections.states.uptime_projection import MAX_UNDECIDED
+from services.sla.projections.states.target_state import MAX_UNDECIDED
 from tests.sla.probe_story import T0, WORDS, UptimeStory, declared, result, timeline
 
 TWO = ("zrh", "gva")

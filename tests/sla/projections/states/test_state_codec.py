@@ -15,7 +15,7 @@ from services.sla.projections.engine.timeline_store import MAX_PACKED, TimelineS
 from services.sla.projections.measures.timeline import Timeline
 from services.sla.projections.promises.deadlines import TicketHistory
 from services.sla.projections.states.state_codec import decode_states, encode_states
-from services.sla.projections.states.uptime_projection import TargetState
+from services.sla.projections.states.target_state import TargetState
 from services.sla.runtime.sla_snapshots import Snapshot, decode_snapshot
 from tests.sla.example_states import long_story, probe_records
 from tests.sla.probe_story import T0, UptimeStory, declared

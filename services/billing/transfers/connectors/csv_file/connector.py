@@ -17,17 +17,12 @@ from services.billing.transfers.connectors.connector import (
     PlacedCredit,
     SystemUnreachable,
 )
-from services.billing.transfers.connectors.csv_file.spreadsheet import (
-    Sheet,
-    SheetRow,
-    SheetUnreadable,
-    parse_cell_amount,
-    parse_sheet,
-)
+from services.billing.transfers.connectors.csv_file.spreadsheet import Sheet, parse_cell_amount, parse_sheet
 from shared.security.private_files import write_atomically
 from shared.settings import Settings
 from shared.user_input.dates import find_date_order, read_date
-from shared.user_input.errors import AmbiguousValue
+from shared.user_input.errors import AmbiguousValue, TableUnreadable
+from shared.user_input.sheets.csv_rows import CsvRow
 
 _COLUMNS = (
     *("reference", "account", "subscription", "text", "service_date", "amount", "currency"),
@@ -80,7 +75,7 @@ class CsvConnector:
         """Returns the number of rows below the header. Raises SystemUnreachable if the file is unreadable."""
         return len(self._parse(self._read()).rows)
 
-    def _find_rows(self, sheet: Sheet, credit: CreditLine) -> list[SheetRow]:
+    def _find_rows(self, sheet: Sheet, credit: CreditLine) -> list[CsvRow]:
         """Returns the credit's rows. Raises CreditWaits if its reference appears only in a garbled row,
         because adding a second row would deduct the credit twice."""
         if rows := sheet.by_first_column.get(credit.reference.strip()):
@@ -151,12 +146,12 @@ class CsvConnector:
         if parsed is None or parsed[0] != data:
             try:
                 parsed = self._parsed = data, parse_sheet(data, _COLUMNS, [_DATE])
-            except SheetUnreadable as error:
+            except TableUnreadable as error:
                 raise SystemUnreachable(f"{self._file} {error}") from error
         return parsed[1]
 
 
-def _read_row(sheet: Sheet, row: SheetRow, credit: CreditLine) -> PlacedCredit:
+def _read_row(sheet: Sheet, row: CsvRow, credit: CreditLine) -> PlacedCredit:
     """Reads a credit's amount and document from its row. Raises ValueError if the row is unclear."""
     currency, document = sheet.cell(row, "currency"), sheet.cell(row, "document")
     if currency.upper() != credit.currency:  # also catches shifted cells, as after an unquoted 20,00
@@ -178,7 +173,7 @@ def _read_row(sheet: Sheet, row: SheetRow, credit: CreditLine) -> PlacedCredit:
     return PlacedCredit(credit.reference, Amount(abs(amount)), document or None, is_note, document_date=day)
 
 
-def _read_date(sheet: Sheet, row: SheetRow, credit: CreditLine) -> date:
+def _read_date(sheet: Sheet, row: CsvRow, credit: CreditLine) -> date:
     """Reads the document's date. Raises ValueError if it is unclear or must be a typing error."""
     try:
         day = read_date(sheet.cell(row, _DATE))

@@ -21,9 +21,6 @@ from shared.user_input.sheets.headers import KnownColumns
 from shared.user_input.sheets.spreadsheet_output import as_text_cell, from_text_cell
 from shared.user_input.text_files import find_encoding
 
-SheetRow = CsvRow
-SheetUnreadable = TableUnreadable
-
 _NOT_TEXT = ("amount", "service_date")
 
 
@@ -32,21 +29,21 @@ class Sheet(Struct, frozen=True):
     `columns` maps each of Garant's columns to its index, and `width` is the header's number of columns."""
 
     head: str
-    rows: Sequence[SheetRow]
+    rows: Sequence[CsvRow]
     columns: Mapping[str, int]
     width: int
     delimiter: str
     encoding: str
-    by_first_column: dict[str, list[SheetRow]] = {}
+    by_first_column: dict[str, list[CsvRow]] = {}
     """The rows, grouped by their value in the first of Garant's columns."""
 
-    def cell(self, row: SheetRow, column: str) -> str:
+    def cell(self, row: CsvRow, column: str) -> str:
         """Returns the row's value in `column`, without the apostrophe that marks text for a spreadsheet."""
         place = self.columns.get(column, len(row.cells))  # an optional column may be missing
         text = row.cells[place].strip() if place < len(row.cells) else ""
         return text[1:] if text.startswith("'") else from_text_cell(text)
 
-    def has_additions(self, row: SheetRow) -> bool:
+    def has_additions(self, row: CsvRow) -> bool:
         """Whether somebody has written into the row outside our columns."""
         return any(cell.strip() for place, cell in enumerate(row.cells) if place not in self.columns.values())
 
@@ -61,7 +58,7 @@ class Sheet(Struct, frozen=True):
             .decode(self.encoding)
         )
 
-    def encode_with(self, row: SheetRow | None, values: Mapping[str, str] | None) -> bytes:
+    def encode_with(self, row: CsvRow | None, values: Mapping[str, str] | None) -> bytes:
         """Returns the file's bytes with `values` written into `row`. If `row` is None, a new row is appended.
         If `values` is None, `row` is deleted."""
         line_end = "".join(re.findall(r"\r\n|\r|\n", self.head)[-1:]) or "\r\n"
@@ -74,7 +71,7 @@ class Sheet(Struct, frozen=True):
         except UnicodeEncodeError:  # an id has a character that the old encoding lacks
             return text.encode("utf-8-sig", "surrogateescape")
 
-    def _format_row(self, row: SheetRow | None, values: Mapping[str, str]) -> str:
+    def _format_row(self, row: CsvRow | None, values: Mapping[str, str]) -> str:
         cells = list(row.cells if row else ())
         cells += [""] * (self.width - len(cells))
         for column, value in values.items():
@@ -86,20 +83,20 @@ class Sheet(Struct, frozen=True):
 
 def parse_sheet(data: bytes, columns: Sequence[str], optional: Sequence[str] = ()) -> Sheet:
     """Parses the table with these `columns` from a file, or starts a new table if the file is empty. An
-    existing table may lack the `optional` columns. Raises SheetUnreadable."""
+    existing table may lack the `optional` columns. Raises TableUnreadable."""
     encoding = find_encoding(data)
     try:
         text = data.decode(
             encoding, "surrogateescape"
         )  # bytes that mean nothing are written back as they are
     except UnicodeDecodeError:
-        raise SheetUnreadable("is cut off or damaged; save it again as CSV") from None
+        raise TableUnreadable("is cut off or damaged; save it again as CSV") from None
     if not text.strip():
         text, encoding = ";".join([*columns, *optional]) + "\r\n", "utf-8-sig"
     lines, known = split_lines(text), KnownColumns(dict.fromkeys(columns, ()))
     found = find_header(lines, lambda cells: known.count(cells) == len(columns), len(lines), enough=1)
     if found is None:
-        raise SheetUnreadable(
+        raise TableUnreadable(
             f"has lost columns; save it as CSV, with a row {';'.join(columns)} above the credits"
         )
     start, delimiter = found
