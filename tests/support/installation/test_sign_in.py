@@ -11,7 +11,7 @@ from garant.client.support.contacts import Contact
 from garant.errors import NotFound
 from garant.time import DAY, HOUR, MINUTE
 from services.support.contacts.contacts import put_contact, remove_contact
-from services.support.contacts.portal_access import check_session, start_session
+from services.support.contacts.portal_access import check_session, send_link, start_session
 from services.support.email.reading.parse_email import parse_email
 from services.support.email.sending.link_secrets import LINK_SECRET
 from services.support.email.sending.outbox import select_due_emails
@@ -45,7 +45,7 @@ def ask(engine, now, address=ANNA, page="/"):
     """The email that a request brings, if any."""
     with write_transaction(engine) as connection:
         before = set(connection.scalars(select(outgoing_emails.c.id)))
-        links.send_link(connection, SETTINGS, address, page, now)
+        send_link(connection, SETTINGS, address, page, now)
         return connection.execute(select(outgoing_emails).where(outgoing_emails.c.id.not_in(before))).first()
 
 
