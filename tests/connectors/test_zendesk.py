@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from garant.time import DAY, MINUTE
 from services.support import metrics
+from services.support.conditions import _find_in_tickets
 from services.support.gauges import update_poll_gauge
 from services.support.help_desks.apply_ticket import apply_ticket
 from services.support.help_desks.polling import poll_desk, poll_help_desks
@@ -190,6 +191,11 @@ def test_a_deleted_ticket_is_withdrawn_unless_it_was_answered(poll, http):
     assert set(accounts(http)) == {"zendesk-2", "zendesk-1.2"}
 
 
+def conditions(engine, settings, clock):
+    with engine.connect() as connection:
+        return {name for name, _ in _find_in_tickets(connection, settings, clock())}
+
+
 def uncertain(http):
     return http.get("/help-desks").json()["polls"][0]["uncertain_tickets"]
 
@@ -235,6 +241,7 @@ def test_reading_again_adds_a_missed_response_and_reports_a_wrong_receipt(engine
     poll()
     assert history(http) == [EVENTS[0], "07:20 FirstResponseSent"]
     assert (history(http, "zendesk-2"), uncertain(http)) == (EVENTS[:1], ["2"])
+    assert "help_desk_uncertain" in conditions(engine, settings, clock)
 
 
 def test_a_rate_limit_is_waited_out_and_an_expired_token_is_replaced(zendesk, poll, http):
@@ -256,6 +263,7 @@ def test_a_ticket_that_fails_holds_up_no_other_and_is_reported_until_it_is_read(
     poll()
     (status,) = http.get("/help-desks").json()["polls"]
     assert (status["is_failing"], status["problem"][:9], *accounts(http)) == (True, "ticket 1:", "zendesk-2")
+    assert "help_desk_failing" in conditions(engine, api_settings, clock)
     update_poll_gauge(engine, api_settings, clock())
     assert (
         metrics.REGISTRY.get_sample_value("garant_support_help_desk_behind_seconds", {"desk": "zendesk"})
@@ -263,6 +271,7 @@ def test_a_ticket_that_fails_holds_up_no_other_and_is_reported_until_it_is_read(
     )
     poll()
     assert not http.get("/help-desks").json()["polls"][0]["is_failing"]
+    assert "help_desk_failing" not in conditions(engine, api_settings, clock)
     assert history(http) == EVENTS[:1]
     assert "/elsewhere" not in zendesk.paths
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from fastapi import FastAPI
+from fastapi.responses import JSONResponse
 
 from garant.client.billing.overview import GET_OVERVIEW
 from garant.client.billing.seller import GET_SELLER
@@ -14,6 +16,9 @@ from garant.time import parse_instant
 from services.console.screens.today.setup_steps import lacks_history, list_steps
 from services.console.screens.today.subscription_tasks import find_unmeasured
 from services.console.settings import ConsoleSettings
+from tests.commands.helper import serve_api
+from tests.console.console import answer_batches, new_console, sign_in
+from tests.status.helper import clock
 
 BUILT_IN = {"version": "built-in", "effective_on": None, "state": "in force"}
 OWN = {"version": "2027", "effective_on": "2027-01-01", "state": "coming"}
@@ -78,6 +83,23 @@ def test_each_target_that_nobody_measures_has_its_reason() -> None:
     found = find_unmeasured(overview.targets, {"shop": "measured", "old": "removed", "far": "silent"})
     reasons = [(one["target"], one["reason"]) for one in found]
     assert reasons == [(None, "missing"), ("far", "silent"), ("old", "removed"), ("shpo", "unknown")]
+
+
+def test_today_is_not_quiet_while_the_services_cannot_say_what_is_measured(tmp_path, clean_environment):
+    starting = answer_batches(FastAPI())
+    starting.add_api_route("/ready", lambda: {"wrong": []})
+    for path in ("/conditions", "/staff"):
+        starting.add_api_route(path, lambda: [])
+    starting.add_api_route("/{path:path}", lambda: JSONResponse({"detail": "still starting"}, 503))
+    with (
+        serve_api(starting, "sla"),
+        serve_api(starting, "billing"),
+        serve_api(starting, "support"),
+        serve_api(starting, "status"),
+    ):
+        browser = new_console(tmp_path, clock())
+        sign_in(browser)
+        assert "Some information is unavailable" in browser.get("/today").text
 
 
 def test_named_staff_take_the_place_of_the_made_up_people(clean_environment: pytest.MonkeyPatch) -> None:

@@ -57,8 +57,7 @@ def show_batch(request: StaffRequest, batch: str) -> Response:
     formats = name_choices(request.locale, "format", batches.FILE_FORMATS)
     notations = name_choices(request.locale, "notation", batches.NOTATIONS)
     names = country_names(request.locale.language)
-    codes = [] if details.taxes is None else filter(None, details.file_countries)
-    countries = {code: names.get(code, code) for code in codes}
+    countries = {code: names.get(code, code) for code in details.file_countries if code}
     return request.render(
         "batch.html", batch=details, formats=formats, notations=notations, countries=countries
     )

@@ -38,6 +38,7 @@ from services.console.staff.menu import MenuEntry, read_menu
 from services.console.staff.picker import CustomerNames, Picker, SubscriptionNames, TargetOptions
 from shared.clock import Clock
 from shared.profile.reader import KnownProfile
+from shared.user_input.text_files import CodePage, find_code_page
 
 log = structlog.get_logger()
 
@@ -67,6 +68,7 @@ class RequestContext(PageContext):
     signed-in `person`. A service that does not answer raises ServiceAway, which becomes an error page."""
 
     notice_cookie = NOTICE_COOKIE
+    code_page: CodePage | None = None
 
     def __init__(
         self, request: Request, console: Console, session: Session | None, form: FormData | None = None
@@ -224,6 +226,12 @@ class RequestContext(PageContext):
         """The content of the one file that was chosen in the field `name`."""
         chosen = self._sent.get(name)
         return chosen.file.read() if isinstance(chosen, UploadFile) and chosen.filename else None
+
+    def read_sheet(self) -> bytes | None:
+        """The content of the table that was chosen for an import. Also sets `code_page` for its preview."""
+        data = self.read_file("file")
+        self.code_page = find_code_page(data) if data else None
+        return data
 
     def announce(self, subject: str, *ids: str) -> None:
         """Tells open pages to reload what they show of `subject`, for changes that publish no event."""

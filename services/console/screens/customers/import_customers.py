@@ -77,7 +77,7 @@ def download_template(request: StaffRequest) -> Response:
 @SCREEN.post("/subscriptions/import", Role.BILLING)
 def import_file(request: StaffRequest) -> Response:
     """Previews the uploaded file. Imports it once the person confirms, if the preview is still the same."""
-    data = request.read_file("file")
+    data = request.read_sheet()
     if data is None:
         return _render(request, problem=request.locale.text("import_choose"))
     return respond_with_progress(request.console.imports, partial(_answer, request, data))

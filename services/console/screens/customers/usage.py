@@ -62,7 +62,7 @@ def enter(request: StaffRequest, account: str = "") -> Response:
 @SCREEN.post("/subscriptions/usage/import", Role.BILLING)
 def import_file(request: StaffRequest) -> Response:
     """Previews the uploaded file. Imports it once the person confirms, if the preview is still the same."""
-    data, sent, text = request.read_file("file"), request.form.values, request.locale.text
+    data, sent, text = request.read_sheet(), request.form.values, request.locale.text
     if data is None:
         return _render(request, problem=text("import_choose"))
     questions, separator = ColumnQuestions(sent, data), _SEPARATORS.get(sent.get("separator", ""))

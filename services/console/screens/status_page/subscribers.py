@@ -80,7 +80,7 @@ def show_import(request: StaffRequest) -> Response:
 def import_subscribers(request: StaffRequest) -> Response:
     """Previews the uploaded file, or imports it if the `seen` digest confirms a preview of the same file and
     choices. The browser sends the file both times."""
-    values, data = request.form.values, request.read_file("file")
+    values, data = request.form.values, request.read_sheet()
     if data is None:
         return show_import(request)
     prefix = "component-"

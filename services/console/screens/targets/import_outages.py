@@ -79,7 +79,7 @@ def _imports(request: RequestContext) -> OutageImports:
 
 def _read_observations(request: RequestContext) -> Observations | None:
     """Reads the outages from the form's file or text. Returns None on a form error. Raises ImportRefused."""
-    form, data, zone = request.form, request.read_file("file"), None
+    form, data, zone = request.form, request.read_sheet(), None
     table = form.text("table", 100_000, required=False)
     lines = form.text("targets", 100_000, required=False).splitlines()
     if "\n" in table:  # the field begins with the line of the columns' names
