@@ -31,7 +31,12 @@ FIXTURES = Path(__file__).parent / "fixtures"
 RELEASES = sorted(path.name for path in FIXTURES.glob("*") if path.is_dir())
 DATABASES = ("billing", "support", "status")
 
-BREAKS = {}
+BREAKS = {
+    "setting GARANT_CONSOLE_OTHER_PROGRAMS: is gone": "GARANT_CONSOLE_OTHER_PROGRAMS",
+    "chart schema.console.settings: has lost GARANT_CONSOLE_OTHER_PROGRAMS": "GARANT_CONSOLE_OTHER_PROGRAMS",
+    "setting GARANT_FORMAT1_ANSWERS: is gone": "GARANT_FORMAT1_ANSWERS",
+    "route billing GET /region answer: has lost is_old": "is_old",
+}
 """What the last release offered and this work tree does not, with the name that the changelog must have."""
 
 
