@@ -98,7 +98,9 @@ def test_a_file_is_previewed_imported_and_its_waiting_invoices_decided(
     expect(page.locator("#started")).to_contain_text("· Online store")
     expect(page.locator("#warned")).to_contain_text("Did you mean ‘shop’?")
     expect(page.get_by_text("Column ‘colour’ is unknown")).to_be_visible()
-    expect(page.locator("#code-page")).to_contain_text("Read as Windows-1252, it has: Zürich, <b>Bäckerei</b>")
+    expect(page.locator("#code-page")).to_contain_text(
+        "Read as Windows-1252, it has: Zürich, <b>Bäckerei</b>"
+    )
     expect(page.locator("#invoices-due summary")).to_contain_text("1 invoice · CHF 2,594.40")
     expect(page.locator("#invoices-waiting summary")).to_contain_text("4 invoices · CHF 2,162.00")
     expect(page.locator("#emails tbody th")).to_have_text(["c@societe.example"])

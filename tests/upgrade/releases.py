@@ -36,6 +36,8 @@ BREAKS = {
     "chart schema.console.settings: has lost GARANT_CONSOLE_OTHER_PROGRAMS": "GARANT_CONSOLE_OTHER_PROGRAMS",
     "setting GARANT_FORMAT1_ANSWERS: is gone": "GARANT_FORMAT1_ANSWERS",
     "route billing GET /region answer: has lost is_old": "is_old",
+    "route status GET /alerts: has lost query:also": "also",
+    "route status GET /alerts: has lost query:ibans": "ibans",
 }
 """What the last release offered and this work tree does not, with the name that the changelog must have."""
 

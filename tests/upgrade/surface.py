@@ -106,22 +106,17 @@ def _commands(command: click.Command, name: str) -> Things:
 
 def _routes() -> Things:
     """The applications are built, and never started: what only a request would use is left out."""
-    status_routes = [
-        _build(f"services.status.{name}")
-        for name in (
-            *("targets.routes:target_routes", "maintenance.api:maintenance_routes"),
-            *("terms.api:terms_routes", "writing.api:preview_routes"),
-        )
-    ]
     kafka = import_module("shared.settings").KafkaSettings()
     support = import_module("services.support.settings").SupportSettings()
     console = import_module("services.console.settings").ConsoleSettings()
     sla = import_module("services.sla.settings").SlaSettings()
-    yield from api_routes("billing", _build("services.billing.api:build_api").openapi())
+    billing = _build("services.billing.api:build_api")
+    for routes in _added_routes("billing"):
+        billing.include_router(routes)
+    status = _build("services.status.api:build_api", more_routes=_added_routes("status"))
+    yield from api_routes("billing", billing.openapi())
     yield from api_routes("support", _build("services.support.api:build_api", settings=support).openapi())
-    yield from api_routes(
-        "status", _build("services.status.api:build_api", more_routes=status_routes).openapi()
-    )
+    yield from api_routes("status", status.openapi())
     with tempfile.TemporaryDirectory() as home:
         pages = _build("services.console.app:build_app", settings=console, kafka=kafka, home=Path(home))
     for service, app in {
@@ -136,6 +131,16 @@ def _routes() -> Things:
                     yield _route_name(service, method, route.path), ()
     for path, _ in _build("services.sla.app:build_app", settings=sla, kafka=kafka).routes:
         yield _route_name("sla", "GET", path), ()
+
+
+def _added_routes(service: str) -> list[Any]:
+    """The routers that a service's process adds to its API, except those only for the portal."""
+    return [
+        _build(f"{build.__module__}:{name}")
+        for name, build in vars(import_module(f"services.{service}.app")).items()
+        if name.endswith("_routes") and build.__module__.startswith("services.")
+        if name not in ("own_incident_routes", "portal_evidence_routes")
+    ]
 
 
 def _build(name: str, **given: Any) -> Any:
