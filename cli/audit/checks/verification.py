@@ -7,7 +7,6 @@ resumes from snapshots, only the effects of the later entries are compared.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from hashlib import sha256
@@ -51,26 +50,6 @@ _CREDIT_COLUMNS = ["account", "subscription", "credit", "cause", "period", "revi
 
 _Position = tuple[int, int, int]
 """An emitted event's position in the journal: partition, offset and index."""
-
-
-def find_differences(
-    settings: KafkaSettings,
-    billing: Engine,
-    settle_s: float,
-    progress: ReplayProgress,
-    from_snapshot: bool = False,
-    processes: int | None = None,
-) -> Iterator[Difference]:
-    """Yields every difference between the journal, the topics of emitted events and billing's ledger.
-
-    Events that follow from journal entries of the last `settle_s` seconds may be missing. `from_snapshot`
-    compares only what follows from the entries after the SLA service's last snapshots. Changes nothing, and
-    needs more memory the more events were emitted. Raises JournalMissing, JournalCorrupted,
-    RecordsMissing, SnapshotContradicted, and the errors of the database.
-    """
-    settled_ms = int((time.time() - settle_s) * 1000)
-    source = KafkaTopics(settings)
-    yield from compare_replay(source, billing, settled_ms, progress, from_snapshot, processes).differences
 
 
 def compare_replay(
