@@ -234,6 +234,7 @@ FILES = {
     "has no column price; is it 'prise'": lambda: b"id,prise\n",
     "has 2 columns price": lambda: b"id,price,Price\n",
     "correct the row on line 2": lambda: b'id,price\n"S-1,5\nS-2,6\n',
+    "unknown encoding on line 2": lambda: "id,price,name\n1,2,Магазин".encode("cp1251"),
     "cut off or damaged": lambda: "id,price".encode("utf-16")[:-1],
     "old or encrypted Excel workbook": lambda: b"\xd0\xcf\x11\xe0\xa1\xb1",
     "500,000 filled cells": lambda: repacked(

@@ -5,7 +5,7 @@ import io
 import pytest
 from openpyxl import Workbook
 
-from shared.user_input.text_files import CodePage, decode_text, find_code_page
+from shared.user_input.text_files import CodePage, TextUnreadable, decode_text, find_code_page
 
 LIST = "id;name\r\nS-1;Bäckerei Müller\r\nS-2;Société Générale\r\n"
 
@@ -35,18 +35,17 @@ def test_the_first_accent_may_be_in_the_last_row(encoding):
 
 @pytest.mark.parametrize(("encoding", "name"), [("cp1252", "Windows-1252"), ("mac_roman", "Mac OS Roman")])
 def test_a_code_page_is_named_with_the_words_that_depend_on_it(encoding, name):
-    assert find_code_page(LIST.encode(encoding)) == CodePage(name, "Bäckerei, Müller, Société, Générale")
+    assert find_code_page(LIST.encode(encoding)) == CodePage(name, "Bäckerei, Müller, Société")
+
+
+def test_the_examples_show_a_rare_accent_from_the_last_row():
+    text = LIST * 100 + "S-3;Księgarnia Wiśniewski\r\n"
+    assert find_code_page(text.encode("cp1250")).examples.endswith("Ksiêgarnia, Wiœniewski")
 
 
 @pytest.mark.parametrize(
-    "data",
-    [
-        "id;name\r\nS-1;Магазин\r\n".encode("cp1251"),
-        "id;name\r\nS-1;Groß\r\n".encode("mac_roman"),
-        "id;name\r\nS-1;Müller\r\n".encode() + "S-2;Café\r\n".encode("cp1252"),
-    ],
-    ids=["another script", "too short to tell", "two files joined"],
+    "row", ["S-3;Магазин".encode("cp1251"), "S-3;Wałęsa".encode("cp1250"), "S-3;Café".encode()]
 )
-def test_the_examples_show_a_name_as_it_would_be_imported(data):
-    first_name = decode_text(data).splitlines()[1].removeprefix("S-1;")
-    assert find_code_page(data).examples.startswith(first_name)
+def test_a_row_in_another_encoding_is_refused(row):
+    with pytest.raises(TextUnreadable, match="unknown encoding on line 4; save it as UTF-8"):
+        decode_text(LIST.encode("cp1252") + row)

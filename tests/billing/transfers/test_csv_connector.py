@@ -220,3 +220,10 @@ def test_a_reference_with_an_accent_gets_no_second_row_if_the_code_page_is_misre
     with suppress(CreditWaits):
         sheet.connector.put_on_next_invoice(odd, None)
     assert sheet.file.read_bytes().count(b"S-1/response/Gro") == 1
+
+
+def test_a_stray_byte_in_garants_own_file_stops_nothing_and_stays(billing, sheet):
+    saved = f"{HEADER};note\r\n".encode("utf-8-sig") + f"{row()};für Zoë\r\n".encode("cp1252")
+    sheet.file.write_bytes(saved)
+    assert transfer(billing, sheet.connector) is None
+    assert (billing.open_amounts(), sheet.file.read_bytes()) == ({CREDIT: "0.00"}, saved)

@@ -9,6 +9,7 @@ import csv
 import io
 import re
 import unicodedata
+from codecs import BOM_UTF8
 from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
@@ -84,7 +85,8 @@ class Sheet(Struct, frozen=True):
 def parse_sheet(data: bytes, columns: Sequence[str], optional: Sequence[str] = ()) -> Sheet:
     """Parses the table with these `columns` from a file, or starts a new table if the file is empty. An
     existing table may lack the `optional` columns. Raises TableUnreadable."""
-    encoding = find_encoding(data)
+    # Garant's own file stays UTF-8, even if a script has appended a cell in another encoding.
+    encoding = "utf-8-sig" if data.startswith(BOM_UTF8) else find_encoding(data)
     try:
         text = data.decode(
             encoding, "surrogateescape"
