@@ -56,11 +56,6 @@ def _preview_and_send(route: Endpoint[GoodwillResponse], body: dict[str, Any], d
     print_table(preview.credits, credit=lambda one: one.credit, amount=_describe_amount)
     click.echo(f"Total: {', '.join(map(' '.join, preview.totals.items()))}")
     click.echo("These customers read the reason in the portal, on their statement and in credit emails.")
-    if preview.is_first:
-        readers = "Programs that read billing.credits, the webhook or the API"
-        click.echo(
-            f"warning: This is the first goodwill. {readers} must know the cause `goodwill`.", err=True
-        )
     if body["dry_run"]:
         click.echo("Nothing was changed: this is a dry run.")
     else:

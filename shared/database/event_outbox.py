@@ -226,7 +226,7 @@ async def _publish(
 
 
 def _to_record(event: PendingEvent) -> OutgoingRecord:
-    """Builds the event's record. Its headers and their order match those of `shared.kafka.send_record`."""
+    """Builds the event's record. Its headers and their order match those of `send_record`."""
     first = {"content-type": "", "correlation_id": event.headers["ce_id"]}
     return OutgoingRecord(event.value, first | event.headers, event.key)
 

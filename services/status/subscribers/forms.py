@@ -49,8 +49,6 @@ from shared.web.support_client import Refusal, SupportAway, SupportClient
 
 log = structlog.get_logger()
 
-"""The path prefixes of the forms. The forms also handle a POST to `/{language}/subscribe/`."""
-
 _SOURCES_MOST = 10_000
 
 
