@@ -21,7 +21,7 @@ WORD = re.compile(r"=\?([^?]{1,60})\?([bBqQ])\?((?:[^?]|\?(?!=)){0,2000})\?=")
 _BETWEEN = re.compile(r"(\?=)[ \t\r\n]+(?==\?[^?]{1,60}\?[bBqQ]\?)")
 _SUPERSETS = {"gbk": "gb18030", "big5": "cp950", "euc-jp": "euc_jis_2004", "iso-2022-jp": "iso2022_jp_ext"}
 """The codecs for charsets in which email programs send characters, such as €, that webencodings lacks."""
-_NOT_AS_ON_THE_WEB = re.compile("ascii|ansi_x3|^unicode$|ucs|utf.?16|hkscs|2022-?(kr|cn)|hz")
+_NOT_AS_ON_THE_WEB = re.compile("ascii|ansi_x3|646|367|^us$|^unicode$|ucs|utf.?16|hkscs|2022-?(kr|cn)|hz")
 """Matches the charsets that browsers refuse or read differently. An email in "us-ascii" is often UTF-8."""
 _CHARSET = re.compile("utf|iso|cp|koi|mac|gb|big5|shift|euc|hz|tis")
 """Matches the names of Python codecs that are real email charsets, unlike idna and rot13."""
