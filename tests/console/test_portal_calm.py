@@ -155,6 +155,8 @@ def test_months_with_nothing_to_report_are_listed_only_if_their_statement_was_se
 def test_staff_see_the_same_statements_as_the_customer(portal, services, tmp_path, monkeypatch):
     monkeypatch.setenv("GARANT_SLA_URL", os.environ["GARANT_STATUS_URL"])
     monkeypatch.setattr("services.console.screens.customers.customer._read_down", lambda *_: [])
+    services.apis["status"].add_api_route("/measuring", lambda: {}, response_model=dict[str, str])
+    services.apis["status"].add_api_route("/targets", lambda: [], response_model=list[str])
     services.apis["billing"].include_router(
         statement_routes(services.billing.engine, RULES, None, services.clock)
     )

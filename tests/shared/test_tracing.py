@@ -170,7 +170,7 @@ def test_another_protocol_than_http_is_refused(monkeypatch: pytest.MonkeyPatch) 
 LOGGED = """
 import logging
 import structlog
-from shared import logs
+from shared.runtime import logs
 from shared.tracing import spans
 from shared.tracing.context import Trace
 logs.configure()

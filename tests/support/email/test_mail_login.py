@@ -34,8 +34,8 @@ MICROSOFT |= {"oauth_client_secret": "s"}
 @pytest.fixture
 def far_away(monkeypatch):
     """Loopback counts as another machine."""
-    for module in ("smtp_session", "imap_folder", "diagnose_mail"):
-        monkeypatch.setattr(f"services.support.email.{module}.is_this_machine", lambda _: False)
+    for module in ("email.sending.smtp_session", "email.imap.imap_folder", "inbox.diagnose_mail"):
+        monkeypatch.setattr(f"services.support.{module}.is_this_machine", lambda _: False)
 
 
 @asynccontextmanager
