@@ -48,6 +48,7 @@ from tests.audit.test_evidence import Entries
 from tests.billing.helper import Billing, billing_database
 from tests.billing.seller import rules_with_seller
 from tests.commands.helper import TOKEN, serve_api
+from tests.console.console import answer_batches
 from tests.databases import SetClock, migrated_database
 from tests.figures.replicas import replica_of
 from tests.ordered_producer import ordered_producer
@@ -195,7 +196,7 @@ def portal_services(folder, target_names=None, story=None, **support_settings):
         apis = {
             "billing": build_billing(billing.engine, rules, TOKEN, clock, list, list),
             "support": build_support(engine, inbox.settings, TOKEN, clock, list, list),
-            "status": new_api("status"),
+            "status": answer_batches(new_api("status")),
         }
         months = account_routes(replica, clock, None, lambda one: (target_names or {}).get(one, ""))
         add_portal_routes(apis["status"], months, account_budget_routes(replica, clock))
@@ -204,6 +205,8 @@ def portal_services(folder, target_names=None, story=None, **support_settings):
         builder = SimpleNamespace(get=lambda account, _: make_evidence(Entries(story.entries), account))
         add_portal_routes(apis["status"], portal_evidence_routes(builder, signer, "https://status.example"))
         apis["status"].include_router(months)  # for billing's statements
+        apis["status"].add_api_route("/measuring", lambda: {})  # these two are for the console
+        apis["status"].add_api_route("/targets", lambda: [])
         for name, api in apis.items():
             stack.enter_context(serve_api(api, name))
         sources = Sources(

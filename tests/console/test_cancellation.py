@@ -59,7 +59,6 @@ def test_credit_lapses_only_after_a_confirmation_and_without_a_successor(service
 
 def test_a_start_some_days_after_an_end_asks_about_the_credit_that_lapses(services, send):
     services.billing.cancel("2026-12-01", "S-9")
-    services.apis["status"].add_api_route("/targets", lambda: [])
     address = "/customers/subscriptions/new?account=A-1"
     fields = {
         "account": "A-1",

@@ -29,7 +29,7 @@ from shared.figures.late_wording import is_harmless
 from tests.billing.helper import RULES
 from tests.billing.invoices.test_invoice_documents import text_of
 from tests.console import portal_services
-from tests.console.console import answer_batches, new_console, sign_in
+from tests.console.console import new_console, sign_in
 from tests.console.portal import new_portal
 from tests.figures.replicas import replica_of
 from tests.sla.other_terms import promise, publish, subscribed
@@ -155,9 +155,6 @@ def test_months_with_nothing_to_report_are_listed_only_if_their_statement_was_se
 def test_staff_see_the_same_statements_as_the_customer(portal, services, tmp_path, monkeypatch):
     monkeypatch.setenv("GARANT_SLA_URL", os.environ["GARANT_STATUS_URL"])
     monkeypatch.setattr("services.console.screens.customers.customer._read_down", lambda *_: [])
-    status = answer_batches(services.apis["status"])
-    status.add_api_route("/measuring", lambda: {})
-    status.add_api_route("/targets", lambda: [])
     services.apis["billing"].include_router(
         statement_routes(services.billing.engine, RULES, None, services.clock)
     )

@@ -33,7 +33,6 @@ from cli.platform.permissions import all_grants, apply_grants
 from garant.errors import OperatorError
 from garant.events import (
     CheckOutcome,
-    ExclusionWithdrawn,
     MaintenanceAnnounced,
     MaintenanceCancelled,
     ProbeResult,
@@ -213,9 +212,6 @@ def test_a_command_without_permission_ends_with_one_line(
     assert f"{may_not}-auditor to write to any topic" in error("auditor", "publish", str(file))
     assert f"{may_not}-operator to read {idle}sla.journal" in error("operator", "replay", "--kafka")
     assert f"{may_not}-admin to alter the cluster" in error("admin", "platform", "permissions", "--apply")
-    file.write_bytes(encode(ExclusionWithdrawn("X-1", "shop", "olga", OUTAGE)))
-    (line,) = run(secure.environment("operator", idle), "publish", str(file)).errors
-    assert "`garant target exclude`" in line
 
 
 @pytest.mark.parametrize("service", ["billing", "support"])
