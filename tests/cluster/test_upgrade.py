@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+import shlex
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -70,6 +72,21 @@ def test_a_rollback_keeps_everything(
     is_migrated = list_migrations(sources) != list_migrations(ROOT)
     _told_while(upgraded, "back", be_refused if is_migrated else upgraded.helm.rollback)
     assert _running(upgraded) == {images if is_migrated else released}
+
+
+def test_an_upgrade_starts_the_services_that_the_manuals_commands_have_stopped(upgraded, images):
+    steps = (ROOT / "docs/operations/upgrade-steps.md").read_text().replace("\\\n", "")
+    scale, wait = map(shlex.split, re.findall(r"^    kubectl (.*)", steps, re.M))
+
+    def stop_and_upgrade():
+        upgraded.kube(*scale)
+        upgraded.kube(*wait)
+        left = {pod.component for pod in upgraded.kube.pods()} & set(COMPONENTS)
+        assert left == {one for one in COMPONENTS if one.startswith("trial-")}
+        upgraded.helm.upgrade(CHART, *images.values())
+
+    _told_while(upgraded, "stopped", stop_and_upgrade)
+    assert _running(upgraded) == {images}
 
 
 def test_a_clone_without_the_release_is_told_how_to_get_it(tmp_path: Path) -> None:
