@@ -41,7 +41,7 @@ def print_results(report: Report, *, is_preview: bool) -> None:
     """Prints the rows' problems and warnings on standard error. Prints the outcome of each row without
     problems on standard output, if this is a preview or the import was applied."""
     for row in report.rows:
-        for problem in row.problems:
+        for problem in (one for one in row.problems if not one.is_question):
             click.echo(one_line(f"line {row.line}: {problem.message}"), err=True)
         for warning in row.warnings:
             click.echo(one_line(f"warning: line {row.line}: {warning.message}"), err=True)
@@ -49,11 +49,14 @@ def print_results(report: Report, *, is_preview: bool) -> None:
             click.echo(f"{row.subscription}: {_describe_row(row)}")
             if is_preview and (price := row.price):
                 monthly = f"{price.currency} {price.per_month} per month, " if price.term != "month" else ""
-                click.echo(f"  {monthly}{price.currency} {price.amount} per {price.term}")
+                name = "".join(f"{one.after}: " for one in row.changes if one.column == "name")
+                click.echo(one_line(f"  {name}{monthly}{price.currency} {price.amount} per {price.term}"))
             for change in row.changes if is_preview and not row.is_new else ():
                 click.echo(one_line(f"  {change.column}: {change.before or '-'} -> {change.after or '-'}"))
-    for warning in report.warnings:
+    for warning in (one for one in report.warnings if not one.is_question):
         click.echo(one_line(f"warning: {warning.message}"), err=True)
+    for question in report.questions:
+        click.echo(one_line(f"question: {question.message}"), err=True)
 
 
 def _describe_row(row: RowResult) -> str:
@@ -140,6 +143,7 @@ def report_as_json(report: Report) -> dict[str, Any]:
             for row in report.rows
         ],
         "warnings": _with_messages(report.warnings),
+        "questions": _with_messages(report.questions),
         "invoices": to_builtins(report.invoices),
         "emails": to_builtins(report.emails),
     }

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from functools import partial
 from operator import attrgetter
-from typing import Any, BinaryIO, Literal
+from typing import Any, BinaryIO, Literal, get_args
 
 import click
 
@@ -35,6 +35,7 @@ from garant.client.billing.subscriptions import (
 )
 from garant.client.status.expected_credits import fetch_expected_total
 from garant.money import format_amount
+from shared.customer_import.columns import Confirmation
 from shared.terms.plan_names import promises_uptime
 
 app = click.Group(help="Start, change and end subscriptions.")
@@ -117,19 +118,10 @@ def start_subscription(**subscription: Any) -> None:
         click.echo(f"warning: without --currency, the price is in {started.currency}", err=True)
 
 
-def _choose_currency(*, may_be_swiss: bool = True) -> str:
-    """Returns the installation's currency, or else prompts for it. Without a terminal, defaults to CHF so
-    that old scripts keep working, or raises UsageError if CHF is evidently wrong."""
-    found = BILLING.call(GET_CURRENCIES)
-    if found.currency:
-        return found.currency
-    if is_interactive():
-        return str(
-            click.prompt("Currency (such as EUR; it cannot be changed later)", type=CURRENCY, err=True)
-        )
-    if "CHF" in found.in_use or (may_be_swiss and not found.in_use):
-        return "CHF"
-    raise click.UsageError("Which currency are the prices in? Give --currency, such as --currency EUR.")
+def _choose_currency() -> str:
+    """Returns the installation's currency, or else prompts for it."""
+    question = "Currency (such as EUR; it cannot be changed later)"
+    return BILLING.call(GET_CURRENCIES).currency or str(click.prompt(question, type=CURRENCY, err=True))
 
 
 @app.command("import")
@@ -138,10 +130,11 @@ def _choose_currency(*, may_be_swiss: bool = True) -> str:
     "--dry-run", is_flag=True, help="Change nothing; show the invoices and emails that would follow."
 )
 @click.option("--all-or-nothing", is_flag=True, help="Import no row if any is refused.")
-@click.option("--known-targets", is_flag=True, help="Refuse a row that names a target that is not monitored.")
 @click.option(
-    "--currency", type=CURRENCY, help="Of new subscriptions that name none. Default: your installation's."
+    "--allow-unknown-targets/--known-targets",
+    help="Accept targets that you will add later.",
 )
+@click.option("--currency", type=CURRENCY, help="Of new subscriptions that name none.")
 @click.option(
     "--column",
     "columns",
@@ -169,7 +162,21 @@ def _choose_currency(*, may_be_swiss: bool = True) -> str:
 )
 @click.option("--target", "targets", multiple=True, help="For subscriptions without any; may be repeated.")
 @click.option(
-    "--targets-from-start", is_flag=True, help="Apply a subscription's first targets from its start."
+    "--targets-from-start", is_flag=True, help="Apply first targets from the start, also to past months."
+)
+@click.option("--targets-from", type=DATE, metavar="YYYY-MM-DD", help="Apply them from this date instead.")
+@click.option(
+    "--renamed",
+    multiple=True,
+    metavar="NAME=ID",
+    help="A new name of an existing customer; may be repeated.",
+)
+@click.option(
+    "--confirm",
+    "confirmed",
+    multiple=True,
+    type=click.Choice(get_args(Confirmation)),
+    help="Answer a question of the import with yes; may be repeated.",
 )
 @click.option(
     "--prices-from-start", is_flag=True, help="Correct a price that has never changed from the start."
@@ -180,7 +187,7 @@ def import_subscriptions(
     file: BinaryIO,
     dry_run: bool = False,
     all_or_nothing: bool = False,
-    known_targets: bool = False,
+    allow_unknown_targets: bool = False,
     as_json: bool = False,
     currency: str | None = None,
     columns: tuple[str, ...] = (),
@@ -191,6 +198,9 @@ def import_subscriptions(
     targets: tuple[str, ...] = (),
     targets_from_start: bool = False,
     prices_from_start: bool = False,
+    targets_from: str | None = None,
+    renamed: tuple[str, ...] = (),
+    confirmed: tuple[str, ...] = (),
     separator: Literal["thousands", "decimal"] | None = None,
 ) -> None:
     """Import subscriptions, addresses and contacts from CSV or xlsx.
@@ -200,15 +210,15 @@ def import_subscriptions(
     country, vat_number, reference, email, contacts, product, and plan if your terms have plans. Map other
     headers with --column. The price is that of a billing period; amounts such as MRR and ARR are a
     monthly_price or yearly_price. Without subscription IDs, each account has one subscription per product,
-    and without accounts, IDs are made from the names. Changes to an existing subscription take effect today.
+    and without accounts, customers are found by name. Changes to an existing subscription take effect today.
     Columns that the file does not have change nothing. FILE may be - for standard input.
 
     Billing periods that began before the import are not invoiced until you decide (`garant invoice waiting`),
     unless invoice_from says otherwise. If a row is refused, the others are imported; the exit status is 1.
+    Where Garant could only guess, it asks a question and imports nothing until an option answers it.
     """
     from cli.commands import import_report  # only this command needs these
     from cli.commands.import_mapping import read_with_mapping
-    from shared.customer_import.currency import fill_currency, find_rows_without_currency, is_from_abroad
     from shared.customer_import.run_import import ImportChoices, Services, apply_import, preview_import
     from shared.user_input.errors import TableUnreadable
     from shared.user_input.sheets.tables import MAX_TABLE_BYTES
@@ -220,15 +230,24 @@ def import_subscriptions(
         )
     except TableUnreadable as error:
         raise click.ClickException(f"{getattr(file, 'name', 'the file')} {error}") from None
-    if rows := find_rows_without_currency(sheet, BILLING):
-        currency = currency or _choose_currency(may_be_swiss=not is_from_abroad(rows))
-        sheet = fill_currency(sheet, rows, currency)
     services = Services(BILLING, SUPPORT, STATUS)
-    choices = ImportChoices(_find_targets(targets), targets_from_start, prices_from_start)
+    choices = ImportChoices(
+        default_targets=_find_targets(targets),
+        targets_from_start=targets_from_start,
+        price_from_start=prices_from_start,
+        default_currency=currency,
+        targets_from=targets_from,
+        confirmed=confirmed,
+        renamed={name: id.strip() for name, _, id in (pair.rpartition("=") for pair in renamed)},
+        allow_unknown_targets=allow_unknown_targets,
+    )
     with import_report.show_progress() as progress:
         run = preview_import if dry_run else partial(apply_import, all_or_nothing=all_or_nothing)
-        report = run(sheet, services, known_targets=known_targets, progress=progress, choices=choices)
-    if dry_run:
+        report = run(sheet, services, progress=progress, choices=choices)
+    if report.questions and not as_json:
+        import_report.print_results(report, is_preview=False)
+        click.echo(f"Nothing was imported. Questions to answer: {len(report.questions)}.", err=True)
+    elif dry_run:
         import_report.print_preview(report, as_json=as_json)
     elif as_json:
         print_json(import_report.report_as_json(report))
@@ -238,7 +257,7 @@ def import_subscriptions(
             click.echo(f"Nothing was imported. Rows to correct: {report.counts['refused']}.", err=True)
         elif report.counts["started"]:
             _mention_waiting_invoices()
-    if report.counts["refused"]:
+    if report.questions or report.counts["refused"]:
         raise SystemExit(1)
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from garant.client.billing.customers import CUSTOMER_FIELDS
 
 
@@ -136,8 +138,7 @@ LOOSE_HEADERS = {
     "street": _words("billing address, Anschrift, Strasse und Hausnummer, Strasse Nr"),
     "contacts": _words("main contact, primary contact, Hauptkontakt, contact principal, contatto principale"),
 }
-"""Vague headers from hand-typed lists, tried after `COLUMNS` and `FALLBACK_HEADERS`. They are not tried in a
-sheet with a subscription column: a script may import such a sheet, and rely on their being ignored."""
+"""Vague headers from hand-typed lists, tried after `COLUMNS` and `FALLBACK_HEADERS`."""
 
 WORDED_HEADERS = {
     "account": _words(
@@ -158,7 +159,7 @@ WORDED_HEADERS = {
     "contacts": (),
     "contact_name": (),
 }
-"""Extra headers for `header_words.py`, which guesses only the fields listed here. 0.4.0 ignored them."""
+"""Extra headers for `header_words.py`, which guesses only the fields listed here."""
 
 PRICE_COLUMNS = ("price", "monthly_price", "yearly_price")
 """The price of a billing period, and the amounts from which it can be calculated."""
@@ -173,6 +174,9 @@ FIELDS = (
 
 CHOICE_COLUMNS = ("plan", "term", "deployment", "targets")
 """The columns whose cell values the user can map to other values."""
+
+Confirmation = Literal["new-customers", "quota", "no-targets"]
+"""The questions of an import that a person can answer with "yes, that is right"."""
 
 INVOICED_COLUMNS = (*PRICE_COLUMNS, "currency", "term", "starts_on", "ends_on", "invoice_from")
 """The columns that decide what a customer pays. A file may have two headers for one of them, such as "Price"

@@ -1,15 +1,18 @@
 """Finds the account, or generates an account ID, for a row that has only a company's name.
 
-Two names mean the same customer only if they differ in nothing but case and spacing. Other similar names are
-reported: a wrong merge would give one company another's invoices, and a wrong split would invoice it twice.
+Two names mean the same customer only if they differ in nothing but case and spacing. A person decides about
+every other likeness: a wrong merge would give one company another's invoices, and a wrong split would invoice
+it twice.
 """
 
 from __future__ import annotations
 
+import hmac
 import re
+from base64 import b32encode
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
-from hashlib import sha256
+from collections.abc import Collection, Mapping
+from typing import NamedTuple
 
 from msgspec import structs
 
@@ -19,7 +22,24 @@ from shared.user_input.words import fold_text, plain_text
 
 _UMLAUTS = str.maketrans({"ä": "ae", "ö": "oe", "ü": "ue", "'": None, ".": None})
 _LEGAL_FORM = re.compile(r"(-(inc|corp|co|p?llc|llp|ltd|plc|gmbh|ag|kg|ug|se|sas?|sa?rl|spa))+$")
-_LONGEST = 60
+_MAX_CANDIDATES = 5
+
+
+class Customers(NamedTuple):
+    """Billing's customers. `names` has every account, with "" for a missing name. `starts` has the accounts
+    by the start dates of their subscriptions. `id_key` is the installation's key for `generate_id`."""
+
+    names: Mapping[str, str]
+    starts: Mapping[str, Collection[str]]
+    id_key: str
+
+
+class NameAnswers(NamedTuple):
+    """A person's answers about names that may be new customers. `renamed` maps a name in the sheet to the
+    account that it means. With `others_are_new`, every other unknown name is a new customer."""
+
+    renamed: Mapping[str, str]
+    others_are_new: bool
 
 
 def _normalize_name(name: str) -> str:
@@ -27,61 +47,111 @@ def _normalize_name(name: str) -> str:
     return plain_text(name).casefold().replace(" ", "")
 
 
-def make_id(name: str) -> str:
-    """Turns a name into an ID such as "mueller-soehne-gmbh". A hash is appended if the name is too long or
-    uses a non-Latin script."""
-    folded = fold_text(plain_text(name).lower().translate(_UMLAUTS))
-    id = "-".join(re.findall("[a-z0-9]+", folded))
-    if 0 < len(id) <= _LONGEST and all(one.isascii() for one in folded if one.isalnum()):
-        return id
-    digest = sha256(_normalize_name(name).encode()).hexdigest()[:8]
-    return f"{id[:_LONGEST].rstrip('-') or 'customer'}-{digest}"
+def slugify(name: str) -> str:
+    """The words of a name without case, accents and punctuation, such as "mueller-soehne-gmbh"."""
+    return "-".join(re.findall(r"[^\W_]+", fold_text(plain_text(name).lower().translate(_UMLAUTS))))
 
 
-def drop_guessed_accounts(rows: list[SheetRow], names: Mapping[str, str]) -> list[SheetRow]:
-    """Avoids duplicate customers if the sheet's account column was wrongly guessed from its header. Removes a
-    row's account ID if the ID is unknown and the customer's name belongs to another account."""
-    listed = {row.values.get("account") for row in rows}
-    others = {make_id(name or account) for account, name in names.items() if account not in listed}
-    return [
-        structs.replace(row, values={name: one for name, one in row.values.items() if name != "account"})
-        if row.values.get("account") not in names and make_id(row.values.get("name", "")) in others
-        else row
-        for row in rows
-    ]
+def generate_id(name: str, id_key: str) -> str:
+    """Returns an ID such as "c-4f7k2m6q3x" for a new customer.
+
+    An ID stays in Kafka for ever, so it must not reveal the name, which may be a person's. It is a keyed hash
+    rather than a random value, so that a preview, a repeated import and a colleague's import agree on it.
+    """
+    digest = hmac.digest(id_key.encode(), _normalize_name(name).encode(), "sha256")
+    return f"c-{b32encode(digest)[:10].decode().lower()}"
 
 
-def find_accounts(rows: list[SheetRow], names: Mapping[str, str], accounts: Iterable[str]) -> list[SheetRow]:
-    """Returns the rows, each with an account or a problem added. `names` maps accounts to their customers'
-    names. `accounts` also lists the accounts that have no name."""
-    by_name, by_id, by_stem = defaultdict[str, list[str]](list), dict[str, str](), dict[str, str]()
-    for account, name in (dict.fromkeys(accounts, "") | dict(names)).items():
-        by_name[_normalize_name(name or account)].append(account)
-        by_id[account.lower()] = by_id[make_id(name or account)] = account
-        by_stem[_LEGAL_FORM.sub("", make_id(name or account))] = name or account
-    made, spellings = dict[str, str](), defaultdict[str, dict[str, str]](dict)
-    for name in (row.values["name"] for row in rows):
-        key = _normalize_name(name)
-        spellings[made.setdefault(key, make_id(name))][key] = name
+def drop_new_accounts(rows: list[SheetRow], customers: Customers) -> list[SheetRow]:
+    """Avoids duplicate customers if a sheet has gained a column of account IDs since its first import.
+
+    Removes a row's unknown account ID if the row's name belongs to an account that the sheet does not list,
+    and either that account has the row's start date or the column of IDs is only a guess.
+    """
+    listed = {row.values.get("account") or _normalize_name(row.values.get("name", "")) for row in rows}
+    others = {
+        slugify(name or account): account
+        for account, name in customers.names.items()
+        if listed.isdisjoint((account, _normalize_name(name or account)))
+    }
+
+    def drop(row: SheetRow) -> SheetRow:
+        is_unknown = "account" in row.values and row.values["account"] not in customers.names
+        if not (other := is_unknown and others.get(slugify(row.values.get("name", "")))):
+            return row
+        if "account" in row.guessed or other in customers.starts.get(row.values.get("starts_on", ""), ()):
+            return structs.replace(row, values={k: one for k, one in row.values.items() if k != "account"})
+        return row
+
+    return [drop(row) for row in rows]
+
+
+def find_accounts(
+    rows: list[SheetRow], customers: Customers, listed: Mapping[str, str], answers: NameAnswers
+) -> list[SheetRow]:
+    """Returns the rows, each with an account or a problem added. `listed` has the accounts that the sheet's
+    other rows name by an ID, each with its name in the sheet or ""."""
+    names = {id: customers.names.get(id) or listed.get(id, "") for id in (*customers.names, *listed)}
+    renamed = {_normalize_name(name): id for name, id in answers.renamed.items() if id in names}
+    typed = {_normalize_name(row.values["name"]): row.values["name"] for row in rows}
+    found = _look_up(typed, names, listed, renamed, customers.id_key)
+    spellings = defaultdict[str, list[str]](list)
+    for name in typed.values():
+        spellings[slugify(name)].append(name)
+    # Only a customer whom the sheet does not list can be behind a new name.
+    unlisted = names.keys() - listed.keys() - {id for same in found.values() for id in same}
+    by_stem = defaultdict[str, list[str]](list)
+    for id in sorted(unlisted) if not all(found.values()) else ():
+        for stem in {_stem(names[id] or id), _stem(id)}:
+            by_stem[stem].append(id)
+    by_start = {day: sorted(unlisted.intersection(ids)) for day, ids in customers.starts.items()}
 
     def place(row: SheetRow) -> SheetRow:
         name, warnings = row.values["name"], row.warnings
-        id, same = made[key := _normalize_name(name)], by_name[key]
-        is_id = "name" in row.guessed and by_id.get(id) == name
-        if not same and id in by_id and (is_id or by_id[id] not in names):
-            same = [by_id[id]]
-        if same:
-            rivals = same if len(same) > 1 else []
-        else:
-            rivals = [names[by_id[id]]] if id in by_id else [n for k, n in spellings[id].items() if k != key]
-        if rivals:
+        same = found[key := _normalize_name(name)]
+        rivals = same or [other for other in spellings[slugify(name)] if other != typed[key]]
+        if len(same) > 1 or (rivals and not same):
             problem = finding("which_customer", "name", name=name, others=", ".join(rivals))
             return structs.replace(row, problems=(*row.problems, problem))
-        if same and (same[0] != id or id not in names):
-            warnings += (finding("known_customer", "name", name=name, account=same[0]),)
-        elif not same and (other := by_stem.get(_LEGAL_FORM.sub("", id))):
-            warnings += (finding("similar_customer", "name", name=name, other=other),)
-        values = row.values | {"account": same[0] if same else id}
-        return structs.replace(row, values=values, warnings=warnings)
+        alike = by_stem[_stem(name)] + by_start.get(row.values.get("starts_on", ""), [])[:_MAX_CANDIDATES]
+        if alike and not same and not answers.others_are_new:
+            ids = list(dict.fromkeys(alike))[:_MAX_CANDIDATES]
+            others = ", ".join(f"{names[id]} ({id})" if names[id] else id for id in ids)
+            question = finding("renamed_or_new", "name", name=name, others=others, ids=" ".join(ids))
+            return structs.replace(row, problems=(*row.problems, question))
+        if same and key not in renamed and _normalize_name(names[same[0]]) != key:
+            warnings += (finding("known_customer", "name", name=name, account=names[same[0]] or same[0]),)
+        values = row.values | {"account": same[0] if same else generate_id(name, customers.id_key)}
+        # Whoever says that a customer was renamed has confirmed that the column holds names.
+        guessed = {field: one for field, one in row.guessed.items() if field != "name" or key not in renamed}
+        return structs.replace(row, values=values, warnings=warnings, guessed=guessed)
 
     return [place(row) for row in rows]
+
+
+def _look_up(
+    typed: Mapping[str, str],
+    names: Mapping[str, str],
+    listed: Mapping[str, str],
+    renamed: Mapping[str, str],
+    id_key: str,
+) -> dict[str, list[str]]:
+    """Returns the accounts that each of the `typed` names certainly means. The keys of `typed`, `renamed` and
+    the result are normalized names."""
+    by_name, by_id = defaultdict[str, list[str]](list), {id.lower(): id for id in names}
+    for id, name in names.items():
+        for spelling in set(map(_normalize_name, {name or id, listed.get(id) or name or id})):
+            by_name[spelling].append(id)
+
+    def find_by_id(key: str, name: str) -> str | None:
+        if (id := by_id.get(slugify(name))) and (id == name or not names[id]):
+            return id
+        # A generated ID still finds a customer whom staff have renamed.
+        return renamed.get(key) or by_id.get(generate_id(name, id_key))
+
+    return {key: by_name[key] or list(filter(None, [find_by_id(key, name)])) for key, name in typed.items()}
+
+
+def _stem(name: str) -> str:
+    """A name's words without its legal form, so that "Acme, Inc" resembles "Acme LLC"."""
+    return _LEGAL_FORM.sub("", slugify(name))

@@ -39,10 +39,10 @@ def derive_start(values: dict[str, Any]) -> None:
         values["starts_on"] = max(start, values.get("trial_end", start))
 
 
-def derive_term(values: dict[str, Any], may_correct: bool) -> Iterator[Finding]:
+def derive_term(values: dict[str, Any]) -> Iterator[Finding]:
     """Sets the billing period from an interval and a count: "month" and 3 make a quarter. If the export has
-    no count, the current period's dates may show a longer period than the interval. With `may_correct`, that
-    longer period is used if it spans whole months. Otherwise a problem is yielded."""
+    no count, the current period's dates may show a longer period than the interval. That longer period is
+    used if it spans whole months. Otherwise a problem is yielded."""
     if "term" not in values:
         return
     months = TERM_MONTHS[values["term"]] * values.get("interval_count", 1)
@@ -50,7 +50,7 @@ def derive_term(values: dict[str, Any], may_correct: bool) -> Iterator[Finding]:
     if "interval_count" not in values and start and end and end > values.get("trial_end", ""):
         length = (date.fromisoformat(end) - date.fromisoformat(start)).days / _DAYS_A_MONTH
         if round(length) > months:
-            is_clear = may_correct and abs(length - round(length)) < 0.1
+            is_clear = abs(length - round(length)) < 0.1
             months = round(length) if is_clear else months
             yield finding("period_from_dates" if is_clear else "longer_period", "term", start=start, end=end)
     elif "interval_count" not in values and "price_id" in values and months == 1:

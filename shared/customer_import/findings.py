@@ -4,7 +4,45 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-MESSAGES = {
+QUESTIONS = {
+    "unread_figures": (
+        "the column {header!r} has figures such as {typed!r}, and is not read. Ignore it with --column "
+        "'{header}=', or name its field, as in --column '{header}=price' or --column '{header}=quantity'"
+    ),
+    "guessed_change": (
+        "the column {header!r} is guessed to be {column}, and would change {subscription} from {before} to "
+        "{after}. Confirm it with --column '{header}={column}', or ignore it with --column '{header}='"
+    ),
+    "length_as_period": (
+        "{typed!r} in the column {header!r} may be the length of the contract. Name the period that the "
+        "price is for, as in --value 'term:{typed}=year' or --value 'term:{typed}=month'"
+    ),
+    "price_per": (
+        "is {price} the price of one seat, or of all {quantity}? Give --price-per seat or "
+        "--price-per subscription"
+    ),
+    "which_currency": "new subscriptions have no currency. Add a column, or give it, as in --currency EUR",
+    "renamed_or_new": (
+        "{name!r} may be a new name of a customer who is not in the file: {others}. If so, give --renamed "
+        "'{name}=ID'. If all such names are new customers, give --confirm new-customers"
+    ),
+    "quota_currency": (
+        "{currency} {annual_price} a year would include {hours} support hours, because the terms give one "
+        "for each {per_hour} in any currency. Publish terms with an amount for each currency (`per_hour`), "
+        "or give --confirm quota"
+    ),
+    "which_targets": (
+        "subscriptions would have no targets, so no outage would earn them a credit. Add a column 'targets', "
+        "give --target for all of them, or give --confirm no-targets"
+    ),
+    "targets_date": (
+        "subscriptions such as {subscription} get their first targets. Give --targets-from-start, which also "
+        "grants credits for past months, or --targets-from {month} to begin with the running month"
+    ),
+}
+"""The problems that stop the whole import until a person answers, because Garant could only guess."""
+
+MESSAGES = QUESTIONS | {
     # Why a file is refused
     "twin_columns": "has 2 columns {column}, {first!r} and {second!r}; ignore one of them",
     "misspelled_ids": "has no column subscription; is it {header!r}? Map it, or ignore it",
@@ -33,10 +71,6 @@ MESSAGES = {
         "give --column '{header}={column}', or rename the column if {amount} is right"
     ),
     "amounts_disagree": "is it {monthly} a month or {yearly} a year? Empty or ignore the other one",
-    "price_per": (
-        "is {price} the price of one seat, or of all {quantity}? Give --price-per seat or "
-        "--price-per subscription"
-    ),
     "other_period": "a billing period of {months} months is not supported, only one of 1, 3, 6 or 12",
     "longer_period": (
         "the current period, {start} to {end}, is longer than the billing period; correct it, or add a "
@@ -78,12 +112,14 @@ MESSAGES = {
         "version {version} of the terms has no plan {plan!r} on {day}; choose another plan, or publish terms "
         "that keep it"
     ),
-    # Warnings, which refuse the row if only known targets are allowed
     "unknown_target": (
-        "no target {target!r} is monitored; add it, correct the name, or give --value "
-        "'targets:{target}=ID,ID'"
+        "no target {target!r} is monitored; correct the name, give --value 'targets:{target}=ID,ID', or give "
+        "--allow-unknown-targets if you add it later"
     ),
-    "misspelled_target": "no target {target!r} is monitored; did you mean {nearest!r}?",
+    "misspelled_target": (
+        "no target {target!r} is monitored; did you mean {nearest!r}? If you add it later, give "
+        "--allow-unknown-targets"
+    ),
     # Warnings about a row
     "price_rounded": "{amount} a year gives no whole cents for the billing period; it is rounded to {price}",
     "product_named": "the existing subscription {ids} becomes {product!r}; check its targets ({targets})",
@@ -92,7 +128,6 @@ MESSAGES = {
     "known_customer": "{name!r} is taken to be the existing customer {account}",
     "name_kept": "the customer keeps the name {current!r}; to change it, map the column to name",
     "own_plan_kept": "the customer keeps their own terms, {plan!r}; `garant subscription change` ends them",
-    "similar_customer": "{name!r} becomes a new customer; if it is {other!r}, write that name",
     "not_started": "the subscription has not started, and is not imported",
     "runs_here": "{subscription} is not active in the file, but runs on here; give it an end date to stop it",
     "period_from_dates": "the billing period is taken from the current one, {start} to {end}",
@@ -114,8 +149,6 @@ MESSAGES = {
     "contact_removed": "{address} was removed from the contacts, and is not added again",
     "contacts_kept": "account {account} keeps its contacts that are not in the file: {count}",
     # Warnings about the file
-    "guessed_column": "the column {header!r} is read as {column}; to ignore it, give --column '{header}='",
-    "unmapped_column": "the column {header!r} is not imported; to read it, give --column '{header}={column}'",
     "remembered_mapping": "using the mapping remembered from the console (see --no-remembered): {options}",
     "contact_without_email": (
         "contacts that have a name but no email address of their own, and are not imported: {count}. Add a "
@@ -127,10 +160,6 @@ MESSAGES = {
         "--amount-separator decimal"
     ),
     "standard_plan": "subscriptions whose SLA 'Standard' is read as the base terms: {count}",
-    "unmonitored_targets": (
-        "subscriptions with a target that is not monitored: {count}. Outages of such a target go "
-        "unnoticed, and an outage of another of the subscription's targets gives an uptime of 0 %"
-    ),
     "total_row": "line {line} is a total, and is not imported",
     "list_prices": "an export of list prices knows no discounts; correct the price where a customer has one",
     "ignored_column": "the column {header!r} is unknown, and is not imported",
@@ -143,13 +172,7 @@ MESSAGES = {
         "the column {header!r} is the length of a contract, and is not imported; the period that a price is "
         "for belongs in a column 'billing period'"
     ),
-    "length_as_period": (
-        "{typed!r} in the column {header!r} is read as the period that the price is for, not as the length "
-        "of the contract"
-    ),
-    "currency_assumed": "new subscriptions without a currency are in {currency}: {count}",
     "no_plans": "the column {header!r} is not imported, because the terms have no plans",
-    "targets_unchecked": "the targets were not checked: {reason}",
     "address_needed": (
         "customers who are stored without a complete address: {count}. An invoice needs a town, and a postal "
         "code or a country other than Switzerland. A German seller's also needs a street"
@@ -159,11 +182,6 @@ MESSAGES = {
     "no_targets": (
         "subscriptions without targets: {count}. Their uptime is not measured, so no outage earns a credit. "
         "Add a column 'targets', or give --target"
-    ),
-    "targets_from_today": (
-        "subscriptions that get their first targets only from today: {count}. Earlier uptime does not count, "
-        "so a short outage can break this month's promise. Import with --targets-from-start instead, or "
-        "afterwards backdate them with `garant subscription change`"
     ),
     "targets_from_start": (
         "subscriptions that get their first targets from their start: {count}. Where that changes a result, "
@@ -196,6 +214,10 @@ class Finding(Struct, frozen=True):
     code: str
     column: str = ""
     values: dict[str, str] = {}
+
+    @property
+    def is_question(self) -> bool:
+        return self.code in QUESTIONS
 
     @property
     def message(self) -> str:

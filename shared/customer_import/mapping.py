@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping
-from copy import copy
 from difflib import get_close_matches
 
 from garant.client.fields import ID
@@ -25,6 +24,7 @@ from shared.customer_import.findings import Finding, finding
 from shared.customer_import.header_words import drop_asides, guess_by_words
 from shared.customer_import.period_prices import find_period_currency, guess_period_price
 from shared.user_input.errors import TableUnreadable
+from shared.user_input.numbers import find_currency
 from shared.user_input.sheets.headers import Column, KnownColumns, find_unit
 from shared.user_input.sheets.tables import read_grid, sample_columns, select_columns
 from shared.user_input.words import fold_text, nearest
@@ -35,9 +35,6 @@ CONTRACT_LENGTH = re.compile(
 """Matches cells that begin like a contract length, such as "12 months" or "unbefristet", and so do not give
 the billing period. "1 month" does not match, because it also implies monthly billing."""
 _PRICE_ID = re.compile(r"price_\w+|plan_[A-Za-z0-9]{14,}")
-_ON_REQUEST = ("email", "contacts", "contact_name", "trial_start", "trial_end", "interval_count")
-"""Fields that are not guessed from FALLBACK_HEADERS if the sheet has subscription IDs. A wrong guess could
-change who gets the invoices, or which periods are invoiced."""
 _NAME_OR_ID = KnownColumns(
     {"account": ("Konto", "compte", "conto", "customer", "Kunde", "client", "cliente")}
 )
@@ -45,6 +42,13 @@ _LENGTH = KnownColumns({"term": LENGTH_HEADERS})
 _ANY_EMAIL = KnownColumns(
     {"email": ("emails", "email address", "E-Mail-Adresse", "adresse e-mail", "indirizzo e-mail", "courriel")}
 )
+_ROW_NUMBER = re.compile(r"|id|no?|nr|num(ber|mer|ero)|row|line|zeile|pos")
+_FIGURE = re.compile(
+    r"-?(?!0\d|\d{9})\d+([.,'’\s]\d{3})*([.,](\d\d?|[-–]))?\s*"
+    r"(%|k|/ ?[a-z].*|(per|pro|par|al) .*|(seat|user|licen|li[sz]en|(be)?nutzer|utilisateur|utent)\w*)?",
+    re.IGNORECASE,
+)
+"""Matches an amount or a count, such as "1’200.–", "10 %" or "25 seats", but no date or phone number."""
 _LAST_RANK = 1_000
 
 
@@ -52,11 +56,7 @@ class SheetColumns:
     """A file's columns, and the field that each is guessed to hold. Raises TableUnreadable.
 
     `samples` has some values for each header. `has_targets` checks whether any given cell names a target.
-    `is_native` is true if the file has a standard header for the subscription ID. Old scripts may import such
-    files, so their status and seat columns, which Garant once ignored, must neither stop the import nor
-    silently change it. `loose` has the headers that Garant 0.3.0 ignored or read as IDs, such as MRR and
-    "Customer since". `worded` has the headers that `header_words.py` recognised. `earlier` is the mapping
-    without the `worded` headers, as Garant 0.4.0 read the file.
+    `vague` has the headers whose field is only a guess, such as MRR and "Customer since".
     """
 
     def __init__(
@@ -66,35 +66,23 @@ class SheetColumns:
         self.samples = sample_columns(self.grid)
         self._guessed, self._notes = dict[str, Column](), dict[str, Finding]()
         self._guess(COLUMNS | PLAN_COLUMN, has_plans)
-        self.is_native = bool(self._headers_of("subscription"))
-        self.loose = self._guess_names()
+        self.vague = self._guess_names()
         self._plain = {
             header for header, one in self._guessed.items() if one.name not in ("state", *DETAIL_COLUMNS)
         }
         taken = {one.name for one in self._guessed.values()}
         self._guess({name: words for name, words in FALLBACK_HEADERS.items() if name not in taken}, has_plans)
         certain = set(self._guessed)
-        if not self.is_native:
-            taken = {one.name for header, one in self._guessed.items() if not _LENGTH.count([header])}
-            self._guess(
-                {name: words for name, words in LOOSE_HEADERS.items() if name not in taken}, has_plans
-            )
+        taken = {one.name for header, one in self._guessed.items() if not is_length_header(header)}
+        self._guess({name: words for name, words in LOOSE_HEADERS.items() if name not in taken}, has_plans)
         self._guess_period_prices()
-        self.loose |= self._guessed.keys() - certain
-        for header, one in list(self._guessed.items()):
-            if self.is_native and one.name in _ON_REQUEST and header not in self._plain:
-                del self._guessed[header]
-                self._notes[header] = finding("unmapped_column", one.name, header=header)
+        self.vague |= self._guessed.keys() - certain
         self._guess_period()
         self._pass_over_seconds()
-        self.worded = dict[str, str]()
-        self.earlier: SheetColumns = copy(self)
-        self.worded = self._guess_by_words(has_plans, has_targets)
-        self.loose = self.loose | self.worded.keys()
-        self._guessed = self._guessed | {
-            header: Column(name, self.grid.labels.index(header), _LAST_RANK)
-            for header, name in self.worded.items()
-        }
+        self._worded = self._guess_by_words(has_plans, has_targets)
+        self.vague |= self._worded.keys()
+        for header, name in self._worded.items():
+            self._guessed[header] = Column(name, self.grid.labels.index(header), _LAST_RANK)
 
     def _guess_by_words(
         self, has_plans: Callable[[], bool], has_targets: Callable[[list[str]], bool]
@@ -112,7 +100,7 @@ class SheetColumns:
             name = guess_by_words(header, self.samples[header])
             if name == "targets" and "subscription" not in taken and self._tells_rows_apart(header):
                 name = "product"
-            if name in taken or (self.is_native and name not in ("product", *PRICE_COLUMNS)):
+            if name in taken:
                 continue
             if name == "plan" and not has_plans():
                 self._notes[header] = finding("no_plans", header=header)
@@ -158,7 +146,7 @@ class SheetColumns:
         """Remaps a column such as "Customer" from account IDs to names if most of its values look like names.
         A single mistyped ID is not enough. Returns the remapped headers."""
         headers = self._headers_of("account")
-        for header in headers[: 1 if self.is_native else None]:
+        for header in headers:
             values = self.samples[header]
             no_ids = [one for one in values if not re.fullmatch(ID, one)]
             words = [one for one in values if one not in no_ids and one.isalpha() and one[0].isupper()]
@@ -180,7 +168,7 @@ class SheetColumns:
     def _guess_period(self) -> None:
         """Ignores a "Term" column with contract lengths if another column gives the billing period."""
         headers = self._headers_of("term")
-        unclear = [header for header in headers if _LENGTH.count([header])]
+        unclear = [header for header in headers if is_length_header(header)]
         lengths = [one for one in unclear if any(map(CONTRACT_LENGTH.match, self.samples[one]))]
         if lengths and len(headers) > 1:
             for header in lengths:
@@ -226,12 +214,10 @@ class SheetColumns:
             place = labels.index(header)
             rank = 0 if header in chosen or not name else self._guessed[header].rank
             has_time = name in DATE_COLUMNS and ":" in "".join(self.samples[header])
-            words = drop_asides(header) if header in self.worded else self.grid.names[place]
+            words = drop_asides(header) if header in self._worded else self.grid.names[place]
             unit = find_unit(words) if has_time or name in PRICE_COLUMNS else ""
             unit = unit or (find_period_currency(header) if name in PRICE_COLUMNS else "")
-            was_ignored = self.is_native and header not in chosen and header not in self._plain
-            is_optional = was_ignored and name not in INVOICED_COLUMNS
-            found.setdefault(name, []).append(Column(name, place, rank, unit, is_optional))
+            found.setdefault(name, []).append(Column(name, place, rank, unit))
         found.pop("", None)
         for name, columns in found.items():
             columns.sort(key=lambda one: one.rank)
@@ -246,7 +232,8 @@ class SheetColumns:
         return found
 
     def list_warnings(self, chosen: Mapping[str, str]) -> Iterator[Finding]:
-        """Yields warnings about guessed and unimported columns, unless the user mapped or ignored them."""
+        """Yields a finding for each column that is not imported, unless the user chose to ignore it. For a
+        column of amounts or counts, which may change what customers pay, the finding is a question."""
         fields, labels = self.list_fields(chosen), self.grid.labels
         read = {name: labels[columns[0].place] for name, columns in self.find(chosen).items()}
         absent = {
@@ -263,16 +250,29 @@ class SheetColumns:
                 first = next(read[name] for name in (guess.name, *PRICE_COLUMNS) if name in read)
                 if first != header:
                     yield finding("second_column", guess.name, header=header, chosen=first)
-                elif self.is_native and header not in self._plain | self.loose:
-                    yield finding("guessed_column", guess.name, header=header)
+            elif _holds_figures(header, self.samples[header]):
+                yield finding("unread_figures", header=header, typed=self.samples[header][0])
             elif (note := self._notes.get(header)) and note.values.get("chosen") == read.get(note.column):
                 yield note
-            elif self.is_native and (close := nearest(header, absent)):
+            elif close := nearest(header, absent):
                 yield finding("misspelled_column", header=header, nearest=absent[close])
             else:
                 yield finding("ignored_column", header=header)
         if "price_id" in read:
             yield finding("list_prices")
+
+
+def _holds_figures(header: str, cells: list[str]) -> bool:
+    """Whether at least half of a column's distinct `cells` are amounts or counts, other than row numbers."""
+    amounts = (one for one in cells if re.search(r"\d", one) and find_currency(one))
+    figures = {*amounts, *filter(_FIGURE.fullmatch, cells)}
+    is_numbering = _ROW_NUMBER.fullmatch(re.sub(r"\W", "", fold_text(header)))
+    return 0 < len(cells) <= 2 * len(figures) and not is_numbering
+
+
+def is_length_header(header: str) -> bool:
+    """Whether the header, such as "Term", can mean the length of a contract as well as its billing period."""
+    return bool(_LENGTH.count([header]))
 
 
 def is_any_email(header: str) -> bool:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterator
 from itertools import chain, count
 
 from garant.client.billing.subscriptions import SubscriptionResponse
-from shared.customer_import.customer_names import make_id
+from shared.customer_import.customer_names import slugify
 from shared.customer_import.findings import Finding, finding
 from shared.customer_import.sheet import SheetRow
 from shared.user_input.words import fold_text
@@ -40,7 +41,7 @@ def match_products(
         elif rivals:
             yield "", finding("which_product", "product", **about)
         else:
-            stem = f"{account}-{make_id(product)}"[:90] if product else account[:90]
+            stem = "-".join([account, *re.findall("[a-z0-9]+", slugify(product))])[:90]
             taken.add(
                 id := next(
                     one for one in chain([stem], (f"{stem}-{n}" for n in count(2))) if one not in taken
@@ -69,7 +70,7 @@ def _find_row(known: SubscriptionResponse, rows: list[SheetRow]) -> SheetRow | N
     """The row that matches `known`, a subscription without a product name. None unless exactly one fits."""
     rows = [row for row in rows if _says(row, known, *row.values.keys() & {"starts_on", "term"})]
     rows = [row for row in rows if "product" not in row.values] or rows
-    targets = make_id(" ".join(known.targets))
-    rows = [row for row in rows if make_id(row.values.get("targets", fold_product(row))) == targets] or rows
+    targets = slugify(" ".join(known.targets))
+    rows = [row for row in rows if slugify(row.values.get("targets", fold_product(row))) == targets] or rows
     rows = [row for row in rows if _says(row, known, "price")] or rows
     return rows[0] if len(rows) == 1 else None

@@ -116,6 +116,17 @@ class Report(Struct):
         return Counter(row.outcome for row in self.rows)
 
     @property
+    def questions(self) -> list[Finding]:
+        """What a person must answer before anything is imported. If one answer serves many rows, only the
+        first row's question is listed."""
+        asked: dict[tuple[str | None, ...], Finding] = {}
+        for one in (*self.warnings, *(problem for row in self.rows for problem in row.problems)):
+            if one.is_question:
+                subject = map(one.values.get, ("header", "typed", "name", "currency"))
+                asked.setdefault((one.code, *subject), one)
+        return list(asked.values())
+
+    @property
     def digest(self) -> str:
         """A hash of a preview's rows, invoices and emails, used to detect that the preview is outdated."""
         return sha256(json.encode([self.rows, self.invoices, self.emails])).hexdigest()

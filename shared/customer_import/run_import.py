@@ -7,7 +7,8 @@ transaction. If this process stops before passing the contacts to support, billi
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import cache, partial
 from typing import NamedTuple, cast
 
@@ -24,13 +25,16 @@ from garant.client.billing.imports import (
 from garant.client.billing.seller import GET_SELLER
 from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS
 from garant.client.endpoint import Endpoint
-from garant.client.status.targets import LIST_TARGETS
+from garant.client.status.targets import GET_MEASURING, LIST_TARGETS
 from garant.client.support.contacts import IMPORT_CONTACTS
-from garant.client.tokens import TokenMissing
 from garant.errors import OperatorError
 from garant.events import SubscriptionEvent
 from garant.events.codec import decode_event
+from garant.time import format_instant
+from shared.clock import wall_clock
 from shared.customer_import.batches import ImportRow, prepare_row, refuse_disagreeing, split_into_batches
+from shared.customer_import.columns import PRICE_COLUMNS
+from shared.customer_import.customer_names import NameAnswers
 from shared.customer_import.findings import Finding, finding
 from shared.customer_import.known_subscriptions import match_subscriptions
 from shared.customer_import.report import (
@@ -42,10 +46,11 @@ from shared.customer_import.report import (
     Report,
     RowResult,
 )
-from shared.customer_import.sheet import Sheet
+from shared.customer_import.sheet import Sheet, SheetRow
 from shared.customer_import.targets import find_targets
+from shared.targets.default_target import choose_default_target
 from shared.targets.names import TargetNames
-from shared.terms.plan_names import fetch_plans
+from shared.terms.plan_names import fetch_plans, promises_uptime
 from shared.user_input.words import fold_text
 
 Progress = Callable[[int, int], None]
@@ -55,7 +60,6 @@ Progress = Callable[[int, int], None]
 _COUNTED = (
     "standard_plan",
     "no_targets",
-    "targets_from_today",
     "targets_from_start",
     "price_from_today",
     "price_from_start",
@@ -65,6 +69,8 @@ _COUNTED = (
     "address_needed",
 )
 """Warnings that would apply to most rows, so they are reported once for the whole file, with a count."""
+_GUARDED = ("price", "plan", "targets", "email")
+"""What a column with a vague header may change in an existing subscription only once it is confirmed."""
 
 
 class Services(NamedTuple):
@@ -76,11 +82,17 @@ class Services(NamedTuple):
 
 
 class ImportChoices(NamedTuple):
-    """The user's choices that apply to all rows. Billing's `ImportRow` explains the fields."""
+    """The user's choices that apply to all rows. Billing's `ImportRow` explains the fields, except
+    for `renamed` (see `NameAnswers`) and `allow_unknown_targets`."""
 
     default_targets: Sequence[str] = ()
     targets_from_start: bool = False
     price_from_start: bool = False
+    default_currency: str | None = None
+    targets_from: str | None = None
+    confirmed: Sequence[str] = ()
+    renamed: Mapping[str, str] = {}
+    allow_unknown_targets: bool = False
 
 
 _NO_CHOICES = ImportChoices()
@@ -94,38 +106,36 @@ def preview_import(
     sheet: Sheet,
     services: Services,
     *,
-    known_targets: bool = False,
     progress: Progress | None = None,
     choices: ImportChoices = _NO_CHOICES,
 ) -> Report:
     """What `apply_import` would do, with the invoices and emails that would follow. Changes nothing. Raises
     RequestRefused and TokenMissing."""
-    return _Import(sheet, services, known_targets, progress, choices, passes=1).check(with_documents=True)
+    return _Import(sheet, services, progress, choices, passes=1).check(with_documents=True)
 
 
 def apply_import(
     sheet: Sheet,
     services: Services,
     *,
-    known_targets: bool = False,
     all_or_nothing: bool = False,
     seen: str | None = None,
     progress: Progress | None = None,
     choices: ImportChoices = _NO_CHOICES,
 ) -> Report:
-    """Imports the rows that are not refused. With `all_or_nothing`, one refused row stops the whole import.
-    With `known_targets`, a row is refused if it names a target that is not monitored.
+    """Imports the rows that are not refused. Imports nothing while the report has `questions`, or, with
+    `all_or_nothing`, a refused row.
 
     Raises PreviewOutdated if `seen` is given and differs from the digest of a fresh preview. Raises
     RequestRefused and TokenMissing; no row is then left half applied, and the import can be repeated.
     """
-    run = _Import(sheet, services, known_targets, progress, choices, passes=2)
+    run = _Import(sheet, services, progress, choices, passes=2)
     checked = run.check(with_documents=seen is not None)
     if seen is not None and seen != checked.digest:
         raise PreviewOutdated(
             "Something has changed since the preview. Nothing was imported; preview it again."
         )
-    if all_or_nothing and checked.counts["refused"]:
+    if checked.questions or (all_or_nothing and checked.counts["refused"]):
         return Report(checked.rows, checked.warnings)
     return run.apply()
 
@@ -135,17 +145,19 @@ class _Import:
         self,
         sheet: Sheet,
         services: Services,
-        known_targets: bool,
         progress: Progress | None,
         choices: ImportChoices,
         passes: int,
     ) -> None:
         self._services, self._progress = services, progress
-        rows = match_subscriptions(sheet.rows, services.billing)
+        answers = NameAnswers(choices.renamed, "new-customers" in choices.confirmed)
+        rows = match_subscriptions(sheet.rows, services.billing, answers)
         self._rows, self._warnings = [prepare_row(row) for row in rows], list(sheet.warnings)
+        sent = choices._replace(renamed={}, allow_unknown_targets=False)
+        for_billing = {name: value for name, value in sent._asdict().items() if value}
         for row in self._rows:
-            row.body |= choices._asdict()
-        self._find_targets(known_targets)
+            row.body |= for_billing
+        self._find_targets(choices)
         self._read_standard_plans()
         self._find_accounts()
         has_only_emails = any(row.source.values.get("email") and not row.contacts for row in self._rows)
@@ -157,42 +169,45 @@ class _Import:
         self._answers: dict[int, RowResult] = {}
         self._done, self._total = 0, passes * sum(map(len, self._batches))
 
-    def _find_targets(self, must_be_known: bool) -> None:
+    def _find_targets(self, choices: ImportChoices) -> None:
+        """Resolves the targets that the rows name. A row without any gets the target that its product names,
+        or else the chosen targets, or else the vendor's only public one."""
         rows = [row for row in self._rows if "targets" in row.source.values]
-        products = [row for row in self._rows if "product" in row.body and "targets" not in row.body]
-        if not rows and not products:
+        bare = [row for row in self._rows if "targets" not in row.source.values and row.is_wanted]
+        bare = [row for row in bare if row.body.keys() & {"starts_on", "product", "targets"}]
+        if not rows and not bare:
             return
         try:
             listed = self._services.status.read_all(LIST_TARGETS)
-            names = {one.target: one.name for one in listed}
-            removed = {one.target for one in listed if not one.source}
-        except (RequestRefused, TokenMissing) as error:
-            if must_be_known:
+            known = TargetNames.of_monitored(listed, self._services.status.call(GET_MEASURING))
+        except OperatorError:
+            if rows and not choices.allow_unknown_targets:
                 raise
-            self._warnings.append(finding("targets_unchecked", reason=error))
-            names = None
-        find, unmeasured = cache(partial(find_targets, known=TargetNames(names or {}))), 0
-        for row in products if names and not rows else ():
-            ids, unknown, problems = find(row.body["product"].rstrip("."))
-            if ids and not unknown and not problems and removed.isdisjoint(ids):
-                row.body["default_targets"] = ids
+            listed, known = [], TargetNames({})  # billing asks about the rows that are left without targets
+        find = cache(partial(find_targets, known=known))
         for row in rows:
             row.body["targets"], unknown, problems = find(row.source.values["targets"])
-            row.result.problems += problems
-            if unknown and (must_be_known or "targets" in row.source.worded):
-                row.result.problems += unknown
-            elif names is not None:
-                gone = [one for one in row.body["targets"] if one in removed]
-                row.result.warnings += unknown + [
-                    finding("unknown_target", "targets", target=one) for one in gone
-                ]
-                unmeasured += bool(row.is_wanted and (unknown or gone))
-        if unmeasured:
-            self._warnings.append(finding("unmonitored_targets", count=unmeasured))
+            is_allowed = choices.allow_unknown_targets and "targets" not in row.source.guessed
+            row.result.problems += problems if is_allowed else problems + unknown
+        is_answered = choices.default_targets or "no-targets" in choices.confirmed
+        only = None if is_answered else choose_default_target(listed)
+        is_promised = cache(self._promises_uptime)
+        for row in bare:
+            product = "" if rows or "targets" in row.body else row.body.get("product", "")
+            ids, unknown, problems = find(product.rstrip("."))
+            if ids and not unknown and not problems:
+                row.body["default_targets"] = ids
+            elif only and is_promised(row.body.get("plan") or None):
+                row.body["default_targets"] = [only]
+
+    def _promises_uptime(self, plan: str | None) -> bool:
+        with suppress(RequestRefused):  # billing names an unknown plan when it checks the row
+            return promises_uptime(self._services.billing, plan, format_instant(wall_clock())[:10])
+        return True
 
     def _read_standard_plans(self) -> None:
         """In an auto-detected plan column, reads "Standard" as no plan, unless a plan name has that word."""
-        guessed = (row for row in self._rows if "plan" in row.source.worded)
+        guessed = (row for row in self._rows if "plan" in row.source.guessed)
         rows = [row for row in guessed if fold_text(row.body.get("plan", "")).rstrip(".") == "standard"]
         if rows and "standard" not in fold_text(" ".join(fetch_plans(self._services.billing))):
             for row in rows:
@@ -335,11 +350,31 @@ class _Import:
         own = row.result
         answer = self._answers.get(own.line, RowResult(own.line, own.subscription))
         problems = own.problems + [_name_empty_cell(one, row) for one in answer.problems]
+        problems += _question_guesses(row.source, answer)
         changes = [] if problems else answer.changes + row.contact_changes
         warnings = own.warnings + answer.warnings
         return RowResult(
             own.line, own.subscription, own.account, answer.is_new, changes, problems, warnings, answer.price
         )
+
+
+def _question_guesses(row: SheetRow, answer: RowResult) -> list[Finding]:
+    """Returns a question for each change that a column with a vague header would make to what an existing
+    subscription costs or is promised, or to who gets its invoices."""
+    return [
+        finding(
+            "guessed_change",
+            field,
+            header=header,
+            subscription=row.values.get("name") or answer.subscription,
+            before=change.before or "-",
+            after=change.after or "-",
+        )
+        for change in answer.changes
+        if change.column in _GUARDED and not answer.is_new
+        for field, header in row.guessed.items()
+        if change.column == ("price" if field in PRICE_COLUMNS else field)
+    ]
 
 
 def _refuse_shared_addresses(rows: Sequence[ImportRow]) -> None:

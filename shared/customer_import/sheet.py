@@ -28,7 +28,7 @@ from shared.customer_import.columns import (
 )
 from shared.customer_import.derived_values import derive_end, derive_price, derive_start, derive_term
 from shared.customer_import.findings import Finding, finding
-from shared.customer_import.mapping import CONTRACT_LENGTH, ColumnsUnclear, SheetColumns, is_any_email
+from shared.customer_import.mapping import CONTRACT_LENGTH, SheetColumns, is_any_email, is_length_header
 from shared.customer_import.period_prices import PriceBasis, find_period, is_revenue
 from shared.user_input.addresses import NamedAddress, read_addresses
 from shared.user_input.countries import read_country
@@ -43,7 +43,6 @@ MAX_CONTACTS = 100
 """The maximum number of contacts in one row."""
 
 _ID = re.compile(ID)
-_DOUBTS = ("price_per", "longer_period")
 _MAX_TEXT = 300
 _MAX_PRODUCT = 100
 _PAYS_INVOICES = re.compile(
@@ -70,13 +69,7 @@ class SheetRow(Struct, frozen=True):
     """Whether the price is per month or per year, until it is converted to the billing period's price. The
     conversion has to wait, because the billing period may be known only to billing."""
     guessed: dict[str, str] = {}
-    strict: SheetRow | None = None
-    """The same row without the columns guessed from vague headers such as "Customer since", which a script
-    may rely on being ignored. None if it then has no subscription or account ID. `guessed` maps the guessed
-    fields to their headers."""
-    worded: dict[str, str] = {}
-    earlier: SheetRow | None = None
-    """The same row as earlier releases read it: without the columns guessed from header words (`worded`)."""
+    """The header of each field that is read from a vague header, such as MRR, which nobody has confirmed."""
 
 
 class Sheet(Struct, frozen=True):
@@ -106,24 +99,12 @@ class SheetOptions(Struct, frozen=True):
     currency: str = ""
 
 
-def read_mapped_sheet(columns: SheetColumns, options: SheetOptions, *, is_reviewed: bool = False) -> Sheet:
-    """Reads the rows of a file. `is_reviewed` means that a person sees the guessed columns before anything is
-    imported. Raises TableUnreadable."""
+def read_mapped_sheet(columns: SheetColumns, options: SheetOptions) -> Sheet:
+    """Reads the rows of a file. Raises TableUnreadable."""
     table = select_columns(columns.grid, columns.find(options.columns))
-    readers = _choose_readers(table, options, columns.is_native)
-    fields, loose = columns.list_fields(options.columns), columns.loose - options.columns.keys()
-    guessed = {name: header for header, name in fields.items() if name and header in loose}
-    ignored, strict = {header: "" for name, header in guessed.items() if name != "name"}, {}
-    worded, earlier = {name: header for name, header in guessed.items() if header in columns.worded}, {}
-    is_reviewed |= not worded.keys().isdisjoint(options.values)  # whoever maps a value has seen the guesses
-    if columns.worded and not is_reviewed:
-        with suppress(ColumnsUnclear):
-            earlier = {row.line: row for row in read_mapped_sheet(columns.earlier, options).rows}
-    elif ignored and not is_reviewed:
-        again = read_mapped_sheet(columns, structs.replace(options, columns=options.columns | ignored))
-        strict = {row.line: row for row in again.rows if row.subscription or "account" in row.values}
-    are_guessed = DETAIL_COLUMNS.keys().isdisjoint(options.columns.values())
-    is_lenient = columns.is_native and are_guessed and not options.price_per
+    readers = _choose_readers(table, options)
+    fields, vague = columns.list_fields(options.columns), columns.vague - options.columns.keys()
+    guessed = {name: header for header, name in fields.items() if name and header in vague}
     headers = {name: table.headers[name][0] for name in PRICE_COLUMNS if name in table.headers}
     per = {name: "subscription" if is_revenue(one) else options.price_per for name, one in headers.items()}
     rows, warnings = [], list(columns.list_warnings(options.columns))
@@ -134,27 +115,31 @@ def read_mapped_sheet(columns: SheetColumns, options: SheetOptions, *, is_review
         row = _read_row(_map_values(line, options.values), table, readers)
         if not DETAIL_COLUMNS.keys().isdisjoint(table.columns):
             is_whole = {per[name] for name in per if name in row.values} == {"subscription"}
-            row = _apply_details(row, options.price_per or ("subscription" if is_whole else ""), is_lenient)
+            row = _apply_details(row, options.price_per or ("subscription" if is_whole else ""))
         row = _choose_amount(row, headers, per)
         if (
             "contacts" in row.values
             and "email" not in table.columns
-            and is_any_email(worded.get("contacts", ""))
+            and is_any_email(guessed.get("contacts", ""))
         ):
             row = _share_addresses(row)
-        row = structs.replace(row, earlier=earlier.get(row.line), worded=worded)
-        rows.append(structs.replace(row, strict=strict.get(row.line), guessed=guessed))
+        rows.append(structs.replace(row, guessed=guessed))
     unclear = (one for row in rows for one in row.problems if one.code == "ambiguous")
     if amount := next((one for one in unclear if one.column in PRICE_COLUMNS), None):
         warnings.append(finding("which_separator", amount.column, **amount.values))
     if count := sum("contact_name" in row.details and "contacts" not in row.values for row in rows):
         warnings.append(finding("contact_without_email", count=count))
-    if typed := next(filter(CONTRACT_LENGTH.match, table.column("term")), None):
-        warnings.append(finding("length_as_period", header=table.headers["term"][0], typed=typed))
     choices = {
         name: list(dict.fromkeys(one for cell in table.column(name) for one in _split_cell(name, cell)))
         for name in CHOICE_COLUMNS
     }
+    if (header := table.headers.get("term", [""])[0]) not in options.columns and is_length_header(header):
+        answered = set(map(fold_text, options.values.get("term", ())))
+        warnings += [
+            finding("length_as_period", "term", header=header, typed=typed)
+            for typed in choices["term"]
+            if CONTRACT_LENGTH.match(typed) and fold_text(typed) not in answered
+        ]
     return Sheet(_mark_duplicates(rows), warnings, choices)
 
 
@@ -212,12 +197,10 @@ def _map_values(row: Row, values: dict[str, dict[str, str]]) -> Row:
     return structs.replace(row, cells=cells)
 
 
-def _choose_readers(
-    table: Table, options: SheetOptions, keeps_midnight: bool
-) -> dict[str, Callable[..., Any]]:
+def _choose_readers(table: Table, options: SheetOptions) -> dict[str, Callable[..., Any]]:
     # If a column's dates do not reveal their day/month order, the file's other dates decide.
     of_file = find_date_order(text for name in DATE_COLUMNS for text in table.column(name))
-    read_day = partial(_read_day, zone=options.zone, keeps_midnight=keeps_midnight)
+    read_day = partial(_read_day, zone=options.zone)
     return {
         **dict.fromkeys(FIELDS, _read_text),
         **{
@@ -308,25 +291,22 @@ def _choose_amount(row: SheetRow, headers: dict[str, str], price_per: dict[str, 
     return structs.replace(row, values=values, problems=problems, price_basis=PriceBasis(name))
 
 
-def _apply_details(row: SheetRow, price_per: str, is_lenient: bool) -> SheetRow:
-    """Derives the row's start, price, billing period and end from its `DETAIL_COLUMNS`. With `is_lenient`, an
-    unclear detail is ignored with a warning instead of refusing the row."""
+def _apply_details(row: SheetRow, price_per: str) -> SheetRow:
+    """Derives the row's start, price, billing period and end from its `DETAIL_COLUMNS`."""
     values, empty = dict(row.values), row.empty
-    if not is_lenient:
-        derive_start(values)
+    derive_start(values)
     found = [
         # "Unlimited" seats do no harm where the price does not depend on them.
         *(one for one in row.problems if one.column != "quantity" or price_per != "subscription"),
         *derive_price(values, price_per),
-        *derive_term(values, not is_lenient),
+        *derive_term(values),
         *derive_end(values),
     ]
     details = {name: values.pop(name) for name in DETAIL_COLUMNS if name in values}
-    doubts = [one for one in found if is_lenient and (one.code in _DOUBTS or one.column in DETAIL_COLUMNS)]
-    doubts += [one for one in found if one.code in ("period_from_dates", "period_unchecked")]
+    doubts = [one for one in found if one.code in ("period_from_dates", "period_unchecked")]
     if "ends_on" in values or details.get("status") == "not started":
         empty -= {"ends_on"}
-    elif details.get("cancel_at_period_end") is False and not is_lenient:
+    elif details.get("cancel_at_period_end") is False:
         empty |= {"ends_on"}  # withdraws a cancellation
     if len(contacts := values.get("contacts", ())) == 1 and not contacts[0].name:
         values["contacts"] = [contacts[0]._replace(name=details.get("contact_name", ""))]
@@ -355,10 +335,9 @@ def _read_postal_code(text: str) -> str:
     return number[1] + number[2] if number else _read_text(text)
 
 
-def _read_day(text: str, order: DateOrder | None, zone: str, keeps_midnight: bool) -> str:
-    if keeps_midnight:  # many programs write a date as 00:00 UTC
-        with suppress(UnreadableValue):
-            return read_date(text, order=order).isoformat()
+def _read_day(text: str, order: DateOrder | None, zone: str) -> str:
+    with suppress(UnreadableValue):  # many programs write a date as 00:00 UTC
+        return read_date(text, order=order).isoformat()
     return (read_local_date(text, zone, order=order) if zone else read_date(text, order=order)).isoformat()
 
 

@@ -18,9 +18,10 @@ from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.store import Invoice, read_invoice
 from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
+from shared.customer_import.customer_names import generate_id
 from shared.customer_import.mapping import SheetColumns
 from shared.customer_import.report import Report
-from shared.customer_import.run_import import Services, apply_import, preview_import
+from shared.customer_import.run_import import ImportChoices, Services, apply_import, preview_import
 from shared.customer_import.sheet import SheetOptions, read_mapped_sheet
 from shared.terms.plan_names import fetch_plans
 from tests.billing.helper import Billing
@@ -34,6 +35,8 @@ TARGETS = {"shop": "Online store", "api": "API", "db-1": "Database", "db-2": "Da
 SOLD = "subscription,account,price,term,starts_on"
 ADDRESS = "name,postal_code,town,email"
 MUSTER = "Muster AG,8000,Zürich,billing@muster.example"
+ANSWERS = ImportChoices(default_currency="CHF", confirmed=["no-targets"])
+"""The answers that most tests take for granted. `Vendor.run_unanswered` gives none."""
 
 
 def _read(lines):
@@ -47,13 +50,16 @@ class Vendor:
     def __init__(self, billing: Billing, support: Engine, rules: InvoicingRules, folder: Path) -> None:
         self.billing, self.support, self.rules, self._folder = billing, support, rules, folder
 
-    def preview(self, *lines: str, **options) -> Report:
-        return preview_import(_read(lines), SERVICES, **options)
+    def preview(self, *lines: str, choices=ANSWERS, **options) -> Report:
+        return preview_import(_read(lines), SERVICES, choices=choices, **options)
 
-    def apply(self, *lines: str, services: Services = SERVICES, **options) -> Report:
-        return apply_import(_read(lines), services, **options)
+    def apply(self, *lines: str, services: Services = SERVICES, choices=ANSWERS, **options) -> Report:
+        return apply_import(_read(lines), services, choices=choices, **options)
 
     def run(self, data: str | bytes, *options: str) -> Result:
+        return self.run_unanswered(data, "--currency", "CHF", "--confirm", "no-targets", *options)
+
+    def run_unanswered(self, data: str | bytes, *options: str) -> Result:
         file = self._folder / "customers"
         file.write_bytes(data if isinstance(data, bytes) else data.encode())
         return run("subscription import", str(file), *options)
@@ -74,9 +80,13 @@ def open_vendor(billing: Billing, kind: str, folder: Path) -> Iterator[Vendor]:
     status.get("/targets")(
         lambda: [
             REMOVED,
-            *({"target": id, "name": name, "source": "console"} for id, name in TARGETS.items()),
+            *(
+                {"target": id, "name": name, "source": "console", "components": [id]}
+                for id, name in TARGETS.items()
+            ),
         ]
     )
+    status.get("/measuring")(lambda: {})
     with (
         support_database(kind, folder) as support,
         serve_api(build_api(billing.engine, rules, TOKEN, billing.clock, list, list), "billing"),
@@ -84,6 +94,11 @@ def open_vendor(billing: Billing, kind: str, folder: Path) -> Iterator[Vendor]:
         serve_api(status, "status"),
     ):
         yield Vendor(billing, support, rules, folder)
+
+
+def id_of(name: str) -> str:
+    """The ID that this installation generates for a new customer."""
+    return generate_id(name, BILLING.get("/import-settings")["id_key"])
 
 
 def codes(report: Report) -> list[list[str]]:

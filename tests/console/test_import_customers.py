@@ -11,7 +11,7 @@ from services.console.pages.renderer import read_locale
 from services.console.screens.customers.import_report import explain_finding
 from shared.customer_import.findings import MESSAGES, Finding
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
-from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, TARGETS, open_vendor
+from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, TARGETS, id_of, open_vendor
 from tests.billing.helper import Billing, billing_database
 from tests.billing.imports.test_import_mapping import stored as stored_fields
 from tests.billing.imports.test_worded_sheets import BRITISH, settle_in_britain
@@ -26,10 +26,10 @@ from tests.stored_terms import store_terms
 PAGE = "/customers/subscriptions/import"
 SHEET = f"""{SOLD},{ADDRESS},invoice_from,ends_on,targets,contacts,colour
 S-1,A-1,1'200.00,year,01.04.2025,{MUSTER},,,shop,Eva Muster <eva@muster.example>,red
-S-2,A-2,100,month,2025-12-01,<b>Bäckerei</b>,3550,Langnau,b@baeck.example,,2026-06-01,shpo,,
+S-2,A-2,100,month,2025-12-01,<b>Bäckerei</b>,3550,Langnau,b@baeck.example,,2026-06-01,shop,,
 S-3,A-3,2400,year,2026-01-01,Société SA,1204,Genève,c@societe.example,2026-01-01,,api,,
-S-4,A-4,much,year,2026-01-01,{MUSTER},,,,,
-S-5,A-5,600,year,2025-07-01,{MUSTER},,,,,
+S-4,A-4,much,year,2026-01-01,{MUSTER},,,shpo,,
+S-5,A-5,600,year,2025-07-01,{MUSTER},,,api,,
 """
 
 
@@ -96,7 +96,7 @@ def test_a_file_is_previewed_imported_and_its_waiting_invoices_decided(
     expect(page.locator("#started")).to_contain_text("<b>Bäckerei</b>")
     expect(page.locator("#ending tbody th")).to_have_text(["<b>Bäckerei</b> S-2"])
     expect(page.locator("#started")).to_contain_text("· Online store")
-    expect(page.locator("#warned")).to_contain_text("Did you mean ‘shop’?")
+    expect(page.locator("#refused")).to_contain_text("Did you mean ‘shop’?")
     expect(page.get_by_text("Column ‘colour’ is unknown")).to_be_visible()
     expect(page.locator("#code-page")).to_contain_text(
         "Read as Windows-1252, it has: Zürich, <b>Bäckerei</b>"
@@ -178,7 +178,7 @@ def test_a_service_that_is_away_is_named_with_what_to_do(bruno, monkeypatch):
 @pytest.mark.slow
 def test_the_template_can_be_filled_in_and_imported_in_each_language(bruno):
     template = bruno.get(f"{PAGE}/template").content
-    row = "S-1;A-1;1200;CHF;year;2025-04-01" + ";" * (template.count(b";") - 5)
+    row = "S-1;A-1;1200;CHF;year;2025-04-01;;;shop" + ";" * (template.count(b";") - 8)
     for language in LANGUAGES:
         bruno.headers["Accept-Language"] = language
         preview = send(bruno, template + row.encode())
@@ -210,7 +210,9 @@ def test_only_the_currency_that_was_previewed_is_imported_and_then_offered(vendo
 
 def test_columns_are_mapped_and_remembered(vendor, browser, start_console, tmp_path):
     page, file = open_page(browser, start_console(), PAGE), tmp_path / "customers.csv"
-    file.write_text("Who,Amount,Seats,Interval,Start,End\n<b>,,,,,\nA-1,CHF 49,25,month,2026-02-01,soon")
+    file.write_text(
+        "Who,Amount,Seats,Interval,Start,End,Targets\n<b>,,,,,\nA-1,CHF 49,25,month,2026-02-01,soon,api"
+    )
     page.get_by_label("Spreadsheet").set_input_files(file)
     expect(page.get_by_role("alert")).to_contain_text("Choose the column")
     expect(page.locator("#columns")).to_contain_text("<b> · A-1")
@@ -240,6 +242,7 @@ def test_the_questions_about_a_typed_sheet_are_answered_once(vendor, browser, st
     page, file = open_page(browser, start_console(), PAGE), tmp_path / "customers.csv"
     file.write_text("Customer,Plan,Worth,Billing,Signed\nAcme Inc.,Pro,$2500,Annual,3/1/2025")
     page.get_by_label("Spreadsheet").set_input_files(file)
+    expect(page.locator("#columns")).to_contain_text("This column has figures such as ‘$2500’")
     page.get_by_label("Worth").select_option(label="Price per month (MRR)")
     page.get_by_label("The date 3/1/2026 means").select_option("month-first")
     page.get_by_role("button", name="Preview").click()
@@ -255,7 +258,7 @@ def test_the_questions_about_a_typed_sheet_are_answered_once(vendor, browser, st
     expect(page.get_by_text("1 row imported.")).to_be_visible()
     (stored,) = BILLING.get_all("/subscriptions")
     assert (stored["starts_on"], stored["targets"]) == ("2025-03-01", list(TARGETS))
-    assert vendor.run(file.read_bytes()).stdout == "acme-inc: unchanged\n"
+    assert vendor.run(file.read_bytes()).stdout == f"{id_of('Acme Inc.')}: unchanged\n"
     page.close()
 
 
@@ -264,9 +267,12 @@ def test_a_value_is_mapped_to_several_targets(vendor, browser, start_console, tm
     page, file = open_page(browser, start_console(), PAGE), tmp_path / "customers.csv"
     file.write_text(BRITISH.replace("450", "1.450"), encoding="utf-8")
     page.get_by_label("Spreadsheet").set_input_files(file)
+    expect(page.get_by_label("In amounts such as 1.450")).to_be_visible()
     page.get_by_label("In amounts such as 1.450").select_option("thousands")
     for name in ("API", "Online store"):
         pick(page, "‘Both’ means", name)
+    page.get_by_role("button", name="Preview").click()
+    expect(page.get_by_label("Currency for prices")).to_have_value("GBP")
     page.get_by_role("button", name="Preview").click()
     expect(page.locator("#count-started")).to_have_text("3")
     assert find_accessibility_problems(page) == []
@@ -283,18 +289,49 @@ def test_a_value_is_mapped_to_several_targets(vendor, browser, start_console, tm
 @pytest.mark.parametrize(
     ("answers", "at_start"),
     [
-        ({}, (["shop"], "100.00")),
-        ({"targets_from_start_asked": "yes", "price_from_start": "yes"}, ([], "1200.00")),
+        ({"targets_from": "start"}, (["shop"], "100.00")),
+        ({"targets_from": "month", "price_from_start": "yes"}, ([], "1200.00")),
     ],
 )
-def test_first_targets_apply_from_the_start_by_default_and_prices_on_request(
-    vendor, bruno, answers, at_start
-):
+def test_first_targets_and_corrected_prices_apply_from_the_chosen_date(vendor, bruno, answers, at_start):
     vendor.apply(SOLD, "S-1,A-1,100,year,2025-04-01")
-    sheet, answers = "subscription,MRR\nS-1,100", answers | {"picked": "shop"}
+    sheet, answers = "subscription,price\nS-1,1200", answers | {"picked": "shop"}
+    asked = send(bruno, sheet, picked="shop").text
+    assert 'name="targets_from"' in asked and 'name="seen"' not in asked
     send(bruno, sheet, seen=read_seen(send(bruno, sheet, **answers)), **answers)
     first = BILLING.get("/subscriptions/S-1", on="2025-04-01")
     assert (first["targets"], first["price"]) == at_start
+    assert BILLING.get("/subscriptions/S-1", on="2026-01-01")["targets"] == ["shop"]
+
+
+def test_guesses_about_money_are_answered_before_the_preview(vendor, browser, start_console, tmp_path):
+    header = "Company,MRR,Currency,Term,Start date,Users,Targets"
+    rows = "Acme,100,CHF,month,2025-04-01,shop", "Zeta,70,CHF,month,2025-05-01,api"
+    vendor.apply(header.replace("Users,", ""), *rows)
+    page, file = open_page(browser, start_console(), PAGE), tmp_path / "customers.csv"
+    page.set_viewport_size({"width": 360, "height": 740})
+    rows = "Acme,120,CHF,month,2025-04-01,3,shop", "Omega,70,CHF,month,2025-05-01,4,api"
+    file.write_text("\n".join((header, *rows, "Sakura,99000,JPY,12 months,2025-06-01,5,")))
+    page.get_by_label("Spreadsheet").set_input_files(file)
+    expect(page.locator("#columns")).to_contain_text("this column changes Acme from 100.00 to 120.00")
+    expect(page.locator("#started")).to_have_count(0)
+    check_look(page)
+    page.get_by_label("MRR", exact=True).select_option(label="Price per month (MRR)")
+    page.get_by_label("Users").select_option("")
+    page.get_by_label("Where the file says ‘12 months’").select_option(label="Monthly")
+    page.get_by_label("‘Omega’ is the existing customer").select_option(label="Zeta")
+    page.get_by_label("These support hours are intended").check()
+    page.get_by_label("Import them without targets").check()
+    page.get_by_role("button", name="Preview").click()
+    page.get_by_role("button", name="Import 3 rows").click()
+    expect(page.get_by_text("3 rows imported.")).to_be_visible()
+    assert stored_fields("price", "term") == {
+        id_of("Acme"): ("120.00", "month"),
+        id_of("Zeta"): ("70.00", "month"),
+        id_of("Sakura"): ("99000.00", "month"),
+    }
+    assert vendor.run_unanswered(file.read_bytes()).stdout.count("unchanged") == 3
+    page.close()
 
 
 def test_the_form_of_one_subscription_applies_its_first_targets_from_the_start(vendor, bruno):
@@ -314,4 +351,4 @@ def test_a_sheet_that_would_remove_all_targets_asks_for_them(vendor, bruno):
     vendor.apply(f"{SOLD},targets", "S-1,A-1,100,year,2025-04-01,shop")
     preview = send(bruno, "subscription,targets\nS-1,").text
     assert "Which targets do these subscriptions have?" in preview
-    assert "Some subscriptions have no targets" in preview
+    assert 'name="seen"' not in preview

@@ -119,6 +119,7 @@ class ImportSettingsResponse(Answer):
     mappings: list[ColumnMapping]
     country: str = Field(default="", description="The vendor's country, used to interpret amounts like 8,000")
     currency: str = Field(default="", description="The vendor's currency")
+    id_key: str = Field(description="The key with which new customers' IDs are generated. It never changes")
 
 
 GET_IMPORT_SETTINGS = Endpoint("GET", "/import-settings", ImportSettingsResponse)

@@ -39,10 +39,10 @@ from services.billing.invoices.waiting_terms import (
     sum_waiting,
 )
 from services.billing.subscriptions.accepted_terms import accepted_terms
-from services.billing.subscriptions.currencies import find_default_currencies
-from services.billing.tables import BRANDS, column_mappings
+from services.billing.tables import BRANDS, column_mappings, hash_keys
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction, upsert, write_transaction
+from shared.database.address_hashes import load_hasher
 from shared.requests.billing.imports import DecideWaiting, ImportRows, PutColumnMapping, WaitingQuery
 from shared.requests.billing.subscriptions import PricedSubscription
 from shared.terms.drafts.quota_currency import QuotaMismatch
@@ -54,12 +54,6 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
     """Builds the import routes. `partitions` is the number of partitions of the topic subscription.events."""
     routes = APIRouter(tags=["imports"])
 
-    def fill_currencies(body: ImportRows) -> None:
-        if rows := {row.subscription: row for row in body.rows if row.currency is None}:
-            with read_transaction(engine) as connection:
-                for id, currency in find_default_currencies(connection, rules, list(rows)).items():
-                    rows[id].currency = currency
-
     def describe_rows(plan: ImportPlan) -> Any:
         if rules.credits_only:  # only Garant's own invoices need an address
             for row in plan.results:
@@ -69,7 +63,6 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
     @routes.post("/imports/check", response_model=CheckedResponse)
     def check(body: ImportRows) -> dict[str, Any]:
         """Shows what importing each row would do. Changes nothing."""
-        fill_currencies(body)
         with read_transaction(engine) as connection:
             plan = plan_import(connection, body.rows, local_date(clock(), rules.zone))
         return {"rows": describe_rows(plan)}
@@ -77,7 +70,6 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
     @routes.post("/imports/preview", response_model=PreviewResponse)
     def preview(body: ImportRows) -> dict[str, Any]:
         """Shows what importing each row would do, and the invoices that would follow. Changes nothing."""
-        fill_currencies(body)
         plan, invoices = preview_import(engine, body.rows, rules, clock)
         events = [encode(event).decode() for row in plan.rows for event in row.events]
         return {"rows": describe_rows(plan), "invoices": to_builtins(invoices), "events": events}
@@ -86,7 +78,6 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
     def apply(body: ImportRows) -> dict[str, Any]:
         """Starts, changes and ends subscriptions, and stores billing details, in one transaction. A row is
         applied completely or not at all. Repeating the request changes nothing."""
-        fill_currencies(body)
         with write_transaction(engine) as connection:
             plan = import_rows(connection, body.rows, local_date(clock(), rules.zone), clock, partitions)
             contacts = list_contacts(plan)
@@ -105,9 +96,9 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
         with read_transaction(engine) as connection:
             stored = connection.scalars(select(column_mappings.c.mapping).order_by(column_mappings.c.layout))
             mappings = [ColumnMapping.model_validate_json(one) for one in stored]
-            brand = BRANDS.read(connection)
+            brand, id_key = BRANDS.read(connection), load_hasher(connection, hash_keys)("customer ids")
         return ImportSettingsResponse(
-            zone=rules.zone, mappings=mappings, country=brand.country, currency=brand.currency
+            zone=rules.zone, mappings=mappings, country=brand.country, currency=brand.currency, id_key=id_key
         )
 
     @routes.put("/column-mappings", status_code=204)

@@ -31,7 +31,6 @@ from shared.customer_import.findings import MESSAGES, finding
 from shared.customer_import.report import Change, Price, RowResult
 from shared.requests.billing.imports import ImportRow
 from shared.requests.billing.subscriptions import PricedSubscription
-from shared.terms.drafts.quota_currency import QUOTA_WARNING
 from shared.terms.plans import is_own_plan
 from shared.terms.versions import TermsVersions
 from shared.user_input.countries import check_real_country, list_missing_parts
@@ -95,7 +94,7 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
             _plan_end(plan, today)
             _plan_sla_plan(plan, today, versions)
             _check_sla_plans(plan, current, versions)
-            _warn_of_quota(plan, today, versions)
+            _question_quota(plan, today, versions)
             _plan_invoice_from(plan, invoice_from)
             _describe_result(plan, today, versions)
             if not result.problems:
@@ -135,13 +134,15 @@ def _plan_start(row: ImportRow, result: RowResult, today: date, language: str) -
             finding("missing_column", name) for name in _NEEDED_TO_START if not getattr(row, name)
         ]
         return None
+    if not (currency := row.currency or row.default_currency):
+        result.problems.append(finding("which_currency", "currency"))
     started = start_event_type(row.term)(
         account=row.account,
         subscription=row.subscription,
         deployment=row.deployment or "cloud",
         targets=tuple(row.targets or ()),
         price=parse_amount(row.price),
-        currency=row.currency or "CHF",
+        currency=currency or "XXX",  # the row is still planned, so that all its questions are asked at once
         term=row.term,
         starts_on=row.starts_on,
         language=row.language or language or "en",
@@ -201,12 +202,15 @@ def _plan_from_start(plan: RowPlan) -> None:
 
 
 def _describe_result(plan: RowPlan, today: date, versions: TermsVersions) -> None:
-    """Adds the price to the row's result, and warns if uptime is promised but there are no targets."""
+    """Adds the price to the row's result, and reports a promise of uptime that has no targets."""
     after, started = plan.subscription, plan.subscription.started
     day = max(today, started.starts_on)
     plan.result.price = Price(format_amount(after.price_on(day)), started.currency, started.term)
     is_unmeasured = after.runs_on(day) and after.deployment_on(day) == "cloud" and not after.targets_on(day)
     if is_unmeasured and versions.on(day).for_plan(after.plan_on(day)).terms.uptime:
+        is_entered = plan.result.is_new or any(one.column == "targets" for one in plan.result.changes)
+        if is_entered and "no-targets" not in plan.row.confirmed:
+            plan.result.problems.append(finding("which_targets", "targets"))
         _warn_of(plan, "targets", "no_targets")
 
 
@@ -266,11 +270,11 @@ def _check_sla_plans(plan: RowPlan, before: Subscription | None, versions: Terms
         plan.result.problems.append(finding("plan_ends", "plan", **values))
 
 
-def _warn_of_quota(plan: RowPlan, today: date, versions: TermsVersions) -> None:
+def _question_quota(plan: RowPlan, today: date, versions: TermsVersions) -> None:
     after, started, result = plan.subscription, plan.subscription.started, plan.result
     day = max(today, started.starts_on)
     is_entered = result.is_new or any(one.column in ("price", "plan") for one in result.changes)
-    if not is_entered or not after.runs_on(day):
+    if not is_entered or not after.runs_on(day) or "quota" in plan.row.confirmed:
         return
     sold = PricedSubscription.model_construct(
         price=format_amount(after.price_on(day)),
@@ -281,8 +285,7 @@ def _warn_of_quota(plan: RowPlan, today: date, versions: TermsVersions) -> None:
         on=day,
     )
     if mismatch := check_quota(sold, versions, today):
-        values = structs.asdict(mismatch)
-        _warn(plan, "price", "quota", QUOTA_WARNING, **values)
+        result.problems.append(finding("quota_currency", "price", **structs.asdict(mismatch)))
 
 
 def _warn(plan: RowPlan, column: str, kind: str, message: str, /, **values: object) -> None:

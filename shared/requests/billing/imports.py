@@ -8,13 +8,14 @@ from pydantic import Field, StringConstraints, field_validator, model_validator
 
 from garant.choices import Language, Term
 from garant.client.fields import Id
-from shared.customer_import.columns import ADDRESS_COLUMNS, FIELDS
+from shared.customer_import.columns import ADDRESS_COLUMNS, FIELDS, Confirmation
 from shared.requests.billing.fields import Day, Money, PlanName, ProductName, Targets
 from shared.requests.request_body import RequestBody
 from shared.web.api import AnyId, Text
 from shared.web.paging import PageById
 
 _MAX_ROWS = 500
+_Currency = Annotated[str, StringConstraints(pattern=r"^[A-Z]{3}$")]
 
 
 class ImportedContact(RequestBody):
@@ -28,7 +29,7 @@ class ImportRow(RequestBody):
     subscription: Id
     account: Id | None = None
     price: Money | None = None
-    currency: Annotated[str, StringConstraints(pattern=r"^[A-Z]{3}$")] | None = None
+    currency: _Currency | None = None
     term: Term | None = None
     starts_on: Day | None = None
     ends_on: Day | None = None
@@ -47,6 +48,12 @@ class ImportRow(RequestBody):
         default={}, description="Billing details, as in PUT /customers/ID; an empty one stays as it is"
     )
     contacts: list[ImportedContact] = Field(default=[], max_length=100, description="For support")
+    default_currency: _Currency | None = Field(default=None, description="For a new subscription without one")
+    confirmed: list[Confirmation] = Field(
+        default=[],
+        description="Accepts what would otherwise stop the row: a `quota` whose amount seems meant for "
+        "another currency, or `no-targets` under a promise of uptime",
+    )
     default_targets: Targets = Field(default=[], description="For a cloud subscription that would have none")
     targets_from_start: bool = Field(
         default=False, description="A subscription that never had targets gets them from its start, not today"

@@ -4,13 +4,12 @@ import pytest
 
 from garant.client import BILLING
 from services.billing.subscriptions.currencies import choose_currency
-from tests.billing.customer_imports import SOLD, open_vendor
+from tests.billing.customer_imports import open_vendor
 from tests.billing.invoice_kinds import SELLER
 from tests.billing.seller import rules_with_seller
 from tests.commands.helper import run
 
 IN_EUROS = SELLER.replace("  CHF: CH44 3199 9123 0008 8901 2\n", "")
-GERMAN = f"{SOLD},Firma,PLZ,Ort\nS-1,A-1,1250,monatlich,2026-03-03,Havel MVZ,20095,Hamburg"
 START = "subscription start {} --account A-1 --price 1 --starts-on 2026-03-01 --target shop"
 
 
@@ -41,12 +40,10 @@ def test_an_installation_has_a_currency_only_where_nothing_contradicts_it(sold, 
     assert choose_currency(sold.split(), accounts.split()) == currency
 
 
-def test_a_seller_who_is_paid_in_euros_gets_euros_from_sheet_command_and_api(vendor, tmp_path):
+def test_a_seller_who_is_paid_in_euros_gets_euros_from_the_command(vendor, tmp_path):
     rules_with_seller(tmp_path, IN_EUROS)
-    assert "without a currency are in EUR: 1" in vendor.run(GERMAN).stderr
     assert "the price is in EUR" in run(START.format("S-2")).stderr
-    vendor.apply(SOLD, "S-3,A-1,1,year,2026-03-01")
-    assert currencies() == ["EUR"] * 3
+    assert currencies() == ["EUR"]
 
 
 def test_the_currency_of_a_quarterly_subscription_counts_too(vendor, tmp_path):
@@ -57,26 +54,13 @@ def test_the_currency_of_a_quarterly_subscription_counts_too(vendor, tmp_path):
 
 def test_a_script_keeps_its_francs_with_a_warning_and_can_be_repeated(vendor, tmp_path):
     run(START.format("S-0"), "--currency", "EUR")
-    assert "without a currency are in CHF: 1" in vendor.run(GERMAN).stderr
     assert "the price is in CHF" in run(START.format("S-2")).stderr
     rules_with_seller(tmp_path, IN_EUROS)
-    assert vendor.run(GERMAN, "--currency", "USD").stdout == "S-1: unchanged\n"
     assert run(START.format("S-2")).exit_code == 0
-    assert currencies() == ["EUR", "CHF", "CHF"]
+    assert currencies() == ["EUR", "CHF"]
 
 
-def test_a_script_with_a_german_sheet_has_to_name_the_first_currency(vendor):
-    vendor.rules.seller_file.unlink()
-    assert "Give --currency" in vendor.run(GERMAN).stderr
-    assert currencies() == []
-    vendor.run(GERMAN, "--currency", "€")
-    vendor.run(GERMAN.replace("S-1", "S-2"))
-    assert currencies() == ["EUR", "EUR"]
-
-
-def test_a_person_is_asked(vendor, monkeypatch, tmp_path):
-    (tmp_path / "sheet.csv").write_text(GERMAN)
+def test_a_person_is_asked(vendor, monkeypatch):
     monkeypatch.setattr("cli.commands.subscription.is_interactive", lambda: True)
-    run("subscription import", str(tmp_path / "sheet.csv"), typed="eur\n")
     run(START.format("S-2"), typed="$\n")
-    assert currencies() == ["EUR", "USD"]
+    assert currencies() == ["USD"]

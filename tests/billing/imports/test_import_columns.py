@@ -16,6 +16,9 @@ def read(header: str, row: str) -> Sheet:
     [
         ("Term,Billing cycle", "12 months,monthly", "month", ["contract_length"]),
         ("Billing frequency,Term", "monthly,3 years", "month", ["contract_length"]),
+        ("Term,Billing", "12 months,monthly", "month", ["contract_length"]),
+        ("Term,Frequency", "1 year,quarterly", "quarter", ["contract_length"]),
+        ("Billing period", "12 months", "year", []),
         ("Term,Billing cycle", "12 months,", None, ["contract_length"]),
         ("Laufzeit,Abrechnung", "24 Monate,jährlich", "year", ["contract_length"]),
         ("Laufzeit,Abrechnung", "unbefristet,monatlich", "month", ["contract_length"]),
@@ -40,8 +43,6 @@ def test_a_contracts_length_is_not_its_billing_period(header, row, term, warning
     [
         ("Term,Billing cycle", "annual,monthly"),
         ("Term,Billing cycle", "year,quarterly"),
-        ("Term,Billing", "12 months,monthly"),
-        ("Term,Frequency", "1 year,quarterly"),
         ("Term,Billed", "annual,monthly"),
         ("Laufzeit,Zahlweise", "jährlich,monatlich"),
         ("Amount,Price", "1225.00,49.00"),
@@ -56,7 +57,7 @@ def test_two_readings_of_what_is_invoiced_refuse_the_row_and_are_both_named(head
 
 
 def test_any_other_choice_between_columns_is_named():
-    sheet = read("Customer,Customer ID", "Muster AG,A-1")
+    sheet = read("Customer,Customer ID", "muster,A-1")
     assert sheet.rows[0].values["account"] == "A-1"
     assert "account is read from the column 'Customer ID', so 'Customer' is not" in sheet.warnings[0].message
 

@@ -161,13 +161,12 @@ def test_each_mistake_is_named_and_only_good_rows_are_applied(vendor):
 def test_targets_are_found_by_name_and_unknown_ones_are_named(vendor):
     cells = ["Online Store", "shop api", "online store; API", "shopp", "Web shop", "Database"]
     sheet = f"{SOLD},targets", *(f"S-{n},A,1,year,2027-02-01,{cell}" for n, cell in enumerate(cells))
-    assert vendor.preview(*sheet, known_targets=True).counts == {"started": 3, "refused": 3}
     result = vendor.run("\n".join(sheet))
     assert "line 5: no target 'shopp' is monitored; did you mean 'shop'?" in result.stderr
     assert "line 6: no target 'Web' is monitored" in result.stderr
     assert "line 7: several targets are named 'Database'; write one of their IDs: db-1, db-2" in result.stderr
     targets = [one["targets"] for one in subscriptions().values()]
-    assert targets == [["shop"], ["shop", "api"], ["shop", "api"], ["shopp"], ["Web", "shop"]]
+    assert targets == [["shop"], ["shop", "api"], ["shop", "api"]]
 
 
 @pytest.mark.slow
@@ -280,15 +279,11 @@ def test_options_take_amounts_and_dates_as_people_write_them(vendor):
     assert "can mean" in str(run("invoice issue --through 03/04/2027").exception)
 
 
-def test_a_removed_target_and_a_quota_for_another_currency_are_warnings(vendor):
-    sheet = (
-        "subscription,account,price,currency,term,starts_on,targets\nS-1,A,100000,JPY,month,2027-02-01,legacy"
-    )
-    result = vendor.run(sheet)
-    assert (result.exit_code, list(subscriptions())) == (0, ["S-1"])
-    assert "no target 'legacy' is monitored" in result.stderr
-    assert "JPY 1200000.00 a year includes 1200 support hours" in result.stderr
-    assert "support hours" not in vendor.run(sheet).stderr
+def test_a_quota_for_another_currency_is_asked_about_only_with_a_new_price(vendor):
+    sheet = "subscription,account,price,currency,term,starts_on\nS-1,A,100000,JPY,month,2027-02-01"
+    assert "JPY 1200000.00 a year would include 1200 support hours" in vendor.run(sheet).stderr
+    assert vendor.run(sheet, "--confirm", "quota").stdout == "S-1: started\n"
+    assert vendor.run(sheet).stdout == "S-1: unchanged\n"
     assert "2400 support hours" in vendor.run("subscription,price\nS-1,200000").stderr
 
 

@@ -185,11 +185,10 @@ def test_the_preview_shows_the_credits_for_recorded_outages(vendor, topics, tmp_
     ]
     result = vendor.run(sheet, "--dry-run")
     assert "Total: CHF +20.00" in result.stdout
-    assert result.stderr == "warning: new subscriptions without a currency are in CHF: 2\n"
+    assert result.stderr == ""
     ended = sheet.replace("targets", "targets,ends_on").replace("shop", "shop,2025-09-01")
     warnings = json.loads(vendor.run(ended, "--dry-run", "--json").stdout)["warnings"]
     assert [(one["code"], one["values"]) for one in warnings] == [
-        ("currency_assumed", {"currency": "CHF", "count": "2"}),
         ("credit_notes_follow", {"count": "1"}),
     ]
 
@@ -209,7 +208,7 @@ def test_the_preview_shows_the_credits_of_first_targets_from_the_start(vendor, t
     publish(topics, *(TargetStateChanged("shop", at, state, at, ()) for at, state in times.items()))
     publish(topics, *vendor.preview(SOLD, "S-1,A-1,3650,year,2025-01-01").events)
     vendor.apply(SOLD, "S-1,A-1,3650,year,2025-01-01")
-    for options, credits in (((), []), (("--targets-from-start",), ["20.00"])):
+    for options, credits in ((("--targets-from", "2026-01-01"), []), (("--targets-from-start",), ["20.00"])):
         result = vendor.run("subscription,targets\nS-1,shop", "--dry-run", "--json", *options)
         assert [one["after"] for one in json.loads(result.stdout)["credits"]] == credits
 

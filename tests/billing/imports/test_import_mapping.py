@@ -86,7 +86,10 @@ def test_an_unclear_row_is_refused(cells, code):
     assert [one.code for one in read(export(cells)).rows[0].problems] == [code]
 
 
-@pytest.mark.parametrize(("typed", "day"), [("2026-02-01 00:00", "2026-01-31"), ("2026-02-01", "2026-02-01")])
+@pytest.mark.parametrize(
+    ("typed", "day"),
+    [("2026-02-01 00:01", "2026-01-31"), ("2026-02-01 00:00", "2026-02-01"), ("2026-02-01", "2026-02-01")],
+)
 def test_only_a_time_moves_to_another_date(typed, day):
     assert read(export({"Start Date (UTC)": typed}), "America/Chicago").rows[0].values["starts_on"] == day
 
@@ -98,34 +101,29 @@ def test_the_items_of_a_subscription_are_added_up(price_per, total):
     assert (first.values["price"], first.problems, second.repeats) == (total, (), 2)
 
 
-def test_a_broken_cell_that_earlier_releases_ignored_refuses_a_row_only_once_it_is_mapped():
-    text = "subscription,price,Seats,State\nS-1,49,#REF!,#N/A"
-    assert read(text).rows[0].values == {"subscription": "S-1", "price": "49.00"}
-    assert "#N/A" in read(text, columns={"State": "state"}).rows[0].problems[0].message
-
-
 def test_a_trial_cannot_show_whether_a_month_is_a_quarter():
     (row,) = read(export(PERIOD | {"Plan": "price_1", "Status": "trialing"})).rows
     assert (row.values["term"], [one.code for one in row.warnings]) == ("month", ["period_unchecked"])
 
 
-def test_a_sheet_that_earlier_releases_took_keeps_its_values():
-    header = "subscription,price,Start (UTC),Seats,Status,Customer Email"
-    sheet = read(f"{header}\nS-1,49,2026-02-01 00:00,25,VIP,a@b.example", "America/Chicago")
-    (row,) = sheet.rows
-    assert row.values == {"subscription": "S-1", "price": "49.00", "starts_on": "2026-02-01"}
-    assert (row.problems, [one.code for one in row.warnings]) == ((), ["unreadable", "price_per"])
-    assert [one.column for one in sheet.warnings if one.code == "guessed_column"] == ["quantity", "status"]
+@pytest.mark.parametrize(
+    ("headers", "cells"),
+    [
+        ("price,Start (UTC),Seats,Status,Customer Email", "49,2026-02-01 00:00,25,VIP,a@b.example"),
+        ("term,start,Status,Period end,Trial end,Interval count", "month,2026-01-01,trialing,2026-01-15,,3"),
+        ("MRR (ex VAT),Billed,Customer since,SLA,Main contact", "£100,annually,2025-04-01,Gold,e@b.example"),
+        ("price,Seats,State", "49,#REF!,#N/A"),
+    ],
+)
+def test_a_sheet_is_read_in_one_way_whichever_ids_it_has(headers, cells):
+    def reading(ids):
+        sheet = read(f"{ids},{headers}\nX-1,{cells}", "America/Chicago")
+        (row,) = sheet.rows
+        values = {name: one for name, one in row.values.items() if one != "X-1"}
+        return values, row.problems, row.warnings, sheet.warnings
 
-
-def test_such_a_sheet_keeps_its_billing_periods_until_its_columns_are_mapped():
-    text = "subscription,term,start,Status,Period end,Trial end,Interval count\n"
-    text += "S-1,month,2026-01-01,trialing,2026-01-15,2026-01-15,3"
-    sheet = read(text)
-    assert sheet.rows[0].values == {"subscription": "S-1", "term": "month", "starts_on": "2026-01-01"}
-    advised = {one.values["header"]: one.column for one in sheet.warnings if one.code == "unmapped_column"}
-    (row,) = read(text, columns=advised).rows
-    assert row.values == {"subscription": "S-1", "term": "quarter", "starts_on": "2026-01-15"}
+    assert reading("subscription") == reading("account") == reading("Company")
+    assert any(reading("subscription"))
 
 
 @pytest.mark.parametrize(
@@ -146,9 +144,9 @@ def test_a_refused_file_is_read_once_it_is_mapped(text, columns):
 
 def test_stripes_export_is_imported_as_it_is(vendor):
     data = (SHEETS / "stripe-export.csv").read_bytes()
-    assert "line 3: is 49.00 the price of one seat, or of all 25?" in vendor.run(data).stderr
+    assert "question: is 49.00 the price of one seat, or of all 25?" in vendor.run(data).stderr
     again = vendor.run(data, "--price-per", "seat")
-    assert again.stdout == "sub_live1: unchanged\nsub_seats: started\nsub_ended: unchanged\n"
+    assert again.stdout == "sub_live1: started\nsub_seats: started\nsub_ended: started, ends on 2026-04-20\n"
     assert "no discounts" in again.stderr
     assert stored("price", "starts_on", "ends_on") == {
         "sub_live1": ("49.00", "2026-01-15", None),
@@ -186,7 +184,11 @@ def test_the_command_names_the_remembered_mapping_and_options_overrule_it(vendor
         BILLING.put("/column-mappings", {"headers": ["MRR"], "columns": {"MRR": "cost"}})
     BILLING.put("/column-mappings", {"headers": [*SOLD.split(","), "MRR"], "columns": {"MRR": "price"}})
     text = f"{SOLD},MRR,Net\nS-1,A-1,CHF 1,month,2026-02-01,CHF 2,CHF 3"
-    for options, price in (("", "2.00"), ("--no-remembered", "1.00"), ("--column net=price", "3.00")):
-        assert ("--column MRR=price" in vendor.run(text, *options.split()).stderr) == (not options)
+    for options, price in (
+        ("--column Net=", "2.00"),
+        ("--no-remembered --column MRR= --column Net=", "1.00"),
+        ("--column net=price --column MRR=", "3.00"),
+    ):
+        assert ("--column MRR=price" in vendor.run(text, *options.split()).stderr) == (price == "2.00")
         assert stored("price") == {"S-1": (price,)}
     assert "no column 'ARR'" in vendor.run(text, "--column", "ARR=price").stderr

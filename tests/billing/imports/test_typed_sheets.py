@@ -9,7 +9,7 @@ from garant.client.support.profile import Brand
 from garant.terms import BUILT_IN
 from services.billing.tables import BRANDS
 from shared.customer_import.period_prices import find_period, guess_period_price
-from tests.billing.customer_imports import SOLD, codes, open_vendor
+from tests.billing.customer_imports import SOLD, codes, id_of, open_vendor
 from tests.billing.helper import Billing, billing_database
 from tests.billing.imports.test_import_mapping import SHEETS, read, stored
 from tests.databases import SetClock
@@ -74,12 +74,16 @@ def test_an_american_list_is_imported_as_it_is(vendor):
     result = run("--value", "plan:team=", "--value", "plan:Corporate=Gold")
     assert result.exit_code == 0
     assert stored("price", "term", "starts_on", "plan", "targets") == {
-        "pecan-street-clinic-pllc": ("349.00", "month", "2025-04-01", None, ["shop"]),
-        "oneil-sons-inc": ("14400.00", "year", "2025-02-17", "Gold", ["shop"]),
-        "birch-cargo-ltd": ("2251.50", "quarter", "2025-09-03", None, ["shop"]),
+        id_of("Pecan Street Clinic, PLLC"): ("349.00", "month", "2025-04-01", None, ["shop"]),
+        id_of("O'Neil & Sons Inc."): ("14400.00", "year", "2025-02-17", "Gold", ["shop"]),
+        id_of("Birch Cargo Ltd"): ("2251.50", "quarter", "2025-09-03", None, ["shop"]),
     }
-    assert address("oneil-sons-inc", "street", "postal_code", "country") == ("7 Water St", "02109", "US")
-    assert address("birch-cargo-ltd", "state", "country") == ("BC", "CA")
+    assert address(id_of("O'Neil & Sons Inc."), "street", "postal_code", "country") == (
+        "7 Water St",
+        "02109",
+        "US",
+    )
+    assert address(id_of("Birch Cargo Ltd"), "state", "country") == ("BC", "CA")
     assert "line 4: country: V6C 3E1 shows that it is CA" in result.stderr
     assert run("--column", "Plan=").stdout.count("unchanged") == 3
 
@@ -88,12 +92,15 @@ def test_a_german_list_keeps_its_streets(vendor):
     settle(vendor, "DE")
     result = vendor.run((SHEETS / "german-list.csv").read_bytes())
     assert stored("price", "currency", "starts_on") == {
-        "groetzner-soehne-gmbh": ("14814.00", "EUR", "2025-03-01"),
-        "elbe-druck-kg": ("89.90", "EUR", "2025-07-01"),
-        "donau-werk-gmbh": ("600.00", "EUR", "2025-10-01"),
+        id_of("Grötzner & Söhne GmbH"): ("14814.00", "EUR", "2025-03-01"),
+        id_of("Elbe Druck KG"): ("89.90", "EUR", "2025-07-01"),
+        id_of("Donau Werk GmbH"): ("600.00", "EUR", "2025-10-01"),
     }
-    assert address("groetzner-soehne-gmbh", "street", "vat_number") == ("Große Straße 4", "DE136695976")
-    assert address("elbe-druck-kg", "postal_code") == ("01067",)
+    assert address(id_of("Grötzner & Söhne GmbH"), "street", "vat_number") == (
+        "Große Straße 4",
+        "DE136695976",
+    )
+    assert address(id_of("Elbe Druck KG"), "postal_code") == ("01067",)
     assert "line 4: postal_code: 1020 is not a postal code in DE" in result.stderr
     assert "line 5 is a total" in result.stderr
 
@@ -148,15 +155,6 @@ def test_a_price_that_has_changed_keeps_its_history(vendor):
     ]
 
 
-@pytest.mark.parametrize(("options", "at_start"), [((), []), (("--targets-from-start",), ["shop"])])
-def test_only_first_targets_apply_from_the_start(vendor, options, at_start):
-    assert "subscriptions without targets: 1" in vendor.run(WRONG).stderr
-    result = vendor.run("subscription,targets\nS-1,shop", *options)
-    assert ("--targets-from-start" in result.stderr) == (not options)
-    vendor.run("subscription,targets\nS-1,api", "--targets-from-start")
-    assert (on("2025-04-01", "targets"), on(None, "targets")) == (at_start, ["api"])
-
-
 def test_default_targets_go_only_to_cloud_subscriptions_that_have_none(vendor):
     rows = ("A,cloud,", "B,cloud,api", "C,on-prem,")
     sheet = "\n".join(
@@ -171,9 +169,9 @@ def test_default_targets_go_only_to_cloud_subscriptions_that_have_none(vendor):
 def test_names_find_the_same_customers_again(vendor):
     names = ("Acme Inc.", "Total Care LLC", "株式会社さくら", "株式会社もみじ")
     first = [row.account for row in import_names(vendor, *names).rows]
-    assert (first[:2], len(set(first))) == (["acme-inc", "total-care-llc"], 4)
+    assert (first[:2], len(set(first))) == ([id_of("Acme Inc."), id_of("Total Care LLC")], 4)
     again = import_names(vendor, "Zeta", *names[:0:-1], " ACME  inc. ")
-    assert [row.account for row in again.rows] == ["zeta", *first[::-1]]
+    assert [row.account for row in again.rows] == [id_of("Zeta"), *first[::-1]]
     assert (again.counts["started"], codes(again)) == (1, [[]] * 5)
 
 
@@ -183,9 +181,13 @@ def test_companies_with_similar_names_neither_merge_nor_split_silently(vendor):
         *[["account_twice"]] * 2,
         [],
     ]
-    assert codes(import_names(vendor, "Acme, Inc", "Acme LLC")) == [["which_customer"], ["similar_customer"]]
-    rows = ("cpp,C++ Labs,1,month,2025-01-01", ",Other,1,month,2025-01-01")
-    assert [row.account for row in vendor.apply(f"Customer ID,{NAMED}", *rows).rows] == ["cpp", "other"]
+    rows = ("Acme Inc,1,month,2025-02-01", "Acme LLC,1,month,2025-02-01")
+    assert codes(vendor.apply(NAMED, *rows)) == [["renamed_or_new"]] * 2
+    rows = ("cpp,C++ Labs,1,month,2025-03-01", ",Other,1,month,2025-03-01")
+    assert [row.account for row in vendor.apply(f"Customer ID,{NAMED}", *rows).rows] == [
+        "cpp",
+        id_of("Other"),
+    ]
 
 
 def test_a_name_finds_a_customer_who_has_another_id(vendor):
@@ -195,7 +197,7 @@ def test_a_name_finds_a_customer_who_has_another_id(vendor):
     )
     report = import_names(vendor, "acme inc.", "Globex", "Twin")
     assert [row.subscription for row in report.rows] == ["S-1", "S-2", ""]
-    assert codes(report) == [["known_customer"], ["known_customer"], ["which_customer"]]
+    assert codes(report) == [[], ["known_customer"], ["which_customer"]]
 
 
 def test_one_mistyped_id_does_not_make_a_column_of_names():
@@ -264,55 +266,15 @@ def test_the_header_of_an_amount_per_month_or_year_names_its_currency(currency, 
         assert (row.values["price"], row.values.get("currency")) == ("2500.00", currency), header
 
 
-@pytest.mark.parametrize(
-    ("sheet", "advice"),
-    [
-        ("subscription,Monthly cost\nS-1,35", "Monthly cost=monthly_price"),
-        ("subscription,Monthly cost\nS-1,€35", "Monthly cost=monthly_price"),
-        ("subscription,Monthly cost\nS-1,35\nS-1,tbd", "Monthly cost=monthly_price"),
-        ("subscription,Monthly cost\nS-1,\nS-1,100", ""),
-        ("account,Seats,Monthly cost\nA-1,3,35", "Monthly cost=monthly_price"),
-        ("account,price,Customer since\nA-1,1200,2019-01-01", "Customer since=starts_on"),
-        ("account,price,Customer since\nA-1,1200,2025-04-01", ""),
-        ("account,Billing\nA-1,monthly", "Billing=term"),
-        ("account,Main contact\nA-1,Eva Muster", "Main contact=contacts"),
-    ],
-)
-def test_a_loose_guess_neither_changes_nor_refuses_a_known_subscription(vendor, sheet, advice):
-    vendor.apply(SOLD, "S-1,A-1,$1200,year,2025-04-01")
-    result = vendor.run(sheet)
-    assert (result.exit_code, set(result.stdout.splitlines())) == (0, {"S-1: unchanged"})
-    assert f"--column '{advice}'" in result.stderr if advice else "--column" not in result.stderr
-
-
-def test_a_loose_guess_counts_for_a_new_subscription_only_if_that_needs_it(vendor):
-    vendor.run("account,MRR,Billing,Since\nA,$100,annual,2025-04-01")
-    vendor.run("account,price,term,start,Main contact\nB,5,month,2025-04-01,Eva Muster", "--currency", "EUR")
-    assert stored("price", "currency") == {"A": ("1200.00", "USD"), "B": ("5.00", "EUR")}
-
-
-def test_a_sheet_of_names_changes_prices(vendor):
-    import_names(vendor, "Acme Inc.")
-    assert vendor.run("Customer,MRR\nAcme Inc.,20").stdout == "acme-inc: changed price\n"
-
-
 def test_a_guessed_name_never_replaces_a_stored_one(vendor):
     vendor.apply(f"{SOLD},name", "S-1,Acme,$10,month,2025-04-01,Acme Holdings Inc.")
     rows = (f"{one},$10,month,2025-04-01" for one in ("S-1,Acme", "S-2,Acme", "S-3,Big Co"))
     sheet = "\n".join(("subscription,Customer,price,term,start", *rows))
     assert "keeps the name 'Acme Holdings Inc.'" in vendor.run(sheet).stderr
-    assert stored("account") == {"S-1": ("Acme",), "S-2": ("Acme",), "S-3": ("big-co",)}
+    assert stored("account") == {"S-1": ("Acme",), "S-2": ("Acme",), "S-3": (id_of("Big Co"),)}
     assert address("Acme", "name") == ("Acme Holdings Inc.",)
     vendor.run(sheet, "--column", "Customer=name")
     assert address("Acme", "name") == ("Acme",)
-
-
-def test_losing_all_targets_is_warned_of(vendor):
-    sheet = f"{SOLD},targets\nS-1,A-1,$10,month,2025-04-01,"
-    assert "without targets" not in vendor.run(sheet, "--target", "shop").stderr
-    result = vendor.run(sheet)
-    assert result.stdout == "S-1: changed targets\n"
-    assert "subscriptions without targets: 1" in result.stderr
 
 
 def test_a_contact_without_an_address_is_not_dropped_in_silence():

@@ -8,7 +8,7 @@ from services.billing.tables import BRANDS
 from shared.customer_import.header_words import guess_by_words
 from shared.customer_import.targets import find_targets
 from shared.targets.names import TargetNames
-from tests.billing.customer_imports import SOLD, codes, open_vendor
+from tests.billing.customer_imports import SOLD, codes, id_of, open_vendor
 from tests.billing.helper import Billing, billing_database
 from tests.billing.imports.test_import_mapping import SHEETS, read, stored
 from tests.billing.imports.test_typed_sheets import NAMED, address
@@ -17,7 +17,7 @@ from tests.plans import with_plans
 from tests.stored_terms import store_terms
 
 BRITISH = (SHEETS / "british-list.csv").read_text(encoding="utf-8")
-BOTH = ("--value", "targets:Both=api,shop")
+BOTH = ("--currency", "GBP", "--value", "targets:Both=api,shop")
 KNOWN = TargetNames({"api": "API", "dash": "Dashboard", "sr": "Search & Rescue", "pp": "Pick and Pack"})
 
 
@@ -87,7 +87,7 @@ def test_a_joined_name_that_is_unknown_refuses_its_row(cell):
 
 
 def test_a_british_list_needs_only_both_to_be_mapped(vendor):
-    first = vendor.run(BRITISH)
+    first = vendor.run(BRITISH, "--currency", "GBP")
     assert (first.exit_code, first.stdout) == (1, "W01: started\nW02: started\n")
     assert "line 6: no target 'Both'" in first.stderr
     assert "--value 'targets:Both=" in first.stderr
@@ -100,50 +100,41 @@ def test_a_british_list_needs_only_both_to_be_mapped(vendor):
     assert address("W01", "name", "email") == ("Wrenfield Mutual plc", "accounts@wren.example")
     contacts = {one["addresses"][0]: one["name"] for one in SUPPORT.get("/contacts", account="W01")}
     assert (len(contacts), contacts["asha@wren.example"]) == (2, "Asha Test")
-    again = vendor.run(BRITISH.replace("450", "460"), *BOTH)
+    again = vendor.run(BRITISH.replace("450", "460"), *BOTH, "--column", "MRR (ex VAT)=monthly_price")
     assert again.stdout == "W01: unchanged\nW02: changed price\nW03: unchanged\n"
 
 
 def test_guessed_ids_do_not_double_a_customer_who_was_imported_by_name(vendor):
-    vendor.apply(NAMED, "Kestrel Freight,300,month,2025-06-05")
+    vendor.apply(NAMED, "Kestrel Freight,£300,month,2025-06-05")
     assert vendor.run(BRITISH, *BOTH).exit_code == 0
-    assert set(stored()) == {"W01", "W02", "kestrel-freight"}
+    assert set(stored()) == {"W01", "W02", id_of("Kestrel Freight")}
 
 
 def test_a_sheet_never_takes_a_customers_own_terms_away(vendor):
     sell(vendor, "Acme,10,Custom SLA for acme", header="Company,MRR,plan")
     for sold in ("Gold", ""):
         assert codes(sell(vendor, f"Acme,10,{sold}", header="Company,MRR,plan")) == [["own_plan_kept"]]
-    assert stored("plan") == {"acme": ("Custom SLA for acme",)}
+    assert stored("plan") == {id_of("Acme"): ("Custom SLA for acme",)}
 
 
-def test_a_mapped_value_makes_the_command_read_its_guessed_column(vendor):
+def test_a_value_in_a_guessed_column_can_be_mapped(vendor):
     vendor.run(f"{NAMED},Products\nAcme,5,month,2025-04-01,Both\nZeta,5,month,2025-04-01,API", *BOTH)
-    assert stored("targets") == {"acme": (["api", "shop"],), "zeta": (["api"],)}
+    assert stored("targets") == {id_of("Acme"): (["api", "shop"],), id_of("Zeta"): (["api"],)}
 
 
 def test_an_unclear_amount_is_asked_about_once(vendor):
     sheet = f"{NAMED}\nA,8.000,year,2025-04-01\nB,9.500,year,2025-04-01"
     assert vendor.run(sheet).stderr.count("--amount-separator thousands") == 1
     vendor.run(sheet, "--amount-separator", "thousands")
-    assert stored("price") == {"a": ("8000.00",), "b": ("9500.00",)}
+    assert stored("price") == {id_of("A"): ("8000.00",), id_of("B"): ("9500.00",)}
 
 
-def test_a_sheet_that_imports_without_its_worded_columns_stays_as_it_is(vendor):
-    sheet = f"{NAMED},Xero account no.,Products,SLA,Product,Key contact\nAcme,5,month,2025-04-01,"
-    for cells, outcome in (("X1,API,Gold,API,Eva", "started"), ("X1,API,#N/A,API,Eva", "unchanged")):
-        result = vendor.run(sheet + cells)
-        assert (result.exit_code, result.stdout) == (0, f"acme: {outcome}\n")
-    assert "--column 'MRR (ex VAT)=monthly_price'" in vendor.run("Company,MRR (ex VAT)\nAcme,9").stderr
-    assert "--column 'product=product'" in vendor.run("subscription,product\nacme,SKU-7").stderr
-    assert stored("price", "targets", "plan", "product") == {"acme": ("5.00", [], None, None)}
-
-
-def test_one_customers_second_product_does_not_change_how_the_others_are_read(vendor):
+def test_a_customers_second_product_leaves_the_others_unchanged(vendor):
     sheet = f"{NAMED},Service,SLA\nAcme,5,month,2025-04-01,API,Gold\nZeta,5,month,2025-04-01,API,Gold"
     vendor.run(sheet)
-    assert vendor.run(f"{sheet}\nZeta,7,month,2025-05-01,Shop,Gold").stdout.startswith("acme: unchanged\n")
-    assert stored("product") == {"acme": (None,), "zeta": ("API",), "zeta-shop": ("Shop",)}
+    outcomes = vendor.run(f"{sheet}\nZeta,7,month,2025-05-01,Shop,Gold").stdout.split()[1::2]
+    assert outcomes == ["unchanged", "unchanged", "started"]
+    assert sorted(stored("product", "plan").values()) == [("API", "Gold"), ("API", "Gold"), ("Shop", "Gold")]
 
 
 def test_the_column_of_the_template_names_and_renames_products(vendor):
@@ -152,23 +143,24 @@ def test_the_column_of_the_template_names_and_renames_products(vendor):
         assert stored("product") == {"S-1": ("API",), "S-2": (name,)}
 
 
-@pytest.mark.parametrize("header", ["Company,Product,MRR", "account,Products,MRR"])
+@pytest.mark.parametrize("header", ["Company,Product,Price", "account,Products,Price"])
 def test_each_product_is_a_subscription_that_is_found_again(vendor, header):
     sell(vendor, "acme,API,10", "acme,Online store,20", "zeta,API,30", header=header)
     rows = ("zeta,Training,5", "acme,Online store,25", "zeta,API,30", "acme,API,10")
     outcomes = [row.outcome for row in sell(vendor, *rows, header=header).rows]
     assert outcomes == ["started", "changed", "unchanged", "unchanged"]
     assert sell(vendor, "acme,API,10", header=header).counts == {"unchanged": 1}
+    acme, zeta = ("acme", "zeta") if "account" in header else (id_of("acme"), id_of("zeta"))
     assert stored("account", "product", "price", "targets") == {
-        "acme-api": ("acme", "API", "120.00", ["api"]),
-        "acme-online-store": ("acme", "Online store", "300.00", ["shop"]),
-        "zeta-api": ("zeta", "API", "360.00", ["api"]),
-        "zeta-training": ("zeta", "Training", "60.00", []),
+        f"{acme}-api": (acme, "API", "10.00", ["api"]),
+        f"{acme}-online-store": (acme, "Online store", "25.00", ["shop"]),
+        f"{zeta}-api": (zeta, "API", "30.00", ["api"]),
+        f"{zeta}-training": (zeta, "Training", "5.00", []),
     }
 
 
 def test_a_subscription_without_a_product_goes_to_the_row_that_continues_it(vendor):
-    sell(vendor, "Acme,,10", "Beta,api,20", "Zeta,api shop,30", header="Company,targets,MRR")
+    sell(vendor, "acme,,10", "beta,api,20", "zeta,api shop,30", header="account,targets,MRR")
     rows = [f"{name},{sold}" for name in ("Acme", "Beta", "Zeta") for sold in ("Shop,20", "API,10")]
     assert codes(sell(vendor, *rows))[4:] == [["which_product"]] * 2
     named = {id: product for id, (product,) in stored("product").items()}
@@ -184,4 +176,4 @@ def test_a_renamed_or_repeated_product_starts_no_second_subscription(vendor):
 
 def test_a_full_stop_hides_neither_a_target_nor_the_base_terms(vendor):
     sell(vendor, "Acme,API.,10,Standard.", "Acme,Shop,20,Gold", header="Company,Product,MRR,SLA")
-    assert stored("targets", "plan") == {"acme-api": (["api"], None), "acme-shop": (["shop"], "Gold")}
+    assert list(stored("targets", "plan").values()) == [(["api"], None), (["shop"], "Gold")]

@@ -14,16 +14,21 @@ from typing import Any
 
 import structlog
 from fastapi.responses import Response
-from msgspec import json, structs
+from msgspec import structs
 
 from garant.choices import Role
 from garant.client import RequestRefused, ServiceAway
 from garant.client.billing.imports import PUT_COLUMN_MAPPING
 from garant.client.billing.seller import GET_CURRENCIES
 from garant.errors import OperatorError
-from garant.events import MAX_TARGETS
 from services.console.pages.progress_response import Progress, respond_with_progress
-from services.console.screens.customers.import_options import ask_about_values, choose_options
+from services.console.screens.customers.import_options import (
+    ask_about_names,
+    ask_about_values,
+    choose_options,
+    encode_guesses,
+    read_choices,
+)
 from services.console.screens.customers.import_report import (
     describe_report,
     describe_with_credits,
@@ -34,11 +39,9 @@ from services.console.screens.customers.screen import SCREEN
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.customer_import.columns import COLUMNS, DATE_COLUMNS, FIELDS, PLAN_COLUMN
-from shared.customer_import.currency import fill_currency, find_rows_without_currency
 from shared.customer_import.mapping import ColumnsUnclear, SheetColumns
 from shared.customer_import.remembered import fetch_options
 from shared.customer_import.run_import import (
-    ImportChoices,
     PreviewOutdated,
     Services,
     apply_import,
@@ -48,12 +51,12 @@ from shared.customer_import.sheet import read_mapped_sheet
 from shared.customer_import.targets import has_targets
 from shared.terms.plan_names import sells_plans
 from shared.user_input.errors import TableUnreadable
-from shared.user_input.numbers import read_currency
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 
 log = structlog.get_logger()
 
 _REGION = ("zone", "country", "currency")
+_ABOUT_COLUMNS = ("unread_figures", "guessed_change")
 
 
 @SCREEN.get("/subscriptions/import")
@@ -107,9 +110,15 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
     mapped = columns.list_fields(options.columns)
     said = {name: one for name, one in structs.asdict(options).items() if one and name not in _REGION}
     is_remembered = options == remembered and bool(said)
-    guessed = json.encode(columns.list_fields({})).decode()
+    picker = TargetPicker(request)
+    choices = read_choices(request, picker)
     render = partial(
-        _render, request, mapped=mapped, guessed=guessed, samples=columns.samples, is_remembered=is_remembered
+        _render,
+        request,
+        mapped=mapped,
+        encode_guesses=partial(encode_guesses, columns, options),
+        samples=columns.samples,
+        is_remembered=is_remembered,
     )
 
     def remember() -> None:
@@ -118,7 +127,9 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
             request.billing.call(PUT_COLUMN_MAPPING, body=body)
 
     try:
-        sheet = read_mapped_sheet(columns, options, is_reviewed=True)
+        sheet = read_mapped_sheet(
+            columns, structs.replace(options, currency=choices.default_currency or options.currency)
+        )
     except ColumnsUnclear as error:
         return render(problem=explain_finding(request.locale, error.problem))
     services = Services(request.billing, request.support, request.status)
@@ -130,17 +141,9 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
     if unclear or options.separator:
         typed = unclear[0] if unclear else request.form.values.get("amount", "8,000 / 8.000")
         render = partial(render, separator=options.separator or "", unclear_amount=typed)
-    rows = find_rows_without_currency(sheet, request.billing)
-    currency = (_choose_currency(request) or "") if rows else None
-    render = partial(render, currency=currency, price_per=options.price_per if has_seats else None)
-    if currency == "" or (has_seats and not options.price_per):
-        return render()
-    if currency:
-        sheet = fill_currency(sheet, rows, currency)
-    picker = TargetPicker(request)
+    render = partial(render, price_per=options.price_per if has_seats else None)
     cells = {row.line: {one: row.values.get(one) or "" for one in ("name", "product")} for row in sheet.rows}
-    choices = _decide(request, picker)
-    file_digest = sha256(data + repr((mapped, options, choices, currency)).encode()).hexdigest()
+    file_digest = sha256(data + repr((mapped, options, choices)).encode()).hexdigest()
     seen_file, _, seen_report = request.form.values.get("seen", "").partition(" ")
     if seen_file == file_digest and seen_report and not request.form.errors:
         try:
@@ -155,10 +158,16 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
             report.warnings = [one for one in report.warnings if one.code != "credits_may_follow"]
             return _render(request, **describe_report(request, report), cells=cells)
     report = preview_import(sheet, services, progress=progress, choices=choices)
-    if set(report.counts) == {"unchanged"}:  # there is nothing to confirm
+    asked = {one.code: one for one in report.questions}
+    if set(report.counts) == {"unchanged"} and not asked:  # there is nothing to confirm
         remember()
+    if "which_currency" in asked or "currency" in request.form.values:
+        render = partial(render, currency=request.billing.call(GET_CURRENCIES).currency or "")
     return render(
-        **describe_with_credits(request, report),
+        **(describe_report if asked else describe_with_credits)(request, report),
+        asked=asked,
+        asked_columns={one.values["header"]: one for one in report.questions if one.code in _ABOUT_COLUMNS},
+        asked_names=ask_about_names(report, choices),
         seen=f"{file_digest} {report.digest}",
         is_outdated=bool(seen_file),
         cells=cells,
@@ -167,27 +176,6 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
         questions=ask_about_values(request, sheet, options, report, picker),
         warned_of={one.code for one in report.warnings},
     )
-
-
-def _decide(request: RequestContext, picker: TargetPicker) -> ImportChoices:
-    """Reads the import choices. By default, a subscription's first targets are backdated to its start."""
-    sent = request.form.values
-    if "all_targets" in sent:
-        request.form.values = {**sent, "picked": " ".join(picker.probed), "targets": ""}
-    if len(targets := picker.read()) > MAX_TARGETS:
-        request.form.refuse("targets", "import_too_many_targets", most=MAX_TARGETS)
-    from_start = "targets_from_start" in sent or "targets_from_start_asked" not in sent
-    return ImportChoices(
-        [] if "targets" in request.form.errors else targets, from_start, "price_from_start" in sent
-    )
-
-
-def _choose_currency(request: RequestContext) -> str | None:
-    """Returns the currency from the form, or the installation's if the form has no such field yet. None means
-    that the person must be asked."""
-    if "currency" in request.form.values:
-        return request.form.read("currency", read_currency)
-    return request.billing.call(GET_CURRENCIES).currency
 
 
 def _render(request: RequestContext, **values: Any) -> Response:

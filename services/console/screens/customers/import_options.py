@@ -1,22 +1,26 @@
-"""Reads the import form's options for parsing the file, and lists the values to ask the person about."""
+"""Reads the answers in the import form, and lists the values and names to ask the person about."""
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from collections.abc import Iterable
+from typing import NamedTuple, get_args
 
 from msgspec import DecodeError, json
 
 from garant.choices import TERM_MONTHS
+from garant.events import MAX_TARGETS
 from services.console.pages.forms import name_choices
 from services.console.screens.customers.subscriptions import name_deployments
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff.request import RequestContext
-from shared.customer_import.columns import CHOICE_COLUMNS, FIELDS
+from shared.customer_import.columns import CHOICE_COLUMNS, FIELDS, Confirmation
 from shared.customer_import.mapping import SheetColumns, resembles_subscription
 from shared.customer_import.report import Report
+from shared.customer_import.run_import import ImportChoices
 from shared.customer_import.sheet import Sheet, SheetOptions
 from shared.terms.plan_names import fetch_plans
 from shared.user_input.dates import DateOrder
+from shared.user_input.numbers import read_currency
 from shared.user_input.sheets.amounts import Separator
 
 DATE_ORDERS: tuple[DateOrder, ...] = ("month-first", "day-first")
@@ -37,6 +41,13 @@ class ValueQuestion(NamedTuple):
     def picker_name(self) -> str:
         """The form field of this question's picker. It uses the value, as question numbers can change."""
         return f"meant-{self.typed.encode().hex()}"
+
+
+def encode_guesses(columns: SheetColumns, options: SheetOptions, asked: Iterable[str]) -> str:
+    """Returns the guessed field of each header, for the form to send back. A column that was chosen or is
+    `asked` about has "?", so that its answer counts as a choice even if it confirms the guess."""
+    guesses = columns.list_fields({})
+    return json.encode(guesses | dict.fromkeys(guesses.keys() & {*options.columns, *asked}, "?")).decode()
 
 
 def choose_options(request: RequestContext, columns: SheetColumns, remembered: SheetOptions) -> SheetOptions:
@@ -82,11 +93,39 @@ def choose_options(request: RequestContext, columns: SheetColumns, remembered: S
     )
 
 
+def read_choices(request: RequestContext, picker: TargetPicker) -> ImportChoices:
+    """Reads the form's answers that apply to all rows."""
+    form, sent = request.form, request.form.values
+    if "all_targets" in sent:
+        form.values = {**sent, "picked": " ".join(picker.probed), "targets": ""}
+    if len(targets := picker.read()) > MAX_TARGETS:
+        form.refuse("targets", "import_too_many_targets", most=MAX_TARGETS)
+    answers = ((sent.get(f"name-{n}", ""), sent.get(f"renamed-{n}")) for n in range(1, _MOST_VALUES + 1))
+    first_targets = sent.get("targets_from", "")
+    return ImportChoices(
+        default_targets=[] if "targets" in form.errors else targets,
+        targets_from_start=first_targets == "start",
+        price_from_start="price_from_start" in sent,
+        default_currency=form.read("currency", read_currency, required=False),
+        targets_from=str(request.today.replace(day=1)) if first_targets == "month" else None,
+        confirmed=[one for one in get_args(Confirmation) if f"confirm-{one}" in sent],
+        renamed={name: account for name, account in answers if account},
+    )
+
+
+def ask_about_names(report: Report, choices: ImportChoices) -> dict[str, list[str]]:
+    """Returns the accounts to offer for each name that may be a renamed customer, or was said to be one."""
+    asked = (one.values for one in report.questions if one.code == "renamed_or_new")
+    names = {name: [account] for name, account in choices.renamed.items()}
+    names |= {one["name"]: one["ids"].split() for one in asked}
+    return dict(list(names.items())[:_MOST_VALUES])
+
+
 def ask_about_values(
     request: RequestContext, sheet: Sheet, options: SheetOptions, report: Report, picker: TargetPicker
 ) -> list[ValueQuestion]:
     """Returns a question for each value in the sheet that was not understood or already has a mapping."""
-    found = (one for row in report.rows for one in (*row.problems, *row.warnings))
+    found = report.questions + [one for row in report.rows for one in row.problems]
     unknown = {(one.column, one.values.get("typed") or one.values.get("target")) for one in found}
     asked = [
         (field, typed)

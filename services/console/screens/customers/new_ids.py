@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from itertools import count
 
+from garant.client.billing.imports import GET_IMPORT_SETTINGS
 from garant.client.billing.subscriptions import GET_TAKEN_IDS, TakenIdsResponse
 from garant.client.support.contacts import LIST_ACCOUNTS
 from services.console.staff.request import RequestContext
-from shared.customer_import.customer_names import make_id
+from shared.customer_import.customer_names import generate_id
 from shared.user_input.words import fold_text
 
 
@@ -19,16 +20,20 @@ def propose_subscription(request: RequestContext, account: str) -> str:
 
 
 def read_ids(request: RequestContext, *, is_new_customer: bool) -> tuple[str, str, str]:
-    """Returns (account, subscription, owner). The first two ids are typed or derived. `owner` is the existing
-    account that already has the new customer's id or name, or ""."""
+    """Returns (account, subscription, owner). The first two ids are typed or generated. `owner` is the
+    existing account that already has the new customer's id or name, or ""."""
     form, sent = request.form, request.form.values
-    is_derived = is_new_customer and not sent.get("account", "").strip()
-    name = form.line("name", 70, required=is_derived)
-    account = make_id(name) if is_derived else form.id("account")
+    is_generated = is_new_customer and not sent.get("account", "").strip()
+    name = form.line("name", 70, required=is_generated)
+    account = (
+        generate_id(name, request.billing.call(GET_IMPORT_SETTINGS).id_key)
+        if is_generated
+        else form.id("account")
+    )
     proposed = account if is_new_customer else sent.get("proposed")
     subscription = proposed if proposed and not sent.get("subscription") else form.id("subscription")
     owner = check_ids(request, account, subscription, is_new_customer=is_new_customer) if account else ""
-    if is_derived and name and not owner:
+    if is_generated and name and not owner:
         names = request.pickers["customers"].search(name).items()
         owner = next((id for id, other in names if id != account and fold_text(other) == fold_text(name)), "")
         if owner:
