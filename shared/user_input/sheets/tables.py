@@ -14,6 +14,7 @@ from shared.user_input.errors import TableUnreadable
 from shared.user_input.numbers import ExactNumber, MergedNumber, is_number
 from shared.user_input.sheets.csv_rows import MAX_TITLE_ROWS, find_header, iterate_rows, split_lines
 from shared.user_input.sheets.headers import Column, KnownColumns
+from shared.user_input.sheets.hidden_rows import HiddenRows, HiddenRowsUndecided
 from shared.user_input.sheets.spreadsheet_output import from_text_cell
 from shared.user_input.sheets.work_budget import WorkBudget
 from shared.user_input.text_files import TextUnreadable, decode_text
@@ -75,7 +76,8 @@ class Table(Struct, frozen=True):
 class Grid:
     """A table whose columns are not identified yet. The header is on `line`, and `rows()` gives (line, cells)
     for each row below it. `delimiter` is None for a workbook. `labels` are the columns' `names`, with a
-    number such as "column 3" added where a name is missing or repeated."""
+    number such as "column 3" added where a name is missing or repeated. `hidden` has the lines of a
+    workbook's rows that are hidden or struck through."""
 
     def __init__(
         self,
@@ -83,8 +85,9 @@ class Grid:
         rows: Callable[[], Iterable[tuple[int, Sequence[str]]]],
         delimiter: str | None = None,
         line: int = 1,
+        hidden: Collection[int] = (),
     ) -> None:
-        self.line = line
+        self.line, self.hidden = line, hidden
         self.header, self.rows, self.delimiter = [_clean_cell(cell) for cell in header], rows, delimiter
         self.names = [" ".join(name.split()) for name in (self.header + [""] * MAX_COLUMNS)[:MAX_COLUMNS]]
         self.labels: list[str] = []
@@ -99,13 +102,14 @@ def read_table(
     *,
     required: Collection[str] = (),
     skip: Collection[str] = (),
+    hidden_rows: HiddenRows | None = None,
 ) -> Table:
     """Reads a CSV or xlsx file. `columns` maps each expected column's name to its aliases.
 
     Titles, empty rows, a repeated header and a last row of totals are left out, as are the columns with a
-    header in `skip`. Raises TableUnreadable.
+    header in `skip`. Raises TableUnreadable, or HiddenRowsUndecided if `hidden_rows` is needed.
     """
-    grid = read_grid(data, columns, required=required)
+    grid = read_grid(data, columns, required=required, hidden_rows=hidden_rows)
     found = KnownColumns(columns).find_all(["" if name in skip else name for name in grid.names])
     table = select_columns(grid, found)
     for name in required:
@@ -124,10 +128,12 @@ def read_grid(
     required: Collection[str],
     any_header: bool = False,
     or_fullest: bool = False,
+    hidden_rows: HiddenRows | None = None,
 ) -> Grid:
     """Reads a CSV or xlsx file. The header is the row that names the most `columns`. Two options add a
     fallback for unknown headers: `any_header` takes the first row with the most cells that begin with a
-    letter, and `or_fullest` the first row with the most filled cells. Raises TableUnreadable."""
+    letter, and `or_fullest` the first row with the most filled cells. Raises TableUnreadable, or
+    HiddenRowsUndecided if `hidden_rows` is needed."""
     if len(data) > MAX_TABLE_BYTES:
         raise TableUnreadable(f"is larger than {MAX_TABLE_BYTES // 1_000_000} MB; split it")
     if kind := next((kind for start, kind in _OTHER_FORMATS.items() if data.startswith(start)), None):
@@ -152,7 +158,18 @@ def read_grid(
     if grid is None:
         wanted = ", ".join(required or columns)
         raise TableUnreadable(f"has no header; name the columns in a row above the data: {wanted}")
-    return grid
+    return decide_hidden_rows(grid, hidden_rows)
+
+
+def decide_hidden_rows(grid: Grid, answer: HiddenRows | None) -> Grid:
+    """Returns `grid` with or without its hidden and struck-through rows, as the user's `answer` says. Without
+    an answer, raises HiddenRowsUndecided for those that hold data: a title, header or total does not."""
+    if not grid.hidden or answer == "import":
+        return grid
+    if answer is None and (lines := [one.line for one in _read_rows(grid, {})[0] if one.line in grid.hidden]):
+        raise HiddenRowsUndecided(lines)
+    shown = [(line, cells) for line, cells in grid.rows() if line not in grid.hidden]
+    return Grid(grid.header, shown.copy, grid.delimiter, grid.line)
 
 
 def select_columns(grid: Grid, found: _Found) -> Table:
@@ -218,11 +235,11 @@ def _read_xlsx(
     from shared.user_input.sheets.xlsx_rows import read_sheets
 
     grids = {}
-    for title, rows in read_sheets(data, MAX_ROWS + MAX_TITLE_ROWS, MAX_COLUMNS, budget).items():
+    for title, (rows, hidden) in read_sheets(data, MAX_ROWS + MAX_TITLE_ROWS, MAX_COLUMNS, budget).items():
         counts = [score(cells) for _, cells in rows[:MAX_TITLE_ROWS]]
         if any(counts):
             start = counts.index(max(counts))
-            grids[title] = Grid(rows[start][1], rows[start + 1 :].copy, line=rows[start][0])
+            grids[title] = Grid(rows[start][1], rows[start + 1 :].copy, line=rows[start][0], hidden=hidden)
     candidates = [grid for grid in grids.values() if known.count(grid.header)] or grids.values()
     best = max(candidates, key=lambda grid: (bool(grid.rows()), known.count(grid.header)), default=None)
     if best is None:

@@ -6,10 +6,10 @@ openpyxl's own reader is not used: it builds objects for every row, style and ra
 from __future__ import annotations
 
 import posixpath
-import re
 from bisect import bisect_right
 from collections.abc import Callable
 from operator import itemgetter
+from typing import NamedTuple
 from zipfile import ZipFile
 
 from openpyxl.styles.numbers import BUILTIN_FORMATS
@@ -28,19 +28,26 @@ from shared.user_input.sheets.xlsx_archive import (
     read_elements,
 )
 from shared.user_input.sheets.xlsx_numbers import format_time, make_formatter
+from shared.user_input.sheets.xlsx_text import RichText, TextReader, read_struck_fonts
 
-_ESCAPED = re.compile(r"_x(00[01][0-9A-Fa-f]|005[Ff])_")
 _TRUE = ("1", "true")
 _FORMAT_STEPS = 50
 _RANGE_STEPS = 10
+_MIN_HEIGHT = 2
+"""In points. A row that somebody has dragged shut may keep a height of a pixel or two."""
 
-SheetRows = list[tuple[int, list[str]]]
-"""The row number and the cells of each row that is not empty."""
+
+class Worksheet(NamedTuple):
+    """`rows` has the number and the cells of each row that is not empty. `hidden` has the numbers of those
+    that are hidden or have a struck-through cell."""
+
+    rows: list[tuple[int, list[str]]]
+    hidden: set[int]
 
 
 def read_sheets(
     data: bytes, max_rows: int, max_columns: int, budget: WorkBudget | None = None
-) -> dict[str, SheetRows]:
+) -> dict[str, Worksheet]:
     """Returns the rows of each visible sheet, keyed by the sheet's title. Raises TableUnreadable."""
     try:
         with ZipFile(open_archive(data, max_rows)) as archive:
@@ -55,29 +62,8 @@ def read_sheets(
         raise TableUnreadable("is damaged, or no Excel workbook; save it again as xlsx or CSV") from error
 
 
-class _Text:
-    """Collects the rich-text runs (pieces) of a string, and leaves out their phonetic guides."""
-
-    def __init__(self, budget: WorkBudget) -> None:
-        self._budget = budget
-        self._runs: list[str] = []
-
-    def add(self, parent: str, _: Attributes, text: str) -> None:
-        if parent != "rPh":
-            self._runs.append(text)
-
-    def take(self) -> str:
-        if not self._runs:
-            return ""
-        text, self._runs = "".join(self._runs), []
-        if "_x" not in text:
-            return text
-        self._budget.spend(text.count("_x"))
-        return _ESCAPED.sub(lambda found: chr(int(found[1], 16)), text)
-
-
 class _Workbook:
-    """The visible `sheets`, and the strings and number formats that their cells refer to."""
+    """The visible `sheets`, and the strings and styles that their cells refer to."""
 
     def __init__(self, archive: ZipFile, budget: WorkBudget) -> None:
         self.budget, self.filled_cells = budget, 0
@@ -101,7 +87,9 @@ class _Workbook:
             and sheet.get("state", "visible") == "visible"
         }
         self.strings = self._read_strings(archive)
-        self._formats = self._read_formats(archive, posixpath.join(folder, "styles.xml")) or ["General"]
+        self._formats, self.struck_styles = ["General"], set[int]()
+        if (styles := posixpath.join(folder, "styles.xml")) in archive.namelist():
+            self._read_styles(archive, styles)
         self._formatters: dict[str, Callable[[float], str]] = {}
 
     def format_number(self, value: float, style: int) -> str:
@@ -111,20 +99,20 @@ class _Workbook:
             self._formatters[code] = make_formatter(code, self._epoch)
         return self._formatters[code](value)
 
-    def _read_strings(self, archive: ZipFile) -> list[str]:
-        strings, text = list[str](), _Text(self.budget)
+    def _read_strings(self, archive: ZipFile) -> list[str | RichText]:
+        strings, text = list[str | RichText](), TextReader(self.budget)
         (parts,) = read_elements(archive, "[Content_Types].xml", self.budget, "Types/Override")
         if shared := next((one for one in parts if one["ContentType"].endswith("sharedStrings+xml")), None):
             part = XmlPart(archive, shared["PartName"][1:], self.budget)
-            part.parse({"t": text.add, "si": lambda *_: strings.append(text.take())})
+            part.parse({**text.handlers, "si": lambda *_: strings.append(text.take())})
         return strings
 
-    def _read_formats(self, archive: ZipFile, name: str) -> list[str]:
-        if name not in archive.namelist():
-            return []
+    def _read_styles(self, archive: ZipFile, name: str) -> None:
         custom, styles = read_elements(archive, name, self.budget, "numFmts/numFmt", "cellXfs/xf")
         codes = BUILTIN_FORMATS | {int(one["numFmtId"]): one["formatCode"] for one in custom}
-        return [codes.get(int(one.get("numFmtId", 0)), "General") for one in styles]
+        self._formats = [codes.get(int(one.get("numFmtId", 0)), "General") for one in styles] or ["General"]
+        fonts = read_struck_fonts(XmlPart(archive, name, self.budget))
+        self.struck_styles = {index for index, one in enumerate(styles) if int(one.get("fontId", 0)) in fonts}
 
 
 class _SheetReader:
@@ -132,15 +120,19 @@ class _SheetReader:
 
     def __init__(self, workbook: _Workbook, max_rows: int, max_columns: int) -> None:
         self._workbook, self._max_rows, self._max_columns = workbook, max_rows, max_columns
-        self._rows: SheetRows = []
+        self._rows: list[tuple[int, list[str]]] = []
         self._cells: list[str] = []
-        self._number = self._column = 0
-        self._inline, self._value, self._has_formula = _Text(workbook.budget), _Text(workbook.budget), False
+        self._hidden: set[int] = set()
+        self._struck: dict[int, int] = {}
+        """The struck-through cells of each row that has any, as one bit for each column."""
+        self._number = self._column = self._struck_columns = 0
+        self._inline, self._value = TextReader(workbook.budget), TextReader(workbook.budget)
+        self._has_formula = self._has_plain_cell = False
 
-    def read(self, part: XmlPart) -> SheetRows:
-        values: dict[str, Handler] = {"v": self._value.add, "t": self._inline.add, "f": self._end_formula}
+    def read(self, part: XmlPart) -> Worksheet:
+        values: dict[str, Handler] = {**self._inline.handlers, "v": self._value.add, "f": self._end_formula}
         part.parse({**values, "c": self._end_cell, "row": self._end_row, "mergeCell": self._fill_down})
-        return self._rows
+        return Worksheet(self._rows, self._hidden)
 
     def _end_formula(self, _parent: str, _formula: Attributes, _text: str) -> None:
         self._has_formula = True
@@ -156,6 +148,11 @@ class _SheetReader:
             # XlsxWriter, and so pandas, stores 0 as the result of every formula.
             if (value == "0" and self._workbook.awaits_calculation) or not (value or is_text):
                 raise TableUnreadable("has formulas without results; open it in a spreadsheet, and save it")
+        if value and cell.get("t") == "s":
+            value = self._workbook.strings[int(str(value))]
+        is_struck = bool(value) and int(cell.get("s") or 0) in self._workbook.struck_styles
+        if isinstance(value, RichText):
+            value, is_struck = value.in_struck_cell if is_struck else value.in_plain_cell
         if value and (text := self._read_value(value, cell)):
             if self._column > self._max_columns:
                 raise TableUnreadable(
@@ -164,11 +161,12 @@ class _SheetReader:
             self._workbook.filled_cells += 1
             check_size(len(self._rows) + 1, self._workbook.filled_cells, self._max_rows)
             _put_cell(self._cells, self._column, text)
+            self._has_plain_cell |= "s" not in cell
+            if is_struck and not text.isspace():
+                self._struck_columns |= 1 << self._column
 
     def _read_value(self, value: str, cell: Attributes) -> str:
         match cell.get("t", "n"):
-            case "s":
-                return self._workbook.strings[int(value)]
             case "n":
                 number = int(value) if value.lstrip("-").isdigit() else float(value)
                 return self._workbook.format_number(number, int(cell.get("s") or 0))
@@ -184,7 +182,17 @@ class _SheetReader:
         if self._cells:
             self._workbook.budget.spend_on_cells(self._cells)
             self._rows.append((self._number, self._cells))
-            self._cells = []
+            if self._struck_columns:
+                self._struck[self._number] = self._struck_columns
+            if self._struck_columns or self._is_hidden(row):
+                self._hidden.add(self._number)
+            self._cells, self._struck_columns, self._has_plain_cell = [], 0, False
+
+    def _is_hidden(self, row: Attributes) -> bool:
+        """Whether the row's own attributes hide it, as filters and collapsed groups do too, or strike it
+        through. LibreOffice gives a row's style to the cells that have none."""
+        is_struck = self._has_plain_cell and "s" in row and int(row["s"]) in self._workbook.struck_styles
+        return is_struck or row.get("hidden") in _TRUE or float(row.get("ht") or _MIN_HEIGHT) < _MIN_HEIGHT
 
     def _fill_down(self, _parent: str, merged: Attributes, _text: str) -> None:
         """Copies a merged cell's value into the other rows that it spans. Only the first row stores it."""
@@ -198,6 +206,8 @@ class _SheetReader:
             budget.spend_on_cells([*[""] * column, text or " "], times=last - first)
             for _, cells in rows[first:last]:
                 _put_cell(cells, column, text)
+            if self._struck.get(top, 0) >> column & 1:
+                self._hidden.update(number for number, _ in rows[first:last])
 
 
 def _put_cell(cells: list[str], column: int, text: str) -> None:
