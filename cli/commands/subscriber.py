@@ -7,7 +7,7 @@ from typing import BinaryIO
 
 import click
 
-from cli.terminal.options import LANGUAGES, column_option, json_option
+from cli.terminal.options import LANGUAGES, column_option, hidden_rows_option, json_option
 from cli.terminal.output import format_time, is_interactive, note_encoding, one_line, print_json, print_rows
 from garant.client import STATUS, SUPPORT
 from garant.client.status.subscribers import (
@@ -91,6 +91,7 @@ def export_subscribers() -> None:
     help="The component that a name in the file means: its id, * for all, or - for none. May be repeated.",
 )
 @column_option
+@hidden_rows_option
 @click.option("--dry-run", is_flag=True, help="Only show the preview.")
 @click.option("--yes", is_flag=True, help="Do not ask at a terminal.")
 @json_option
@@ -99,6 +100,7 @@ def import_subscribers(
     language: str | None,
     choices: tuple[str, ...],
     columns: dict[str, str],
+    hidden_rows: str | None,
     dry_run: bool,
     yes: bool,
     as_json: bool,
@@ -113,7 +115,7 @@ def import_subscribers(
     components = dict(choice.rsplit("=", 1) for choice in choices)
     note_encoding(data := file.read())
     body = {"file": b64encode(data).decode(), "language": language, "components": components}
-    body["columns"] = columns or None
+    body |= {"columns": columns or None, "hidden_rows": hidden_rows}
     result = STATUS.call(IMPORT_SUBSCRIBERS, body=body | {"dry_run": True})
     if not as_json:
         _print_preview(result, components)

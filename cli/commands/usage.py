@@ -6,7 +6,7 @@ from typing import BinaryIO, Literal
 
 import click
 
-from cli.terminal.options import account_option, column_option, json_option
+from cli.terminal.options import account_option, column_option, hidden_rows_option, json_option
 from cli.terminal.output import note_encoding, one_line, print_rows
 from cli.terminal.typed_values import AMOUNT, MONTH
 from garant.client import BILLING
@@ -43,12 +43,14 @@ def set_usage(**row: str) -> None:
 @click.option("--dry-run", is_flag=True, help="Change nothing; show what would change.")
 @click.option("--amount-separator", type=click.Choice(["thousands", "decimal"]), help="How 8,000 is read.")
 @column_option
+@hidden_rows_option
 @json_option
 def import_usage(
     file: BinaryIO,
     dry_run: bool,
     amount_separator: Literal["thousands", "decimal"] | None,
     columns: dict[str, str],
+    hidden_rows: Literal["skip", "import"] | None,
     as_json: bool,
 ) -> None:
     """Import usage fees from CSV or xlsx.
@@ -63,7 +65,7 @@ def import_usage(
 
     note_encoding(data := file.read(MAX_TABLE_BYTES + 1))
     try:
-        rows = preview_usage(data, BILLING, amount_separator, columns)
+        rows = preview_usage(data, BILLING, amount_separator, columns, hidden_rows)
     except TableUnreadable as error:
         raise click.ClickException(f"{getattr(file, 'name', 'the file')} {error}") from None
     if names := one_line(list(rows.ignored_columns)):

@@ -66,6 +66,11 @@ column_option = click.option(
     callback=_read_columns,
     help="Read a column as this field, or ignore it with HEADER=; may be repeated.",
 )
+hidden_rows_option = click.option(
+    "--hidden-rows",
+    type=click.Choice(["skip", "import"]),
+    help="What to do with a workbook's hidden and struck-through rows. Required if it has any.",
+)
 account_option = click.option("--account", help="Filter by account.")
 key_option = click.option("--key", help=_KEY_HELP)
 required_key_option = click.option("--key", required=True, help=_KEY_HELP)

@@ -23,6 +23,7 @@ from shared.user_input.numbers import find_currency, find_decimal_mark, is_numbe
 from shared.user_input.sheets.amounts import Separator, read_sheet_amount
 from shared.user_input.sheets.column_choices import decide_columns
 from shared.user_input.sheets.headers import in_any_order
+from shared.user_input.sheets.hidden_rows import HiddenRows
 from shared.user_input.sheets.tables import read_grid
 from shared.user_input.words import fold_text
 
@@ -68,11 +69,13 @@ def preview_usage(
     billing: ServiceClient,
     separator: Separator | None = None,
     columns: Mapping[str, str] | None = None,
+    hidden_rows: HiddenRows | None = None,
 ) -> UsageRows:
     """Reads a CSV or xlsx file, and returns each row with its problem or with billing's dry-run result.
-    `columns` maps a header to a column name, or to "" to ignore it. Raises TableUnreadable or
-    ColumnsUndecided."""
-    grid, known = read_grid(data, _COLUMNS, required=("month", "amount")), _Subscriptions(billing)
+    `columns` maps a header to a column name, or to "" to ignore it. Raises TableUnreadable,
+    ColumnsUndecided or HiddenRowsUndecided."""
+    grid = read_grid(data, _COLUMNS, required=("month", "amount"), hidden_rows=hidden_rows)
+    known = _Subscriptions(billing)
 
     def may_matter(_header: str, cells: Sequence[str]) -> bool:
         return any(_is_figure(cell) or known.is_product(cell) or _is_month(cell) for cell in cells)

@@ -6,6 +6,7 @@ from garant.client import BILLING
 from garant.client.billing.customers import PUT_CUSTOMER
 from tests.commands.helper import garant, garant_json, run
 from tests.commands.test_billing_commands import SOLD, engine  # noqa: F401
+from tests.user_input.test_hidden_rows import untidy_workbook
 
 SHEET = "Customer;Product;Month;Usage fee\nmüller ag;api;Nov-25;CHF 1’200.50\nA-1;Maps;2025-11-01;0\n"
 
@@ -111,3 +112,11 @@ def test_neither_the_month_nor_the_meaning_of_a_service_is_guessed():
     half_converted = "Subscription;Month;Amount\nS-1;09/01/2025;1\nS-2;30/09/2025;1"
     assert "2025-01" in run("usage import -", typed=half_converted).stderr
     assert amounts() == []
+
+
+def test_hidden_rows_stop_the_import_until_the_option_decides():
+    rows = [["Subscription", "Month", "Amount"], ["S-1", "2025-10", 5], ["S-1", "2025-11", 6]]
+    data = untidy_workbook(rows, hidden=[2])
+    assert "(1 in all): 2. Add --hidden-rows" in str(run("usage import -", typed=data).exception)
+    garant("usage import - --hidden-rows skip", typed=data)
+    assert amounts() == ["6.00"]

@@ -8,8 +8,9 @@ from pathlib import Path
 from playwright.sync_api import Browser, expect
 
 from garant.client import STATUS, SUPPORT
-from tests.commands.helper import garant
+from tests.commands.helper import garant, run
 from tests.console.conftest import find_accessibility_problems, signed_in
+from tests.user_input.test_hidden_rows import untidy_workbook
 
 FILE = b"""mode,email,state,components,city
 email,eva@imported.example,active,,Bern
@@ -85,3 +86,20 @@ def test_contacts_whom_a_file_marks_as_gone_are_named(browser: Browser, address:
             {"name": "a.csv", "mimeType": "text/csv", "buffer": file.encode()}
         )
         expect(page.locator("#outcome .warn")).to_have_text(re.compile(r"page: ueli@gone\.example$"))
+
+
+def test_console_and_command_ask_about_hidden_rows_even_in_a_bare_list(
+    browser: Browser, address: str
+) -> None:
+    data = untidy_workbook([[f"{name}@hidden.example"] for name in "abc"], hidden=[1], struck=["A3"])
+    assert "(2 in all): 1, 3. Add --hidden-rows" in str(run("subscriber import -", typed=data).exception)
+    assert "New: 3," in garant("subscriber import - --dry-run --hidden-rows import", typed=data)
+    with signed_in(browser, address) as page:
+        page.goto("/status-page/subscribers/import")
+        page.get_by_label("CSV or Excel file").set_input_files(
+            {"name": "a.xlsx", "mimeType": "application/zip", "buffer": data}
+        )
+        page.get_by_label("struck-through rows (2 in all)").select_option("skip")
+        page.get_by_role("button", name="Import 1").click()
+        expect(page.locator("#outcome")).to_contain_text("Imported: 1.")
+    assert re.findall(r"\w@hidden", str(STATUS.get("/subscribers"))) == ["b@hidden"]

@@ -15,6 +15,7 @@ from tests.console.test_customer_plans import NEW, billing, console, send  # noq
 from tests.console.test_import_customers import check_look, read_seen
 from tests.console.test_invoices import open_page
 from tests.figures.test_worst_target_and_usage import close, two_outages
+from tests.user_input.test_hidden_rows import untidy_workbook
 
 # ruff: noqa: F811
 
@@ -101,3 +102,22 @@ def test_a_sheet_is_imported_and_a_missing_month_entered(billing, browser, start
     expect(page.locator("#subscription-S-1")).to_contain_text("December 2025")
     check_look(page)
     assert amounts() == ["1.50", "8000.00", "0.00"]
+
+
+def test_hidden_rows_are_asked_about_for_each_file(billing, browser, start_console, tmp_path):
+    billing.start()
+    page, file = open_page(browser, start_console(), USAGE), tmp_path / "usage.xlsx"
+    page.set_viewport_size({"width": 360, "height": 740})
+    rows = [["Customer", "Month", "Amount"], ["A-1", "2025-10", 5], ["A-1", "2025-11", 6]]
+    for hidden in (2, 3):
+        file.write_bytes(untidy_workbook(rows, hidden=[hidden]))
+        page.get_by_label("Spreadsheet").set_input_files(file)
+        expect(page.locator("#hidden-rows")).to_contain_text(f"Row numbers: {hidden}")
+        expect(page.get_by_role("button", name="Import usage fees")).to_have_count(0)
+        check_look(page)
+        page.get_by_label("struck-through rows (1 in all)").select_option(label="Leave them out")
+        page.get_by_role("button", name="Show preview").click()
+        expect(page.get_by_role("button", name="Import usage fees")).to_be_visible()
+    page.get_by_role("button", name="Import usage fees").click()
+    expect(page.locator("#outcome")).to_contain_text("Imported.")
+    assert amounts() == ["5.00"]

@@ -57,6 +57,10 @@ class ImportedSubscribers(Answer):
         description="Sample values of each unclear column, by header. No row is read until `columns` maps "
         "them",
     )
+    undecided_rows: list[int] = Field(
+        default=[],
+        description="The numbers of the hidden and struck-through rows. No row is read without `hidden_rows`",
+    )
 
 
 LIST_SUBSCRIBERS = Endpoint("GET", "/subscribers", list[Subscriber])

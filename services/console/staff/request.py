@@ -30,6 +30,7 @@ from services.console.lookups.features import KnownFeatures
 from services.console.lookups.target_lists import TargetLists
 from services.console.lookups.zone import ConsoleZone
 from services.console.pages.context import PageContext, choose_language
+from services.console.pages.hidden_rows_question import HiddenRowsQuestion
 from services.console.pages.renderer import read_locale
 from services.console.people import Person
 from services.console.settings import ConsoleSettings
@@ -69,6 +70,7 @@ class RequestContext(PageContext):
 
     notice_cookie = NOTICE_COOKIE
     code_page: CodePage | None = None
+    hidden_rows = HiddenRowsQuestion({}, b"")
 
     def __init__(
         self, request: Request, console: Console, session: Session | None, form: FormData | None = None
@@ -228,9 +230,11 @@ class RequestContext(PageContext):
         return chosen.file.read() if isinstance(chosen, UploadFile) and chosen.filename else None
 
     def read_sheet(self) -> bytes | None:
-        """The content of the table that was chosen for an import. Also sets `code_page` for its preview."""
+        """The content of the table that was chosen for an import. Also sets `code_page` and `hidden_rows`
+        for its preview."""
         data = self.read_file("file")
         self.code_page = find_code_page(data) if data else None
+        self.hidden_rows = HiddenRowsQuestion(self.form.values, data or b"")
         return data
 
     def announce(self, subject: str, *ids: str) -> None:

@@ -27,6 +27,7 @@ from shared.requests.erasure import EraseAddresses
 from shared.requests.status.subscribers import ImportSubscribers, SubscriberSearch
 from shared.user_input.errors import TableUnreadable
 from shared.user_input.sheets.column_choices import ColumnsUndecided
+from shared.user_input.sheets.hidden_rows import HiddenRowsUndecided
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage, PageById
 
@@ -66,13 +67,19 @@ def subscriber_routes(
     @routes.post("/subscriber-imports")
     def import_(body: ImportSubscribers) -> ImportedSubscribers:
         """Imports a file's new subscribers without emailing anybody. A repeat changes nothing."""
-        config, undecided = page(), {}
+        config, undecided = page(), dict[str, Any]()
         try:
-            table = read_subscribers(body.file, config.components, body.components, body.columns)
+            table = read_subscribers(
+                body.file, config.components, body.components, body.columns, body.hidden_rows
+            )
         except ColumnsUndecided as error:
             if not body.list_undecided:
                 raise InvalidRequest(f"The file {error} In the API, the option is `columns`.") from None
-            table, undecided = SubscriberTable([]), error.examples
+            table, undecided = SubscriberTable([]), {"undecided_columns": error.examples}
+        except HiddenRowsUndecided as error:
+            if not body.list_undecided:
+                raise InvalidRequest(f"{error} In the API, the option is `hidden_rows`.") from None
+            table, undecided = SubscriberTable([]), {"undecided_rows": error.lines}
         except TableUnreadable as error:
             raise InvalidRequest(f"The file {error}") from None
         if table.unknown_components:
@@ -82,7 +89,7 @@ def subscriber_routes(
             result = import_subscribers(
                 connection, table, body.language or config.language, body.dry_run, clock()
             )
-        return ImportedSubscribers(**dict[str, Any](result, undecided_columns=undecided))
+        return ImportedSubscribers(**dict[str, Any](result, **undecided))
 
     @routes.post("/subscriber-erasures")
     def erase(body: EraseAddresses) -> ErasedAddresses:

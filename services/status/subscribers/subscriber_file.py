@@ -23,8 +23,9 @@ from shared.user_input.dates import mentions_date, read_moment
 from shared.user_input.errors import TableUnreadable, UnreadableValue
 from shared.user_input.sheets.column_choices import decide_columns
 from shared.user_input.sheets.headers import in_any_order
+from shared.user_input.sheets.hidden_rows import HiddenRows
 from shared.user_input.sheets.spreadsheet_output import as_text_cell
-from shared.user_input.sheets.tables import Grid, Row, read_grid
+from shared.user_input.sheets.tables import Grid, Row, decide_hidden_rows, read_grid
 from shared.user_input.words import fold_text, read_language
 
 _OWN_COLUMNS = ("email", "language", "components", "subscribed_at")
@@ -122,11 +123,12 @@ def read_subscribers(
     components: Sequence[ComponentConfig],
     choices: Mapping[str, str],
     columns: Mapping[str, str] | None = None,
+    hidden_rows: HiddenRows | None = None,
 ) -> SubscriberTable:
     """Parses a subscriber file. `choices` maps a component's name in the file to an id, "*" (all) or "-"
-    (ignore). `columns` maps a header to one of our columns, or to "" to ignore it. Raises TableUnreadable or
-    its subclass ColumnsUndecided."""
-    grid, combined = _find_grid(data), _COLUMNS.keys() - _OWN_COLUMNS
+    (ignore). `columns` maps a header to one of our columns, or to "" to ignore it. Raises TableUnreadable,
+    its subclass ColumnsUndecided, or HiddenRowsUndecided."""
+    grid, combined = decide_hidden_rows(_find_grid(data), hidden_rows), _COLUMNS.keys() - _OWN_COLUMNS
     table = decide_columns(
         grid,
         _COLUMNS,
@@ -157,8 +159,9 @@ def read_subscribers(
 
 
 def _find_grid(data: bytes) -> Grid:
-    """The file's header and rows. A bare list of addresses is given the header that it lacks."""
-    grid = read_grid(data, _COLUMNS, required=["email"], or_fullest=True)
+    """The file's header and rows. A bare list of addresses is given the header that it lacks. Its first row
+    may be hidden like any other, so the hidden rows are all kept here."""
+    grid = read_grid(data, _COLUMNS, required=["email"], or_fullest=True, hidden_rows="import")
     is_sms_row = grid.names[0] == "sms" and grid.names[1].isdigit()
     if not is_sms_row and not any(map(_read_address, grid.header)):
         return grid
@@ -168,7 +171,9 @@ def _find_grid(data: bytes) -> Grid:
             "For Statuspage's import template, that row is: mode,email,skip_confirmation_notification"
         )
     header = [cell and "email" for cell in grid.header]
-    return Grid(header, lambda: chain([(grid.line, grid.header)], grid.rows()), grid.delimiter)
+    return Grid(
+        header, lambda: chain([(grid.line, grid.header)], grid.rows()), grid.delimiter, hidden=grid.hidden
+    )
 
 
 def _is_state(cell: str) -> bool:

@@ -6,6 +6,7 @@ from pydantic import Base64Bytes, Field
 
 from garant.choices import Language
 from shared.requests.request_body import RequestBody
+from shared.user_input.sheets.hidden_rows import HiddenRows
 from shared.web.api import Text
 
 
@@ -23,6 +24,12 @@ class ImportSubscribers(RequestBody):
     columns: dict[str, str] = Field(
         {}, description='What headers mean, like {"Left": "unsubscribed_at"}. An empty text ignores a column'
     )
+    hidden_rows: HiddenRows | None = Field(
+        None,
+        description="What to do with a workbook's hidden and struck-through rows. Required if it has any",
+    )
     list_undecided: bool = Field(
-        False, description="If a column stops the import, answer with `undecided_columns` instead of 422"
+        False,
+        description="If columns or rows stop the import, answer with `undecided_columns` or `undecided_rows` "
+        "instead of 422",
     )

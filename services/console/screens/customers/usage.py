@@ -24,6 +24,7 @@ from shared.user_input.dates import read_month
 from shared.user_input.errors import AmbiguousValue, TableUnreadable, UnreadableValue
 from shared.user_input.sheets.amounts import Separator
 from shared.user_input.sheets.column_choices import ColumnsUndecided
+from shared.user_input.sheets.hidden_rows import HiddenRowsUndecided
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 
 _SHOWN_MOST = 200
@@ -68,7 +69,10 @@ def import_file(request: StaffRequest) -> Response:
     questions, separator = ColumnQuestions(sent, data), _SEPARATORS.get(sent.get("separator", ""))
     render = partial(_render, request, questions=questions)
     try:
-        rows = preview_usage(data, request.billing, separator, questions.chosen)
+        rows = preview_usage(data, request.billing, separator, questions.chosen, request.hidden_rows.answer)
+    except HiddenRowsUndecided as error:
+        request.hidden_rows.ask(error.lines)
+        return render()
     except ColumnsUndecided as error:
         questions.undecided = error.examples
         return render()

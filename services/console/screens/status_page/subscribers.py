@@ -88,8 +88,8 @@ def import_subscribers(request: StaffRequest) -> Response:
     questions = ColumnQuestions(values, data)
     try:
         language = values.get("language") or request.status.call(GET_PAGE).language
-        body = {"file": b64encode(data).decode(), "language": language, "components": chosen}
-        body |= {"columns": dict(sorted(questions.chosen.items()))}
+        body: dict[str, Any] = {"file": b64encode(data).decode(), "language": language, "components": chosen}
+        body |= {"columns": dict(sorted(questions.chosen.items())), "hidden_rows": request.hidden_rows.answer}
         seen = sha256(repr(body).encode()).hexdigest()
         is_done = values.get("seen") == seen
         result = request.status.call(
@@ -100,6 +100,7 @@ def import_subscribers(request: StaffRequest) -> Response:
     except RequestRefused as refusal:
         return _render(request, "import", result=None, problem=str(refusal), questions=questions)
     questions.undecided = result.undecided_columns
+    request.hidden_rows.ask(result.undecided_rows)
     shown = {"seen": seen, "is_done": is_done, "language_choices": LANGUAGE_CHOICES}
     shown["gone_contacts"] = find_gone_contacts(result, request.support)
     return _render(request, "import", result=result, problem="", questions=questions, **shown)
