@@ -19,6 +19,7 @@ from shared.terms.plan_names import sells_plans
 from shared.user_input.dates import DateOrder
 from shared.user_input.errors import TableUnreadable
 from shared.user_input.sheets.amounts import Separator
+from shared.user_input.sheets.hidden_rows import HiddenRows
 from shared.user_input.words import fold_text
 
 
@@ -31,10 +32,11 @@ def read_with_mapping(
     date_order: DateOrder | None = None,
     separator: Separator | None = None,
     currency: str | None = None,
+    hidden_rows: HiddenRows | None = None,
 ) -> Sheet:
     """Reads the sheet. The given options override the mapping remembered from the console, and a warning
     lists the remembered options that were used. Raises TableUnreadable."""
-    columns = SheetColumns(data, partial(sells_plans, BILLING), partial(has_targets, STATUS))
+    columns = SheetColumns(data, partial(sells_plans, BILLING), partial(has_targets, STATUS), hidden_rows)
     given = dict(_read_pair(pair, columns.samples) for pair in pairs)
     stored = fetch_options(BILLING, () if no_remembered else columns.samples)
     kept = {

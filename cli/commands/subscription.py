@@ -10,7 +10,14 @@ from typing import Any, BinaryIO, Literal
 import click
 
 from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
-from cli.terminal.options import DEPLOYMENTS, LANGUAGES, account_option, json_option, key_option
+from cli.terminal.options import (
+    DEPLOYMENTS,
+    LANGUAGES,
+    account_option,
+    hidden_rows_option,
+    json_option,
+    key_option,
+)
 from cli.terminal.output import is_interactive, note_encoding, print_json, print_table
 from cli.terminal.typed_values import AMOUNT, CURRENCY, DATE
 from garant.choices import TERM_MONTHS
@@ -175,6 +182,7 @@ def _choose_currency(*, may_be_swiss: bool = True) -> str:
     "--prices-from-start", is_flag=True, help="Correct a price that has never changed from the start."
 )
 @click.option("--no-remembered", is_flag=True, help="Do not use the mapping remembered from the console.")
+@hidden_rows_option
 @json_option
 def import_subscriptions(
     file: BinaryIO,
@@ -192,6 +200,7 @@ def import_subscriptions(
     targets_from_start: bool = False,
     prices_from_start: bool = False,
     separator: Literal["thousands", "decimal"] | None = None,
+    hidden_rows: Literal["skip", "import"] | None = None,
 ) -> None:
     """Import subscriptions, addresses and contacts from CSV or xlsx.
 
@@ -216,7 +225,7 @@ def import_subscriptions(
     note_encoding(data := file.read(MAX_TABLE_BYTES + 1))
     try:
         sheet = read_with_mapping(
-            data, columns, price_per, no_remembered, values, date_order, separator, currency
+            data, columns, price_per, no_remembered, values, date_order, separator, currency, hidden_rows
         )
     except TableUnreadable as error:
         raise click.ClickException(f"{getattr(file, 'name', 'the file')} {error}") from None

@@ -26,6 +26,7 @@ from shared.customer_import.header_words import drop_asides, guess_by_words
 from shared.customer_import.period_prices import find_period_currency, guess_period_price
 from shared.user_input.errors import TableUnreadable
 from shared.user_input.sheets.headers import Column, KnownColumns, find_unit
+from shared.user_input.sheets.hidden_rows import HiddenRows
 from shared.user_input.sheets.tables import read_grid, sample_columns, select_columns
 from shared.user_input.words import fold_text, nearest
 
@@ -60,9 +61,15 @@ class SheetColumns:
     """
 
     def __init__(
-        self, data: bytes, has_plans: Callable[[], bool], has_targets: Callable[[list[str]], bool] = any
+        self,
+        data: bytes,
+        has_plans: Callable[[], bool],
+        has_targets: Callable[[list[str]], bool] = any,
+        hidden_rows: HiddenRows | None = None,
     ) -> None:
-        self.grid = read_grid(data, COLUMNS, required=("subscription",), any_header=True)
+        self.grid = read_grid(
+            data, COLUMNS, required=("subscription",), any_header=True, hidden_rows=hidden_rows
+        )
         self.samples = sample_columns(self.grid)
         self._guessed, self._notes = dict[str, Column](), dict[str, Finding]()
         self._guess(COLUMNS | PLAN_COLUMN, has_plans)

@@ -49,6 +49,7 @@ from shared.customer_import.targets import has_targets
 from shared.terms.plan_names import sells_plans
 from shared.user_input.errors import TableUnreadable
 from shared.user_input.numbers import read_currency
+from shared.user_input.sheets.hidden_rows import HiddenRowsUndecided
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 
 log = structlog.get_logger()
@@ -87,6 +88,9 @@ def _answer(request: RequestContext, data: bytes, progress: Progress) -> Respons
     text, reason = request.locale.text, ""
     try:
         return _preview_or_apply(request, data, progress)
+    except HiddenRowsUndecided as error:
+        request.hidden_rows.ask(error.lines)
+        return _render(request)
     except TableUnreadable as error:
         return _render(request, problem=text("import_unreadable"), reason=f"The file {error}")
     except ServiceAway as error:
@@ -101,7 +105,8 @@ def _answer(request: RequestContext, data: bytes, progress: Progress) -> Respons
 
 
 def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) -> Response:
-    columns = SheetColumns(data, partial(sells_plans, request.billing), partial(has_targets, request.status))
+    checks = partial(sells_plans, request.billing), partial(has_targets, request.status)
+    columns = SheetColumns(data, *checks, request.hidden_rows.answer)
     remembered = fetch_options(request.billing, columns.samples)
     options = choose_options(request, columns, remembered)
     mapped = columns.list_fields(options.columns)
