@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Any, BinaryIO
+from typing import Any, BinaryIO, Literal
 
 import click
 
 from cli.outages.options import check_zone, import_options, read_period
 from cli.outages.prometheus import import_prometheus
+from cli.terminal.options import hidden_rows_option
 from cli.terminal.output import note_encoding
 from garant.client import STATUS
 from garant.errors import OperatorError
@@ -30,6 +31,7 @@ app.add_command(import_prometheus)
     default=None,
     help="Whether Statuspage's partial outages count as downtime. Required if it has any.",
 )
+@hidden_rows_option
 @import_options
 def import_outages(
     file: BinaryIO,
@@ -39,6 +41,7 @@ def import_outages(
     zone: str,
     pages: tuple[BinaryIO, ...] = (),
     count_partial: bool | None = None,
+    hidden_rows: Literal["skip", "import"] | None = None,
     **how: Any,
 ) -> None:
     """Import a table of outages, and show the credits first.
@@ -62,7 +65,7 @@ def import_outages(
         raise click.UsageError("Several files must all be Statuspage's JSON. Import tables one at a time.")
     note_encoding(data := b"".join(contents))
     known = read_known_targets(STATUS)
-    found = read_outages(data, period, check_zone(zone), named, known, count_partial)
+    found = read_outages(data, period, check_zone(zone), named, known, count_partial, hidden_rows)
     notes = list(found.notes)
     if found.downtime_ms:
         major, both = map(format_downtime, found.downtime_ms)

@@ -24,6 +24,7 @@ from shared.locales.durations import format_downtime_nowrap
 from shared.locales.locale import Locale
 from shared.user_input.dates import DateOrder, read_moment
 from shared.user_input.errors import UnreadableValue
+from shared.user_input.sheets.hidden_rows import HiddenRowsUndecided
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 
 _DATE_ORDERS: dict[str, DateOrder | None] = {"US": "month-first", "CA": None, "PH": None, "": None}
@@ -42,6 +43,9 @@ def import_outages(request: StaffRequest) -> Response:
     form = request.form
     try:
         found = _read_observations(request)
+    except HiddenRowsUndecided as error:
+        request.hidden_rows.ask(error.lines)
+        return _render(request)
     except ImportRefused as refusal:
         form.refuse("", "import_refused")
         problems = [_describe(problem, request.locale) for problem in refusal.problems[:SHOWN_MOST]]
@@ -103,7 +107,8 @@ def _read_observations(request: RequestContext) -> Observations | None:
         return None
     named = [line.strip() for line in lines if line.strip()]
     count_partial = {"yes": True, "no": False}.get(form.values.get("count_partial", ""))
-    return read_outages(data, (start, end), zone, named, read_known_targets(request.status), count_partial)
+    known = read_known_targets(request.status)
+    return read_outages(data, (start, end), zone, named, known, count_partial, request.hidden_rows.answer)
 
 
 def _describe(problem: Problem, locale: Locale) -> tuple[int, str]:

@@ -32,6 +32,7 @@ from services.sla.audit.outage_import.targets import KnownTargets
 from shared.user_input.dates import find_date_order, read_date, read_moment
 from shared.user_input.durations import read_duration
 from shared.user_input.errors import AmbiguousValue, TableUnreadable, UnreadableValue
+from shared.user_input.sheets.hidden_rows import HiddenRows
 from shared.user_input.sheets.tables import Row, Table, read_table
 from shared.user_input.words import fold_text, read_choice
 
@@ -98,21 +99,23 @@ def read_outages(
     named: Sequence[str],
     known: KnownTargets,
     count_partial: bool | None = None,
+    hidden_rows: HiddenRows | None = None,
 ) -> Observations:
     """Reads the outages in `period` (ms) from a table or Statuspage's JSON. The remaining time counts as up.
 
     `zone` applies to times without an offset. `named` lists additional targets, or the only target of a table
     without a target column. An item "OLD=ID" maps the table's name OLD to the target ID. Statuspage's partial
-    outages are downtime if `count_partial` is true. Raises ImportRefused with all problems found.
+    outages are downtime if `count_partial` is true. Raises ImportRefused with all problems found, or
+    HiddenRowsUndecided.
     """
     if is_json(data):
         spans, notes, downtime = read_statuspage(data, period, named, known, count_partial)
         needs_answer = count_partial is None and downtime[0] != downtime[1]
         return Observations([] if needs_answer else spans, (), notes, downtime, needs_answer)
     try:
-        table = read_table(data, COLUMNS)
+        table = read_table(data, COLUMNS, hidden_rows=hidden_rows)
         if misleading := find_misleading_headers(table):
-            table = read_table(data, COLUMNS, skip=misleading)
+            table = read_table(data, COLUMNS, skip=misleading, hidden_rows=hidden_rows)
     except TableUnreadable as error:
         raise ImportRefused([Problem("file", text=str(error))]) from None
     if lists_incidents(table):
