@@ -25,8 +25,6 @@ class Column(NamedTuple):
     place: int
     rank: int
     unit: str = ""
-    is_optional: bool = False
-    """Whether a broken cell, such as #N/A, counts as empty instead of refusing its row."""
 
 
 class KnownColumns:

@@ -302,9 +302,7 @@ def _read_row(
     line: int, cells: Sequence[str], header: Sequence[str], found: _Found, delimiter: str | None
 ) -> Row:
     def read(column: Column) -> str:
-        cell = cells[column.place] if column.place < len(cells) else ""
-        is_dropped = column.is_optional and _find_cell_problem(column.name, cell)
-        return "" if is_dropped else _with_unit(cell, column.unit)
+        return _with_unit(cells[column.place] if column.place < len(cells) else "", column.unit)
 
     values = {name: read(columns[0]) for name, columns in found.items()}
     alternatives = {
