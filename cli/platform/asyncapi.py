@@ -29,7 +29,7 @@ from garant.events.origin import ORIGIN
 from garant.money import Amount
 from garant.terms import Terms
 from garant.time import Instant
-from shared.kafka.cloudevents import AUTHOR, CLAIM_UNTIL, DEAD_LETTER_REASON
+from shared.kafka.cloudevents import AUTHOR, CLAIM_UNTIL, DEAD_LETTER_REASON, IMPORTED
 from shared.kafka.permissions import ACCESSES, Access
 from shared.kafka.topic_admin import topic_config
 from shared.settings import KafkaSettings
@@ -77,6 +77,12 @@ _HEADERS = {
             "format": "date",
             "description": "On a credit that a correction or a change of an exclusion has granted: the last "
             "day for its claim, unless the customer has had a chance to claim it before.",
+        },
+        IMPORTED: {
+            "type": "string",
+            "const": "true",
+            "description": "On a credit that would be smaller without imported downtime, and on its restated "
+            "period. The vendor may have paid the credit before it used Garant.",
         },
         TRACEPARENT: {
             "type": "string",

@@ -2298,6 +2298,11 @@ components:
           format: date
           description: 'On a credit that a correction or a change of an exclusion has granted: the last day for
             its claim, unless the customer has had a chance to claim it before.'
+        imported:
+          type: string
+          const: 'true'
+          description: On a credit that would be smaller without imported downtime, and on its restated period.
+            The vendor may have paid the credit before it used Garant.
         traceparent:
           type: string
           pattern: ^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}

@@ -3,7 +3,6 @@ because a change that leaves the amount as it is causes no event."""
 
 from __future__ import annotations
 
-from copy import copy
 from datetime import date
 
 from msgspec import to_builtins
@@ -19,7 +18,8 @@ from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_keys import CreditKey
 from services.sla.projections.measures.periods import ends_period
 from services.sla.projections.measures.sorted_dict import set_by_key
-from services.sla.projections.measures.subscriptions import GrantedCredit, SubscriptionHistory
+from services.sla.projections.measures.subscriptions import GrantedCredit
+from services.sla.runtime.credit_copies import copy_credits
 from shared.calendar import day_start
 from shared.terms.credit_periods import credit_day, period_dates, read_period
 
@@ -62,16 +62,3 @@ def key_of(view: SubscriptionView, credit: str) -> CreditKey | None:
     if (period := read_period(name)) is not None:
         return credit_keys.uptime_key(view, period)
     return credit_keys.outage_key(parse_instant(name)) if credit_day(name, view.zone) else None
-
-
-def copy_credits(subscription: SubscriptionHistory) -> SubscriptionHistory:
-    """A copy whose months and credits can be updated without changing the original."""
-    return replace(
-        subscription,
-        months={month: copy(closed) for month, closed in subscription.months.items()},
-        uptime_credits=dict(subscription.uptime_credits),
-        outage_credits=dict(subscription.outage_credits),
-        quarter_credits=dict(subscription.quarter_credits or {}),
-        year_credits=dict(subscription.year_credits or {}),
-        response_credits=dict(subscription.response_credits or {}),
-    )

@@ -13,7 +13,6 @@ import time
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from datetime import date
 from functools import partial
 from typing import Any
 
@@ -29,6 +28,7 @@ from services.sla.projections import rules_version
 from services.sla.projections.engine.history import STATE_VERSION, History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.runtime import metrics, tracing
+from services.sla.runtime.imported_credits import find_imported
 from services.sla.runtime.journal import KafkaJournal
 from services.sla.runtime.journal_entries import RULES
 from services.sla.runtime.journal_writer import JournalWriter, WrittenPartition, now_ms
@@ -38,7 +38,7 @@ from services.sla.runtime.renewed_deadlines import apply_entry
 from services.sla.runtime.sla_snapshots import Snapshot, decode_snapshot
 from services.sla.runtime.state_store import StateStore
 from shared.kafka.blocking_reader import read_topic, to_record
-from shared.kafka.cloudevents import CLAIM_UNTIL, origin_scope, source_of
+from shared.kafka.cloudevents import CLAIM_UNTIL, IMPORTED, origin_scope, source_of
 from shared.kafka.ordered_producer import OutgoingRecord, append_by_key
 from shared.kafka.topic_reader import KafkaRecord
 from shared.runtime.failpoints import failpoint
@@ -191,8 +191,11 @@ class SlaWorker:
             if emitted:
                 applied.oldest = min(applied.oldest, record.timestamp)
                 cause = cause_of(record, JOURNAL.name)
+                headers = {at: {CLAIM_UNTIL: str(until)} for at, until in renewed.items()}
+                for one in find_imported(partition.projection.history, (event for event, _ in emitted)):
+                    headers.setdefault(one.journal, {})[IMPORTED] = "true"
                 for event, data in emitted:
-                    self._add_outgoing(applied, record, cause, event, data, renewed.get(event.journal))
+                    self._add_outgoing(applied, record, cause, event, data, headers.get(event.journal))
         for partition in self.partitions.values():
             partition.next_due = partition.projection.next_due
         return applied
@@ -214,13 +217,12 @@ class SlaWorker:
         cause: Cause,
         event: EmittedEvent,
         data: bytes,
-        renewal: date | None = None,
+        headers: dict[str, str] | None = None,
     ) -> None:
         origin = Origin(JOURNAL.name, entry.partition, event.journal.offset, event.journal.index)
         record = tracing.outgoing_event(event, data, SOURCE, cause, origin, entry.timestamp, applied.spans)
         record.headers[RULES] = str(rules_version.RULES_VERSION)
-        if renewal is not None:
-            record.headers[CLAIM_UNTIL] = str(renewal)
+        record.headers.update(headers or {})
         topic = self._settings.topic(TOPIC_OF[type(event)])
         applied.outgoing.setdefault(topic, []).append(record)
         metrics.count_event(event)

@@ -10,13 +10,13 @@ from msgspec.structs import replace
 
 from garant.events import DowntimeCorrected
 from garant.time import Instant
-from services.sla.audit.recalculation import copy_credits
 from services.sla.projections.engine.credits import update_credits
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_keys import granted_credits
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import NEVER, Timeline, add_correction
+from services.sla.runtime.credit_copies import copy_credits
 from services.status.history.target_history import TargetHistory
 from services.status.unconfirmed.downtime import ReportedSpan, leave_out_corrected
 from shared.requests.status.locations import CreditTotal

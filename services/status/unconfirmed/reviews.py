@@ -19,7 +19,6 @@ from garant.client.status.account_month import (
     TerminationRight,
     Uptime,
 )
-from services.sla.audit.recalculation import copy_credits
 from services.sla.figures.account_month import subscription_month
 from services.sla.figures.consequences import period_key, recent_months
 from services.sla.projections.engine.credits import update_credits
@@ -31,6 +30,7 @@ from services.sla.projections.measures.credit_keys import granted_credits
 from services.sla.projections.measures.periods import has_window
 from services.sla.projections.measures.spans import merge_overlaps, overlay
 from services.sla.projections.measures.subscriptions import all_targets
+from services.sla.runtime.credit_copies import copy_credits
 from services.status.history.target_history import TargetHistory
 from services.status.unconfirmed.credits import assume_up
 from services.status.unconfirmed.downtime import ReportedSpan, leave_out_corrected
