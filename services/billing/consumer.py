@@ -25,7 +25,8 @@ from garant.events.codec import Undecodable, decode_credit
 from garant.events.origin import Origin
 from services.billing import metrics
 from services.billing.credits.claims.deadlines import read_renewal
-from services.billing.credits.holds.store import store_closed_months
+from services.billing.credits.holds.imported import mark_imported
+from services.billing.credits.holds.store import credit_of_period, store_closed_months
 from services.billing.credits.holds.unconfirmed import OutageCheck
 from services.billing.credits.ledger import ReceivedCredit, book_credits
 from services.billing.credits.limits import CreditLimits
@@ -37,6 +38,7 @@ from shared.database import Clock, write_transaction
 from shared.database.consumer_offsets import advance_offsets, consume_topics, partition_name
 from shared.database.long_lists import MAX_IN_QUERY
 from shared.kafka.blocking_reader import to_record
+from shared.kafka.cloudevents import IMPORTED
 from shared.kafka.connection import KafkaConnection
 from shared.kafka.dead_letters import send_to_dead_letters
 from shared.kafka.topic_reader import Batch, KafkaRecord
@@ -117,6 +119,10 @@ class _Consumer:
         with write_transaction(self._engine) as connection:
             advance_offsets(connection, positions, offsets)
 
+    def _mark_imported(self, credits: list[str]) -> None:
+        with write_transaction(self._engine) as connection:
+            mark_imported(connection, credits)
+
     async def handle_credits(self, records: list[KafkaRecord]) -> None:
         """Books credits in the ledger, in one transaction."""
         readable = [
@@ -170,10 +176,14 @@ class _Consumer:
         partition of sla.credits up to that offset, it has the month's credits and can issue the next invoice.
         """
         by_partition: dict[TopicPartition, list[MonthClosed]] = defaultdict(list)
-        credits = self._kafka.topic(CREDITS)
+        credits, imported = self._kafka.topic(CREDITS), list[str]()
         for record in records:
             if (event := await self._decode(record, MONTHS, decode_closed_month)) is not None:
                 by_partition[TopicPartition(credits, record.partition)].append(event)
+                if IMPORTED in to_record(record).headers:
+                    imported.append(credit_of_period(event))
+        if imported:  # first, because a restated month can lift its credit's hold for unmeasured time
+            await asyncio.to_thread(self._mark_imported, imported)
         ends = await _read_ends(consumer, list(by_partition)) if by_partition else {}
         for one, closed in by_partition.items():
             name = partition_name(CREDITS.name, one.partition)
@@ -186,8 +196,10 @@ class _Consumer:
 
 
 def _receive(credit: Credit, record: KafkaRecord) -> ReceivedCredit:
-    renewal = read_renewal(to_record(record).headers)
-    return ReceivedCredit(credit, record.value or b"", _origin(record, CREDITS), renewal=renewal)
+    headers, origin = to_record(record).headers, _origin(record, CREDITS)
+    return ReceivedCredit(
+        credit, record.value or b"", origin, renewal=read_renewal(headers), is_imported=IMPORTED in headers
+    )
 
 
 def _origin(record: KafkaRecord, topic: Topic) -> str:

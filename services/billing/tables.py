@@ -576,6 +576,14 @@ unconfirmed_credits = Table(
 """The credit revisions that may depend on an outage that only an external monitor has reported. A row is
 written before its revision is booked, and deleted once the status service finds no such dependence."""
 
+imported_credits = Table(
+    "imported_credits",
+    metadata,
+    Column("credit", String(500), primary_key=True),
+    info=PARTLY_REBUILT,
+)
+"""The credits that rest on imported history, as a header of their Kafka records has said."""
+
 releases = Table(
     "releases",
     metadata,

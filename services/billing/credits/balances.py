@@ -29,12 +29,13 @@ EntryKind = Literal["credit", "deduction", "reversal", "settlement", "write-off"
 - write-off: staff declined a credit, or it was forfeited when the subscription ended. A positive amount
   reverses a write-off.
 """
-ReviewReason = Literal["unmeasured", "unconfirmed", "unpromised", "restated", "claim", "declined"]
+ReviewReason = Literal["unmeasured", "unconfirmed", "unpromised", "imported", "restated", "claim", "declined"]
 """Why a credit is held for a person's review, whatever its amount:
 
 - unmeasured: the credit would be smaller if the unmeasured time in its period counted as uptime.
 - unconfirmed: the credit would be smaller without the outages that only an external monitor has reported.
 - unpromised: the credit was granted under Garant's built-in terms, which the vendor never promised.
+- imported: the credit would be smaller without imported downtime, so the vendor may have paid it already.
 - restated: the rules have changed and now give different revisions. The new total waits in quarantine.
 - declined: the credit has risen since staff declined it, or may replace a credit that they declined.
 - claim: the customer's claim awaits approval, and no other reason applies.

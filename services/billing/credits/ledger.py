@@ -45,6 +45,7 @@ from services.billing.credits.claims.deadlines import keep_deadline, read_deadli
 from services.billing.credits.conditions import read_conditions
 from services.billing.credits.earlier_reviews import keep_reviews
 from services.billing.credits.events import publish_all_approved, publish_approved
+from services.billing.credits.holds.imported import find_imported, lower_paid_before, mark_imported
 from services.billing.credits.holds.reasons import find_review_reasons
 from services.billing.credits.limits import CreditLimits, GrantedToday, LimitCheck, check_limits
 from services.billing.credits.quarantine import quarantine_credit, resolve_quarantined
@@ -219,6 +220,7 @@ def read_unreleased_entries(
 class ReceivedCredit(Struct, frozen=True):
     """A credit revision to book. `record` is its raw Kafka record, and `origin` is that record's position.
     `renewal` is a new claim deadline, which applies if the customer had no chance to claim the credit.
+    `is_imported` means that the credit would be smaller without imported downtime.
 
     Goodwill has a `decision` instead of a Kafka record. `was_held` means that a limit had put the goodwill on
     hold before a restore.
@@ -234,6 +236,7 @@ class ReceivedCredit(Struct, frozen=True):
     was_held: bool = False
     renewal: date | None = None
     is_backdated: bool = False
+    is_imported: bool = False
 
     @property
     def content(self) -> str:
@@ -255,7 +258,8 @@ def book_credits(
     The results are the same as if the revisions were booked one by one.
 
     The number of SQL statements does not grow with the size of the batch. Only rare revisions need statements
-    of their own: those that are quarantined, restated, recovered after a restore, or change a write-off.
+    of their own: those that are quarantined, restated, recovered after a restore, or change a write-off
+    or an amount that was paid before Garant.
 
     The Kafka consumer's `offsets` are stored in the same transaction. A restore uses them to detect that the
     database has credits that Kafka has lost.
@@ -264,6 +268,7 @@ def book_credits(
     with write_transaction(engine) as connection:
         lock_bookings(connection, [one.credit.subscription for one in received])
         now, ids = clock(), [one.credit.credit for one in received]
+        mark_imported(connection, (one.credit.credit for one in received if one.is_imported))
         declined = select(ledger_entries.c.credit).where(ledger_entries.c.credit.in_(ids), IS_DECLINE)
         restated = {one.credit.credit for one in received if is_restatement(one.credit)}
         restated.update(find_restated(connection, [one.credit for one in received]))
@@ -281,6 +286,7 @@ def book_credits(
                 publish_all_approved(connection, balances, lambda: now)
                 claimed = apply_claims(connection, balances, now, limits.review_claims)
                 publish_claimed(connection, claimed, now)
+                _lower_paid_before(connection, [one for one in balances if one.settled > one.payable], now)
                 results += outcomes
         if revised := {one.credit.subscription for one in received if one.credit.revision > 1}:
             for subscription in find_written_off(connection, revised):
@@ -288,6 +294,14 @@ def book_credits(
         advance_offsets(connection, positions, offsets or {})
         failpoint("billing.credit.booking")
     return results
+
+
+def _lower_paid_before(connection: Connection, overpaid: Sequence[CreditBalance], now: Instant) -> None:
+    """Applies `lower_paid_before` to the `overpaid` credits that rest on imported history."""
+    if overpaid and (imported := find_imported(connection, {one.credit for one in overpaid})):
+        entries = _read_entries_by_credit(connection, [one for one in overpaid if one.credit in imported])
+        for of_credit in entries.values():
+            lower_paid_before(connection, of_credit, now)
 
 
 def book_quarantined(engine: Engine, id: int, resolution: str, clock: Clock, review: bool = False) -> None:
@@ -461,7 +475,7 @@ def _read_records(connection: Connection, credits: Sequence[Credit]) -> dict[_Ke
 
 
 def _read_entries_by_credit(
-    connection: Connection, credits: Sequence[Credit]
+    connection: Connection, credits: Sequence[Credit | CreditBalance]
 ) -> defaultdict[tuple[str, str], list[LedgerEntry]]:
     wanted = {"ids": [one.subscription for one in credits], "credits": [one.credit for one in credits]}
     entries = defaultdict[tuple[str, str], list[LedgerEntry]](list)

@@ -86,6 +86,7 @@ from shared.database.outbox_restore import (
     take_lost_events,
 )
 from shared.kafka.blocking_reader import Record, read_topic
+from shared.kafka.cloudevents import IMPORTED
 from shared.settings import KafkaSettings
 from shared.terms.follower import catch_up_with_terms
 from shared.topics import CREDITS, SUBSCRIPTION_EVENTS, Topic
@@ -323,7 +324,14 @@ def book_lost_credits(
                 note_backdated(connection, record.timestamp_ms)
             # A record that is ahead of this machine's clock cannot be booked at its original time.
             renewal, is_past = read_renewal(record.headers), record.timestamp_ms <= clock()
-            received = ReceivedCredit(credit, value, origin, renewal=renewal, is_backdated=is_past)
+            received = ReceivedCredit(
+                credit,
+                value,
+                origin,
+                renewal=renewal,
+                is_backdated=is_past,
+                is_imported=IMPORTED in record.headers,
+            )
             if book_credits(engine, [received], granted_at, limits) != ["quarantined"]:
                 revised.add(credit.credit)
     book_events(before=inf)

@@ -3,6 +3,7 @@ would hold, and how much would become payable under new conditions, such as no l
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import date
 
@@ -13,6 +14,7 @@ from sqlalchemy import Connection, Engine, func, select
 from garant.client.billing.credits import LimitPreviewResponse
 from garant.money import Amount, format_amount, parse_amount
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
+from services.billing.credits.holds.imported import find_imported, list_paid_before
 from services.billing.credits.ledger import CHECK_OF_ENTRY, IS_HELD, read_entries
 from services.billing.credits.limits import CreditLimits, GrantedToday, check_limits
 from services.billing.credits.search import credit_subscription
@@ -36,6 +38,12 @@ def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> 
             lowered = {credit for _, credit, _, amount in body.revisions if parse_amount(amount) < 0}
             entries = read_entries(connection, *{credit_subscription(one) for one in lowered})
             balances = compute_balances([one for one in entries if one.credit in lowered])
+            marks = list_paid_before([one for one in entries if one.credit in lowered])
+            imported, paid_before = find_imported(connection, {one.credit for one in marks}), Counter[str]()
+            for mark in (one for one in marks if one.credit in imported):
+                paid_before[mark.credit] -= mark.amount
+            # What was only marked as paid before Garant falls with its credit, so it cannot be overpaid.
+            balances = [one for one in balances if one.used + one.settled != paid_before.get(one.credit)]
             declined = {after.credit for _, after in revised if after.decline_reason and after.open > 0}
             raised = {credit for _, credit, _, amount in body.revisions if parse_amount(amount) > 0}
             return LimitPreviewResponse(

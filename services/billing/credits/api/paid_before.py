@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections import Counter
 from datetime import date, timedelta
-from hashlib import sha256
 from typing import Any
 
 from fastapi import APIRouter
-from sqlalchemy import Engine
+from sqlalchemy import Engine, select
 
 from garant.client.billing.paid_before import MarkedAsPaid, UnpaidCredits
 from garant.errors import InvalidRequest, NotFound
@@ -16,10 +15,12 @@ from garant.events.billing import GOODWILL
 from garant.money import parse_amount
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.describe import credit_fields
+from services.billing.credits.holds.imported import PAID_BEFORE_NOTE, paid_before_key
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import credit_subscription
-from services.billing.credits.sums import list_open_credits
+from services.billing.credits.sums import UNDER_REVIEW, list_open_credits, sum_open
 from services.billing.invoices.settlements import settle_credit
+from services.billing.tables import imported_credits, ledger_entries
 from services.billing.transfers.connectors.connector import Connector
 from services.billing.transfers.jobs import ask_before_payout
 from shared.calendar import local_date
@@ -28,21 +29,31 @@ from shared.requests.billing.credits import MarkAsPaid
 from shared.requests.billing.fields import Day
 from shared.terms.credit_periods import credit_day, period_dates
 
-_REASON = "paid before Garant"
+_UNANSWERED = UNDER_REVIEW.where(
+    ledger_entries.c.credit.in_(select(imported_credits.c.credit)),
+    sum_open(ledger_entries.c.subscription, ledger_entries.c.credit) > 0,
+)
 
 
 def paid_before_routes(engine: Engine, clock: Clock, connector: Connector | None, zone: str) -> APIRouter:
     routes = APIRouter(tags=["credits"])
 
     @routes.get("/paid-before", response_model=UnpaidCredits)
-    def preview(day: Day) -> dict[str, Any]:
-        """Lists the credits that were earned before `day` and are open, held, unclaimed or expired."""
+    def preview(day: Day | None = None) -> dict[str, Any]:
+        """Lists the credits that were earned before `day` and are open, held, unclaimed or expired. Without
+        `day`, lists the credits from imported history that are not marked as paid, released or expired."""
         with read_transaction(engine) as connection:
-            entries = read_entries(connection, *{row.subscription for row in list_open_credits(connection)})
+            rows = list_open_credits(connection) if day else connection.execute(_UNANSWERED).all()
+            entries = read_entries(connection, *{row.subscription for row in rows})
+        unanswered = set() if day else {row.credit for row in rows}
         credits, totals, today = [], Counter[str](), local_date(clock(), zone)
         for balance in sorted(compute_balances(entries), key=lambda one: (one.account, one.period)):
             unpaid = balance.open + balance.claimable
-            if unpaid > 0 and balance.cause != GOODWILL and _last_day(balance.period, zone) < day:
+            if day:
+                is_listed = _last_day(balance.period, zone) < day
+            else:
+                is_listed = balance.credit in unanswered and balance.status_on(today) != "expired"
+            if unpaid > 0 and balance.cause != GOODWILL and is_listed:
                 credits.append(credit_fields(balance, today) | {"unpaid": unpaid})
                 totals[balance.currency] += unpaid
         return {"credits": credits, "totals": dict(sorted(totals.items()))}
@@ -54,12 +65,14 @@ def paid_before_routes(engine: Engine, clock: Clock, connector: Connector | None
         unpaid amount differs from the amount in the request, or if it cannot be settled."""
         marked, skipped = [], {}
         for credit, seen in body.credits.items():
-            key = f"paid-before/{body.settlement}/{sha256(credit.encode()).hexdigest()[:16]}"
+            key = paid_before_key(body.settlement, credit)
             try:
                 if connector is not None:
                     ask_before_payout(engine, connector, credit, key, zone, clock)
                 subscription, amount = credit_subscription(credit), parse_amount(seen)
-                settle_credit(engine, subscription, credit, amount, key, _REASON, clock, is_paid_before=True)
+                settle_credit(
+                    engine, subscription, credit, amount, key, PAID_BEFORE_NOTE, clock, is_paid_before=True
+                )
                 marked.append(credit)
             except (InvalidRequest, NotFound) as refusal:
                 skipped[credit] = str(refusal)

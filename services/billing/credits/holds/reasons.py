@@ -12,6 +12,7 @@ from sqlalchemy import Connection, func, select
 
 from garant.events import Credit
 from services.billing.credits.balances import ReviewReason
+from services.billing.credits.holds.imported import rest_on_imports
 from services.billing.credits.holds.unmeasured import rest_on_gaps
 from services.billing.credits.holds.unpromised import rest_on_built_in_terms
 from services.billing.subscriptions.accepted_terms import accepted_terms
@@ -30,6 +31,8 @@ def find_review_reasons(connection: Connection, credits: Sequence[Credit]) -> li
         "unpromised": rest_on_built_in_terms(connection, credits, terms),
         "unconfirmed": [(one.credit, one.revision) in marked for one in credits],
         "unmeasured": rest_on_gaps(connection, credits, terms),
+        # Last, because the other reasons can end by themselves, and this one then takes their place.
+        "imported": rest_on_imports(connection, credits),
     }
     reasons = [next((why for why in found if found[why][n]), None) for n in range(len(credits))]
     released = _read_released_totals(connection, credits) if any(reasons) else {}

@@ -8,18 +8,19 @@ from hashlib import sha256
 
 from msgspec import Struct
 from msgspec.structs import replace
-from sqlalchemy import Connection, Engine, case, cast, func, insert, select
+from sqlalchemy import Connection, Engine, case, cast, delete, func, insert, select
 
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.money import Amount, format_amount
 from garant.time import Instant, format_instant
 from services.billing.credits.balances import ReviewReason, compute_balances
 from services.billing.credits.events import publish_all_approved
+from services.billing.credits.holds.store import update_reviews
 from services.billing.credits.ledger import CHECK_OF_ENTRY, publish_credit, read_entries
 from services.billing.credits.limits import HoldReason
 from services.billing.credits.search import credit_subscription
 from services.billing.credits.sums import HELD_CREDITS
-from services.billing.tables import Among, is_among, ledger_entries, limit_checks, releases
+from services.billing.tables import Among, imported_credits, is_among, ledger_entries, limit_checks, releases
 from shared.database import Clock, insert_all, lock_name, lock_names, write_transaction
 
 
@@ -141,6 +142,8 @@ def release_credits(
     `amounts` maps each credit's id to the amount that `author` expects to release. A credit is skipped if it
     is unknown, is not held, is held with a different amount, or was already released with the same `key`. A
     claim that awaits approval is skipped too, so that staff do not approve it unnoticed in a bulk release.
+
+    An unclaimed credit can be released from the review of imported history. It still needs its claim.
     """
     subscriptions = list({credit_subscription(one) for one in amounts})
     # Release keys must be unique within a subscription, which may have several of these credits.
@@ -151,9 +154,10 @@ def release_credits(
         used = set(connection.scalars(select(c.release_key).where(c.subscription.in_(subscriptions))))
         entries = [one for one in read_entries(connection, *subscriptions) if one.credit in amounts]
         last_held = {one.credit: one.sequence for one in entries if one.held or one.review}
+        balances = compute_balances(entries)
         released = [
             one
-            for one in compute_balances(entries)
+            for one in balances
             if one.held
             and one.open == amounts[one.credit]
             and keys[one.credit] not in used
@@ -175,7 +179,15 @@ def release_credits(
         insert_all(connection, releases, rows)
         approved = [replace(one, held_amount=Amount(0), review=None) for one in released]
         publish_all_approved(connection, approved, clock, author=author)
-    return [one.credit for one in released]
+        # A row in `releases` would also approve the claim that is still to come.
+        unclaimed = [
+            one.credit
+            for one in balances
+            if one.review == "imported" and 0 < one.claimable == amounts[one.credit]
+        ]
+        connection.execute(delete(imported_credits).where(imported_credits.c.credit.in_(unclaimed)))
+        update_reviews(connection, unclaimed, clock)
+    return [*(one.credit for one in released), *unclaimed]
 
 
 def _why_not_held(connection: Connection, subscription: str, credit: str) -> str:
