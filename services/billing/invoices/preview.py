@@ -53,8 +53,8 @@ def preview_for_parties(
     (`parties`)."""
     entries = read_entries(connection, subscription.id)
     balances = compute_balances(entries)
-    # The invoice shows the held amount, which must not reveal credits that were never promised.
-    promised = (one for one in balances if one.review != "unpromised")
+    # The invoice shows the held amount, which must not reveal credits that were never promised or are paid.
+    promised = (one for one in balances if one.review not in ("unpromised", "imported"))
     held = [one for one in promised if one.held and (one.account, one.currency) == subscription.payer]
     changes = _choose_price_changes(read_price_changes(connection, subscription, entries), term, replaced)
     charged: Sequence[VatRate] = ()

@@ -206,7 +206,10 @@ def _without_history(connection: Connection, subscriptions: Sequence[str], zone:
 def _is_worth_telling(balance: CreditBalance, today: date) -> bool:
     """Whether to email the credit. A claim that awaits approval is emailed. Otherwise, a credit is skipped if
     it is incomplete, held, expired or fully written off. A credit that must still be claimed is emailed even
-    before staff release it, because its claim deadline is already running."""
+    before staff release it, because its claim deadline is already running, unless it rests on imported
+    history and so may have been paid."""
+    if balance.review == "imported" and balance.is_unclaimed:
+        return False
     is_lost = balance.status_on(today) == "expired" or 0 < balance.granted == balance.written_off
     return balance.awaits_approval or not (balance.incomplete or balance.held or is_lost)
 
