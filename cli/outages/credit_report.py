@@ -80,6 +80,7 @@ def credits_as_json(preview: CreditPreview) -> dict[str, Any]:
                 **({"at_end": "forfeited"} if each.forfeits else {}),
                 **({"payable": format_amount(each.payable)} if each.payable else {}),
                 **({"overpaid": format_amount(each.overpaid)} if each.overpaid else {}),
+                **({"imported": True} if each.is_imported else {}),
                 **({"limited_by": each.limited_by} if each.limited_by else {}),
                 "held": each.held if preview.knows_holds else None,
             }
@@ -91,6 +92,7 @@ def credits_as_json(preview: CreditPreview) -> dict[str, Any]:
                 "difference": format_amount(total.difference),
                 "held": format_amount(total.held) if preview.knows_holds else None,
                 "expected": format_amount(total.expected),
+                **({"expired": format_amount(total.expired)} if total.expired else {}),
                 **({"overpaid": format_amount(total.overpaid)} if total.overpaid else {}),
             }
             for total in preview.totals
@@ -152,6 +154,8 @@ def _summary(preview: CreditPreview) -> list[str]:
             line += f", of which {format_amount(total.held)} on hold until `garant credit release`"
         if total.on_claim:
             line += f", of which {format_amount(total.on_claim)} only with `garant credit claim`"
+        if total.expired:
+            line += f", of which {format_amount(total.expired)} expired, as the time to claim it is over"
         if total.expected:
             period = "period" if preview.expects_quarter else "month"
             line += f"; {_signed(total.expected)} expected when the open {period} closes"
@@ -172,6 +176,11 @@ def _summary(preview: CreditPreview) -> list[str]:
     for one in preview.terminations:
         verb = "gains" if one.may_terminate else "loses"
         lines.append(f"warning: {one_line(one.subscription)} {verb} the right to terminate for {one.month}.")
+    if imported := preview.imported:
+        lines.append(
+            f"Credits from imported history: {len(imported)}. Billing holds them until you answer with "
+            "`garant credit paid-before` or `garant credit release-all --imported`."
+        )
     if refunded := preview.refunded:
         lines.append(
             f"Credits of subscriptions that have ended: {len(refunded)}. If Garant issues your invoices, it "

@@ -23,7 +23,6 @@ from garant.events import (
 )
 from garant.events.codec import encode, encode_entry
 from services.sla.audit.present_history import PresentHistories, open_histories
-from services.sla.audit.recalculation import copy_credits
 from services.sla.figures.period_figures import month_of_credit, period_figures, rights_to_terminate
 from services.sla.figures.present_timelines import forecast_timeline
 from services.sla.projections.engine import credits
@@ -34,6 +33,8 @@ from services.sla.projections.measures.periods import month_name, period_of
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import Timeline
 from services.sla.projections.promises.uptime import next_close
+from services.sla.runtime.credit_copies import copy_credits
+from services.sla.runtime.imported_credits import find_imported
 from services.sla.runtime.renewed_deadlines import apply_entry, renew_at_close
 from shared import calendar
 from shared.figures.gaps import read_basis
@@ -54,7 +55,8 @@ class CreditChange(Struct, frozen=True):
 
     - `month` is like "2026-11". For a longer period, it is the last month.
     - `is_due_to_gaps`: the credit would be smaller if gaps in monitoring counted as uptime.
-    - `held`: billing would hold the credit back, because of such gaps, a daily limit or `is_promised`.
+    - `held`: billing would hold the credit back, because of such gaps, a daily limit, `is_promised` or
+      `is_imported`.
     - `has_ended`: the subscription has ended, so no invoice will deduct the credit.
     - `needs_claim`: the customer has to ask for the credit, by the local date `claim_until` if that is set.
     - `is_expired`: that date has passed without a claim.
@@ -89,6 +91,8 @@ class CreditChange(Struct, frozen=True):
     """The rule, "cap" or "minimum", that makes `after` less than the earned amount. None if neither does."""
     deducted: int = 0
     """For a credit that decreases, how much of it was already deducted or paid out."""
+    is_imported: bool = False
+    """Whether more money comes of imported downtime. Billing holds it until staff say whether it is paid."""
 
     @property
     def is_automatic(self) -> bool:
@@ -97,8 +101,9 @@ class CreditChange(Struct, frozen=True):
 
     @property
     def pays_more(self) -> bool:
-        """Whether the customer gets more money that needs no claim and cannot be forfeited."""
-        return self.is_promised and self.is_automatic and max(self.difference, self.payable) > 0
+        """Whether the customer gets more money that needs no claim or review, and cannot be forfeited."""
+        is_owed = self.is_promised and not self.is_imported
+        return is_owed and self.is_automatic and max(self.difference, self.payable) > 0
 
     @property
     def is_written_off(self) -> bool:
@@ -126,14 +131,15 @@ class TerminationChange(Struct, frozen=True, order=True):
 
 class CurrencyTotal(Struct):
     """The sum of the previewed changes in one currency (hundredths). `difference` is the net change. Of that,
-    billing would hold back `held`, and `on_claim` needs a claim. `expected` is a separate forecast for
-    periods that are still open."""
+    billing would hold back `held`, `on_claim` needs a claim, and `expired` can no longer be claimed.
+    `expected` is a separate forecast for periods that are still open."""
 
     currency: str
     difference: int = 0
     held: int = 0
     expected: int = 0
     on_claim: int = 0
+    expired: int = 0
     payable: int = 0
     """Existing credit that becomes payable, as it no longer needs a claim or is no longer written off."""
     unclaimed_again: int = 0
@@ -177,7 +183,10 @@ class CreditPreview(Struct, frozen=True):
             else:
                 total.difference += change.difference
                 total.held += max(change.difference, 0) if change.held else 0
-                total.on_claim += max(change.difference, 0) if change.needs_claim else 0
+                if change.is_expired:
+                    total.expired += max(change.difference, 0)
+                elif change.needs_claim:
+                    total.on_claim += max(change.difference, 0)
                 total.payable += max(change.payable, 0)
                 total.unclaimed_again += max(-change.payable, 0)
                 total.overpaid += change.overpaid
@@ -192,6 +201,11 @@ class CreditPreview(Struct, frozen=True):
     def due_to_gaps(self) -> list[CreditChange]:
         """The credits that rise only because so little of their month was measured."""
         return [change for change in self.changes if change.is_due_to_gaps and change.difference > 0]
+
+    @property
+    def imported(self) -> list[CreditChange]:
+        """The credits for which staff will have to say whether they were paid before Garant."""
+        return [change for change in self.changes if change.is_imported and not change.is_expired]
 
     @property
     def refunded(self) -> list[CreditChange]:
@@ -252,6 +266,10 @@ def preview_partition(projection: SlaProjection, events: Sequence[Event], now: i
     changes = [change for each in by_credit.values() if (change := _granted_change(history, each))]
     last_days = {each.credit: renewals[each.journal] for each in revisions if each.journal in renewals}
     changes = [_renew(change, last_days.get(change.credit)) for change in changes]
+    # A revision of 0 changes the conditions, which can make the credit payable.
+    raised = (each[-1] for each in by_credit.values() if sum(one.amount for one in each) >= 0)
+    imported = {each.credit for each in find_imported(history, raised) if isinstance(each, CreditGranted)}
+    changes = [replace(one, is_imported=True) if one.credit in imported else one for one in changes]
     expected_after = _expected_credits(history, events, now)
     for credit, change in (expected_before | expected_after).items():
         before = expected_before[credit].after if credit in expected_before else 0
