@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from operator import attrgetter
 from uuid import uuid4
 
@@ -38,7 +38,7 @@ from garant.client.billing.credits import (
     HeldCreditResponse,
 )
 from garant.client.billing.invoices import LIST_UNSETTLED
-from garant.client.billing.paid_before import LIST_UNPAID_BEFORE, MARK_PAID_BEFORE
+from garant.client.billing.paid_before import LIST_UNPAID_BEFORE, MARK_PAID_BEFORE, UnpaidCredit
 from garant.client.billing.transfers import LIST_TRANSFERS, RETRY_TRANSFERS
 from garant.errors import OperatorError
 from garant.money import format_amount, parse_amount
@@ -51,6 +51,8 @@ _REVIEWS = {
     "Confirm them on the credit's page in the console, or with `garant target correct TARGET down`.",
     "unpromised": "the credit follows from the built-in terms, which never applied to your customers. "
     "`garant credit decline` writes it off.",
+    "imported": "the credit comes from imported history. If you have paid it, run `garant credit "
+    "paid-before`; if you owe it, `garant credit release-all --imported`.",
     "declined": "the credit has risen since it was declined, or is for the same time or tickets as a "
     "declined credit. A release pays only the held amount; what was declined stays declined.",
     "restated": "new rules lead to other revisions. `garant credit quarantine` shows the new total.",
@@ -213,7 +215,7 @@ def list_held_credits(as_json: bool) -> None:
     )
 
 
-def _explain_reviews(held: list[HeldCreditResponse]) -> None:
+def _explain_reviews(held: Sequence[HeldCreditResponse | UnpaidCredit]) -> None:
     for reason, advice in _REVIEWS.items():
         if count := sum(row.review == reason for row in held):
             click.echo(f"warning: {count} held as {reason}: {advice}", err=True)
@@ -239,27 +241,35 @@ def release_credit(credit: str, key: str, reason: str, author: str, amount: str 
 @author_option
 @click.option("--match", default="", help="Only credits with this in their id, such as uptime/2026-11.")
 @click.option("--currency", help="Only credits in this currency.")
+@click.option("--imported", is_flag=True, help="Only credits from imported history, also unclaimed ones.")
 @click.option("--amount", type=AMOUNT, help="The total on hold. Without it the total is only shown.")
 def release_all_credits(
-    key: str, reason: str, author: str, match: str, currency: str | None, amount: str | None
+    key: str, reason: str, author: str, match: str, currency: str | None, imported: bool, amount: str | None
 ) -> None:
-    """Release many held credits at once, such as those of one outage.
+    """Release many held credits at once, such as those of one outage or of an import.
 
     Nothing is released unless --amount is exactly their total. Claims that await approval are left out.
     """
-    held = [
+    rows: Sequence[HeldCreditResponse | UnpaidCredit] = [
         row
-        for row in BILLING.read_all(LIST_HELD_CREDITS)
+        for row in (
+            BILLING.call(LIST_UNPAID_BEFORE).credits if imported else BILLING.read_all(LIST_HELD_CREDITS)
+        )
         if match in row.credit and (currency is None or currency.upper() == row.currency)
     ]
-    _explain_reviews(held)
-    if not (held := [row for row in held if row.review != "claim"]):
+    _explain_reviews([row for row in rows if not (imported and row.review == "imported")])
+    held = [
+        (row, row.unpaid if isinstance(row, UnpaidCredit) else row.amount)
+        for row in rows
+        if (row.review == "imported" if imported else row.review != "claim")
+    ]
+    if not held:
         click.echo("nothing to release; see `garant credit held`")
         return
-    currencies = sorted({row.currency for row in held})
+    currencies = sorted({row.currency for row, _ in held})
     if len(currencies) > 1:
         raise OperatorError(f"credits in {', '.join(currencies)} are held; choose one with --currency")
-    total = sum(parse_amount(row.amount) for row in held)
+    total = sum(parse_amount(seen) for _, seen in held)
     if amount is None or parse_amount(amount) != total:
         raise OperatorError(
             f"nothing was released. Credits on hold: {len(held)}, in total {currencies[0]} "
@@ -267,7 +277,7 @@ def release_all_credits(
         )
     released = 0
     for start in range(0, len(held), MAX_CREDITS_AT_ONCE):
-        credits = {row.credit: row.amount for row in held[start : start + MAX_CREDITS_AT_ONCE]}
+        credits = {row.credit: seen for row, seen in held[start : start + MAX_CREDITS_AT_ONCE]}
         body = {"release": key, "credits": credits, "author": author, "reason": reason}
         released += len(BILLING.call(RELEASE_CREDITS, body=body).credits)
     click.echo(f"released: {released} of {len(held)}")
@@ -368,20 +378,22 @@ def settle_credit(
 
 
 @app.command("paid-before")
-@click.argument("day", type=DATE)
+@click.argument("day", type=DATE, required=False)
 @click.option("--except", "kept", multiple=True, metavar="CREDIT", help="A credit that you have not paid.")
 @click.option("--amount", multiple=True, metavar="CHF=120.00", help="The total in each currency.")
 @author_option
-def mark_paid_before(day: str, kept: tuple[str, ...], amount: tuple[str, ...], author: str) -> None:
-    """Mark credits from before DAY as already paid outside Garant.
+def mark_paid_before(day: str | None, kept: tuple[str, ...], amount: tuple[str, ...], author: str) -> None:
+    """Mark the credits from imported history as already paid outside Garant.
 
-    Unless --amount is exactly their total, the credits are only listed.
+    With DAY, mark all unpaid credits from before that day instead. Unless --amount is exactly their total,
+    the credits are only listed.
     """
+    scope = f"before {day}" if day else "in imported history"
     unpaid = BILLING.call(LIST_UNPAID_BEFORE, day=day).credits
     if unknown := set(kept).difference(row.credit for row in unpaid):
-        raise OperatorError(f"{min(unknown)} is no unpaid credit from before {day}; check --except")
+        raise OperatorError(f"{min(unknown)} is no unpaid credit {scope}; check --except")
     if not (chosen := [row for row in unpaid if row.credit not in kept]):
-        click.echo(f"nothing to mark before {day}")
+        click.echo(f"nothing to mark {scope}")
         return
     sums = Counter[str]()
     for row in chosen:

@@ -76,11 +76,13 @@ def review_and_import(
         click.echo("There is nothing to import.")
     else:
         click.echo("Imported." if is_published else "Nothing was imported: this is a dry run.")
-        if preview.credits.changes:
-            click.echo(
-                "Have you paid some of these credits? Mark them right after the import, before "
-                "billing deducts them: `garant credit paid-before DAY`."
-            )
+    if is_published and preview.credits.imported:
+        click.echo(
+            "Have you already paid the credits that this history earns? They are held until you answer.\n"
+            "  If you have paid them: garant credit paid-before\n"
+            "  If you still owe them: garant credit release-all --imported --key KEY --reason REASON",
+            err=as_json,
+        )
 
 
 def review_correction(

@@ -23,7 +23,8 @@ from services.billing.credits.limits import CreditLimits
 from services.sla.audit.credit_preview import preview_credits
 from services.sla.runtime.journal import has_reached_rules
 from services.sla.runtime.journal_entries import RULES as RULES_HEADER
-from shared.kafka.blocking_reader import Record, partition_offsets
+from shared.kafka.blocking_reader import Record, partition_offsets, read_topic
+from shared.kafka.cloudevents import IMPORTED
 from shared.topics import CREDITS, UPTIME_CHANGES
 from tests.billing.helper import RULES, Billing, billing_database
 from tests.commands import helper
@@ -92,7 +93,9 @@ def test_the_credits_that_follow_are_those_that_were_shown(billing, topics, tmp_
         "S-3/outage/2025-05-10T00:10:00.000Z": "6.58",
         "S-3/uptime/2025-07": "3.29",
     }
-    assert shown["totals"] == [{"currency": "CHF", "difference": "26.32", "held": "6.58", "expected": "0.00"}]
+    assert shown["totals"] == [
+        {"currency": "CHF", "difference": "26.32", "held": "26.32", "expected": "0.00"}
+    ]
     assert (shown["imported"], shown["unrecorded_events"] > 0) == (False, True)
 
     sla = SlaProcess(tmp_path / "sla.log")
@@ -102,14 +105,15 @@ def test_the_credits_that_follow_are_those_that_were_shown(billing, topics, tmp_
             assert run("outage import", str(file), *PERIOD, typed="n\n").exit_code == 1
             assert run("target correct shop down", *SHORT, typed="n\n").exit_code == 1
             assert count_records(topics) == 2
-            assert "Imported." in garant("outage import", str(file), *PERIOD, typed="y\n")
+            done = garant("outage import", str(file), *PERIOD, typed="y\n").partition("Imported.")[2]
+            assert ("credit paid-before" in done, "credit release-all --imported" in done) == (True, True)
         eventually(lambda: credits_by_name(topics) == promised)
         granted = [decode_credit(value) for value in values(topics, CREDITS)]
         assert sorted(one.credit for one in granted) == sorted(promised)
         batches = [getattr(decode_event(value), "batch", None) for value in values(topics, UPTIME_CHANGES)]
         assert [(batch.size, count) for batch, count in Counter(filter(None, batches)).items()] == [(6, 6)]
-        held = {one.credit for one in granted if billing.book(one) == "held"}
-        assert held == {one["credit"] for one in shown["credits"] if one["held"]}
+        held = {one["credit"] for one in shown["credits"] if one["held"]}
+        assert read_imported(topics) == held == set(promised)
 
         count = count_records(topics)
         assert "nothing to import" in garant("outage import", str(file), *PERIOD)
@@ -120,6 +124,7 @@ def test_the_credits_that_follow_are_those_that_were_shown(billing, topics, tmp_
         assert len(later) == 2
         publish(topics, latecomer)
         eventually(lambda: credits_by_name(topics) == promised | later)
+        assert read_imported(topics) == set(promised | later)
 
         file.write_text(TABLE.replace("07-01 13:00", "07-01 09:00"))
         mended = garant_json("outage import", str(file), *PERIOD)
@@ -196,6 +201,10 @@ def test_an_import_has_no_batches_while_an_earlier_release_may_write_the_journal
         partition_sizes=lambda: {0: len(records)}, read_partition=lambda _, start: records[start:]
     )
     assert has_reached_rules(journal, 6) is expected
+
+
+def read_imported(topics):
+    return {decode_credit(one.value).credit for one in read_topic(topics, CREDITS) if IMPORTED in one.headers}
 
 
 def count_records(topics):
