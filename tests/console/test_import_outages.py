@@ -57,6 +57,14 @@ def test_outages_are_checked_previewed_and_imported(olga: Page) -> None:
     assert find_accessibility_problems(olga) == []
     assert STATUS.get("/targets/archive")["outages"] == []
 
+    olga.get_by_label("File", exact=True).set_input_files(
+        {"name": "other.csv", "mimeType": "text/csv", "buffer": table.encode()}
+    )
+    expect(olga.get_by_role("button", name="Import history")).to_have_count(0)
+    expect(olga.locator("#credit-preview")).to_have_count(0)
+    olga.get_by_role("button", name="Preview credits").click()
+    expect(olga.get_by_text("Credits from imported history: 2.")).to_be_visible()
+
     olga.get_by_label("Time zone of the outages").fill("Europe/Zurich")
     olga.get_by_role("button", name="Import history").click()
     expect(olga.get_by_text("Something has changed since the last preview")).to_be_visible()
@@ -68,6 +76,10 @@ def test_outages_are_checked_previewed_and_imported(olga: Page) -> None:
         return [one["granted"] for one in BILLING.get("/subscriptions/archivists/credits")]
 
     eventually(lambda: sorted(granted()) == sorted(text.split()[-1] for text in shown))
+    assert {one["review"] for one in BILLING.get("/subscriptions/archivists/credits")} == {"imported"}
+    expect(olga.get_by_role("heading", name="Have you already paid these credits?")).to_be_visible()
+    olga.get_by_role("link", name="already paid, or still owed?").click()
+    expect(olga.locator("#paid-before label", has_text="archivists")).to_have_count(2)
     assert STATUS.get("/measuring-problems")["monitored_since"] is None
     olga.goto("/targets/archive")
     expect(olga.get_by_text("history from a former monitor, imported by Olga")).to_be_visible()

@@ -2,6 +2,9 @@
 
 from playwright.sync_api import expect
 
+from services.billing.credits.holds.imported import mark_imported
+from services.billing.tables import unconfirmed_credits
+from shared.database import write_transaction
 from tests.billing.helper import credit
 from tests.billing.statements.test_statements import text_of
 from tests.console.conftest import find_accessibility_problems
@@ -18,7 +21,8 @@ def test_staff_mark_the_ticked_credits(browser, start_console, tmp_path, monkeyp
         for period, amount in (("2026-07", "11.00"), ("2026-08", "12.00"), ("2026-09", "20000.00")):
             services.billing.book(credit(amount, period=period, subscription=subscription, rule="none"))
         page = open_page(browser, start_console(**away), "/credits")
-        page.get_by_role("link", name="Mark credits as paid before Garant").click()
+        page.get_by_role("link", name="Credits from before Garant").click()
+        page.get_by_text("List all unpaid credits from before a day").click()
         page.get_by_label("Earned before").fill("2026-12-01")
         page.get_by_role("button", name="Show credits").click()
         expect(page.locator("output")).to_have_text("6 · CHF 20,066.29")
@@ -30,9 +34,8 @@ def test_staff_mark_the_ticked_credits(browser, start_console, tmp_path, monkeyp
         services.billing.book(
             credit("1.00", total="13.00", revision=2, period="2026-08", subscription=subscription)
         )
-        page.get_by_role("button", name="Mark the ticked credits as paid").click()
+        page.get_by_role("button", name="Already paid").click()
         expect(page.get_by_text("13.00 is unpaid by now, not 12.00")).to_be_visible()
-        page.get_by_role("button", name="Show credits").click()
         expect(page.get_by_text("Unpaid credits: 2. Total of all: CHF 24.00")).to_be_visible()
 
         portal = new_portal("A-1", clock=services.clock)
@@ -51,4 +54,32 @@ def test_staff_mark_the_ticked_credits(browser, start_console, tmp_path, monkeyp
             page.get_by_role("button", name="Download CSV").click()
         assert download.value.suggested_filename == "invoices-2026-01-01-to-2026-12-31.csv"
         assert ",invoice,A-1," in download.value.path().read_text()
+        page.close()
+
+
+def test_staff_answer_for_each_imported_credit(browser, start_console, tmp_path, monkeypatch, unexplained):  # noqa: F811
+    with portal_services(tmp_path) as services, others_away() as away:
+        monkeypatch.setenv("GARANT_KAFKA_BOOTSTRAP", away["GARANT_SLA_URL"].removeprefix("http://"))
+        billing, subscription = services.billing, CLAIMABLE.partition("/")[0]
+        amounts = {"2026-06": "11.00", "2026-07": "12.00", "2026-08": "13.00"}
+        credits = [
+            credit(amounts[one], period=one, subscription=subscription, rule="none") for one in amounts
+        ]
+        with write_transaction(billing.engine) as connection:
+            mark_imported(connection, [one.credit for one in credits])
+            connection.execute(unconfirmed_credits.insert().values(credit=credits[2].credit, revision=1))
+        for one in credits:
+            billing.book(one)
+        page = open_page(browser, start_console(**away), "/credits?status=held")
+        page.get_by_role("link", name="already paid, or still owed?").click()
+        expect(page.locator("output")).to_have_text("3 · CHF 36.00")
+        assert find_accessibility_problems(page) == []
+        page.get_by_label("CHF 11.00").uncheck()
+        page.get_by_role("button", name="Still owed").click()
+        expect(page.get_by_text("1 credit released.")).to_be_visible()
+        expect(page.locator("output")).to_have_text("2 · CHF 24.00")
+        page.get_by_role("button", name="Already paid").click()
+        expect(page.get_by_text("No imported credit is waiting for an answer")).to_be_visible()
+        left = billing.open_amounts(subscription)
+        assert [left[one.credit] for one in credits] == ["0.00", "12.00", "0.00"]
         page.close()

@@ -8,17 +8,19 @@ from functools import partial
 
 from garant.client import ServiceClient
 from services.sla.audit.outage_import.plan import ImportPlan
-from services.sla.audit.outage_import.run import publish_import
+from services.sla.audit.outage_import.run import ImportPreview, publish_import
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 
 _KEPT_MOST = 100
 
 
 class ImportTask(BackgroundTask):
-    """An outage import. It has `total` corrections, and `published` counts those that are sent so far."""
+    """An outage import. It has `total` corrections, and `published` counts those that are sent so far.
+    Billing will hold `credits` credits until staff say whether they are paid."""
 
-    def __init__(self, plan: ImportPlan) -> None:
+    def __init__(self, preview: ImportPreview) -> None:
         super().__init__()
+        plan, self.credits = preview.plan, len(preview.credits.imported)
         self.total, self.published = len(plan.corrections), 0
         self.targets = len({each.target for each in plan.corrections})
         self.outages = sum(each.state == "down" for each in plan.corrections)
@@ -31,11 +33,10 @@ class OutageImports:
         self._announce = announce
         self._tasks = BackgroundTasks[ImportTask]("import", _KEPT_MOST, at_a_time=1)
 
-    def start(self, digest: str, plan: ImportPlan, status: ServiceClient) -> None:
-        """Starts publishing `plan`, unless it is already running. The preview's `digest` identifies it."""
-        self._tasks.request(
-            digest, partial(ImportTask, plan), partial(self._publish, plan, status), again=True
-        )
+    def start(self, preview: ImportPreview, status: ServiceClient) -> None:
+        """Starts publishing the preview's plan, unless it is already running. The digest identifies it."""
+        publish = partial(self._publish, preview.plan, status)
+        self._tasks.request(preview.digest, partial(ImportTask, preview), publish, again=True)
 
     def find(self, digest: str) -> ImportTask | None:
         """Returns the import with this preview `digest`, or None if this console has not started it."""

@@ -220,6 +220,8 @@ async function keepFile(input) {
   const [file] = input.files;
   const isTooLarge = file?.size > Number(input.dataset.most);
   input.parentElement.querySelector(".error").hidden = !isTooLarge;
+  /* Another file needs its own preview and its own answers before it can be confirmed. */
+  input.form.querySelector("[data-of-file]")?.replaceChildren();
   /* Clear the old preview only if there is no usable file. Otherwise its choices are submitted with the new file. */
   if (isSentAtOnce && (!file || isTooLarge)) document.querySelector(input.form.getAttribute("hx-target")).replaceChildren();
   if (isTooLarge) input.value = "";

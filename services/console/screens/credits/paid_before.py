@@ -1,31 +1,53 @@
-"""The page on which staff mark credits from imported history as paid before Garant."""
+"""The page on which staff say whether credits from imported history were paid before Garant, or are owed."""
 
 from __future__ import annotations
 
 from fastapi.responses import Response
 
 from garant.choices import Role
-from garant.client.billing.credits import MAX_CREDITS_AT_ONCE
-from garant.client.billing.paid_before import LIST_UNPAID_BEFORE, MARK_PAID_BEFORE
+from garant.client.billing.credits import MAX_CREDITS_AT_ONCE, RELEASE_CREDITS
+from garant.client.billing.paid_before import LIST_UNPAID_BEFORE, MARK_PAID_BEFORE, MarkedAsPaid
 from services.console.screens.credits.screen import SCREEN
 from services.console.staff.request import StaffRequest
+
+_RELEASE_REASON = "not paid before Garant"
 
 
 @SCREEN.get("/paid-before")
 def show(request: StaffRequest, day: str = "") -> Response:
-    """Asks for a day, and lists the unpaid credits that were earned before it."""
-    request.form.values, unpaid = {"day": day}, None
-    if day and (before := request.form.day("day")):
-        unpaid = request.billing.call(LIST_UNPAID_BEFORE, day=before)
-    return request.render("paid_before.html", unpaid=unpaid, answer=None, most=MAX_CREDITS_AT_ONCE)
+    """Lists the credits from imported history that await an answer, or all unpaid ones from before `day`."""
+    return _render(request, day)
 
 
 @SCREEN.post("/paid-before", Role.BILLING)
-def mark(request: StaffRequest) -> Response:
-    """Marks the ticked credits as paid before Garant, unless they have changed since the list showed them."""
-    fields = request.form.values.items()
+def answer(request: StaffRequest) -> Response:
+    """Marks the ticked credits as paid before Garant, or releases them. A credit is skipped if it has changed
+    since the list showed it."""
+    form, key = request.form, f"console-{request.form.key}"
+    fields, day = form.values.items(), form.values.get("day", "")
     ticked = {name.removeprefix("credit:"): seen for name, seen in fields if name.startswith("credit:")}
-    body = {"settlement": f"console-{request.form.key}", "credits": ticked}
-    answer = request.billing.call(MARK_PAID_BEFORE, body=body, timeout_s=600)
+    if form.values.get("answer") != "owed":
+        marked = request.billing.call(
+            MARK_PAID_BEFORE, body={"settlement": key, "credits": ticked}, timeout_s=600
+        )
+        request.announce("credits")
+        return _render(request, day, marked)
+    # A release ends every hold, so a credit that is in doubt for another reason is left to its own page.
+    listed = request.billing.call(LIST_UNPAID_BEFORE).credits
+    owed = {
+        one.credit: ticked[one.credit] for one in listed if one.credit in ticked and one.review == "imported"
+    }
+    body = {"release": key, "credits": owed, "author": request.person.id, "reason": _RELEASE_REASON}
+    released = len(request.billing.call(RELEASE_CREDITS, body=body).credits) if owed else 0
     request.announce("credits")
-    return request.render("paid_before.html", unpaid=None, answer=answer, most=MAX_CREDITS_AT_ONCE)
+    return request.redirect("/credits/paid-before", request.locale.count("released", released))
+
+
+def _render(request: StaffRequest, day: str, marked: MarkedAsPaid | None = None) -> Response:
+    request.form.values, unpaid = {"day": day}, None
+    before = request.form.day("day") if day else None
+    if before or not day:
+        unpaid = request.billing.call(LIST_UNPAID_BEFORE, day=before)
+    return request.render(
+        "paid_before.html", unpaid=unpaid, answer=marked, day_given=bool(day), most=MAX_CREDITS_AT_ONCE
+    )

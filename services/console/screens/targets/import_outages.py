@@ -60,7 +60,7 @@ def import_outages(request: StaffRequest) -> Response:
         form.refuse("", "cost_unknown", why=str(error))
         return render()
     if form.values.get("confirmed") == preview.digest:
-        _imports(request).start(preview.digest, preview.plan, request.status)
+        _imports(request).start(preview, request.status)
         return request.redirect(f"/targets/outages/import/{preview.digest}")
     is_outdated = bool(form.values.get("confirmed"))
     return render(preview=preview, ignored=found.ignored_columns, is_outdated=is_outdated)
