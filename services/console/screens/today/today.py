@@ -308,6 +308,8 @@ def _held_credits(request: StaffRequest, credits: Sequence[HeldCreditResponse]) 
         url, details = f"/credits/{quote_path(credit.credit)}", [request.customers.name(credit.account)]
         if review := credit.review:
             details.append(request.locale.text(f"review_{review}"))
+        if review == "imported":
+            url = "/credits/paid-before"
         page = {"unmeasured": "gaps", "unconfirmed": "outages"}.get(review or "")
         yield Task(
             "credits",
