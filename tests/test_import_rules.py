@@ -238,6 +238,7 @@ MAY_IMPORT = {
         *("services.sla.figures.", "services.sla.late_facts."),
         *("services.sla.runtime.sla_snapshots.", "services.sla.runtime.state_store."),
         *("services.sla.checkpoints.memory.", "services.sla.checkpoints.saved_facts."),
+        "services.sla.runtime.credit_copies.",
     ),
     "services.console": _REPLAYING,
 }
