@@ -165,12 +165,16 @@ class Summaries:
         totals = {currency: format_amount(Amount(sums[currency])) for currency in sorted(sums)}
         return ImportedInvoices(invoices=invoices, totals=totals)
 
+    def list_dependents(self, target: str, *, or_later: bool) -> list[str]:
+        """The sorted ids of the subscriptions that depend on `target` today, or with `or_later` in future."""
+        return sorted(self._dependents.get((target, or_later), ()))
+
     def describe_dependents(self, target: str, limit: int, *, or_later: bool) -> TargetDependentsResponse:
         """Counts the subscriptions that depend on `target`, and lists the first `limit` by id. `or_later`
         includes subscriptions that will depend on it in future."""
-        ids = self._dependents.get((target, or_later), [])
+        ids = self.list_dependents(target, or_later=or_later)
         first = [DependentResponse(subscription=id, account=self.by_id[id].account) for id in ids[:limit]]
-        return TargetDependentsResponse(target=target, count=len(ids), subscriptions=first)
+        return TargetDependentsResponse(target=target, count=len(ids), subscriptions=first, today=self._today)
 
     @cached_property
     def _dependents(self) -> dict[tuple[str, bool], list[str]]:

@@ -25,6 +25,7 @@ class TargetDependentsResponse(Answer):
         description="The subscriptions that depend on the target, sorted by id. At most `limit` are listed, "
         "by default 20"
     )
+    today: date = Field(description="The local date for which the subscriptions were counted")
 
 
 class ComingChange(Answer):

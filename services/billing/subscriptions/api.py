@@ -8,7 +8,7 @@ from typing import Annotated, Any
 
 from fastapi import APIRouter, Query, Response
 from fastapi.exceptions import RequestValidationError
-from msgspec import UNSET, json
+from msgspec import UNSET, json, structs
 from sqlalchemy import Engine, Row, func, select, union
 
 from garant.client.billing.customers import CustomerPage
@@ -25,7 +25,7 @@ from garant.client.billing.subscriptions import (
     TakenIdsResponse,
     TargetDependentsResponse,
 )
-from garant.events import SubscriptionCancelled, SubscriptionEvent
+from garant.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent
 from garant.events.codec import encode
 from services.billing.customers.parties import InvoicingRules
 from services.billing.subscriptions.accepted_terms import accepted_terms
@@ -36,11 +36,12 @@ from services.billing.subscriptions.describe import (
     describe_subscription,
     summarize_subscription,
 )
+from services.billing.subscriptions.first_targets import TargetsDateNeeded, date_targets
 from services.billing.subscriptions.names import find_names
 from services.billing.subscriptions.plans import PlanMissing, check_plan, find_promise_delays, list_plans
 from services.billing.subscriptions.products import read_product, read_products, store_products
 from services.billing.subscriptions.region import check_terms_come_first, read_region
-from services.billing.subscriptions.state import apply_event
+from services.billing.subscriptions.state import Subscription, apply_event
 from services.billing.subscriptions.store import (
     list_events,
     list_on_plan,
@@ -66,6 +67,7 @@ from shared.requests.billing.subscriptions import (
     SubscriptionEventQuery,
     SubscriptionQuery,
 )
+from shared.terms.versions import TermsVersions
 from shared.web.api import AnyId, IdempotencyKey, Text
 from shared.web.paging import PAGED, CutPage
 
@@ -73,8 +75,23 @@ Rows = Sequence[Row[Any]]
 """Rows of a table, from which FastAPI fills the fields of a `response_model`."""
 
 
-def _wrong_plan(error: PlanMissing, where: str = "body") -> RequestValidationError:
-    return RequestValidationError([{"loc": (where, "plan"), "msg": str(error), "type": "value_error"}])
+def _wrong_field(name: str, error: object, where: str = "body") -> RequestValidationError:
+    return RequestValidationError([{"loc": (where, name), "msg": str(error), "type": "value_error"}])
+
+
+def _read_change(
+    body: ChangeSubscription, before: Subscription, today: date, versions: TermsVersions
+) -> SubscriptionChanged:
+    """Returns the event for a requested change, with the date from which its targets apply."""
+    event = body.to_event(before.started.account, before.id)
+    try:
+        day = (body.targets and body.targets_from) or date_targets(before, event, today, versions)
+    except TargetsDateNeeded as error:
+        raise _wrong_field("targets_from", error) from None
+    kept = (UNSET, before.deployment_on(event.effective_on))
+    if day != event.effective_on and (body.price or event.plan is not UNSET or event.deployment not in kept):
+        raise _wrong_field("targets", f"they apply from {day}, so send the other changes separately")
+    return structs.replace(event, effective_on=day)
 
 
 def subscription_routes(
@@ -98,7 +115,7 @@ def subscription_routes(
                 engine, event, clock, key, invoice_from, last_event, product=product
             )
         except PlanMissing as error:
-            raise _wrong_plan(error) from None
+            raise _wrong_field("plan", error) from None
         response.status_code = 201 if is_new else 200
         with read_transaction(engine) as connection:
             versions, product = accepted_terms(connection), read_product(connection, subscription.id)
@@ -152,9 +169,16 @@ def subscription_routes(
     ) -> SubscriptionResponse:
         """Changes the price, deployment, targets or plan from a given date. If that billing period is already
         invoiced, the next invoice settles the difference. The plan must exist in the terms for as long as the
-        subscription has it."""
-        event = body.to_event(account_of(subscription), subscription)
-        return record(event, key, response, last_event=body.last_event)
+        subscription has it.
+
+        A subscription's first targets apply from its start. If that would change a month that is over, the
+        response is a 422 that asks for `targets_from`.
+        """
+        with read_transaction(engine) as connection:
+            before, versions = read_subscription(connection, subscription), accepted_terms(connection)
+        return record(
+            _read_change(body, before, today(), versions), key, response, last_event=body.last_event
+        )
 
     @routes.post("/subscriptions/{subscription}/changes/check")
     def check_change(subscription: AnyId, body: ChangeSubscription) -> dict[str, Any]:
@@ -166,12 +190,12 @@ def subscription_routes(
         """
         with read_transaction(engine) as connection:
             before, versions = read_subscription(connection, subscription), accepted_terms(connection)
-        event = body.to_event(before.started.account, subscription)
+        event = _read_change(body, before, today(), versions)
         after = apply_event(before, event)
         try:
             check_plan(before, event, after, versions)
         except PlanMissing as error:
-            raise _wrong_plan(error) from None
+            raise _wrong_field("plan", error) from None
         delays = {} if event.plan is UNSET else find_promise_delays(after, event.effective_on, versions)
         return json.decode(encode(event), type=dict[str, Any]) | delays
 
@@ -201,10 +225,13 @@ def subscription_routes(
 
     @routes.get("/subscriptions", responses=PAGED, response_model_exclude_unset=True)
     def list_all(page: Annotated[SubscriptionQuery, Query()], cut: CutPage) -> list[SubscriptionResponse]:
-        """Lists subscriptions by id: all, or those of an account or on a plan."""
+        """Lists subscriptions by id: all, or those of an account, on a plan or with a target."""
         day, chosen = today(), (page.after, page.limit + 1, page.account)
         with read_transaction(engine) as connection:
-            if page.plan is None:
+            if page.target is not None:
+                found = read_summaries(connection, rules, clock()).list_dependents(page.target, or_later=True)
+                ids = cut([id for id in found if id > page.after][: page.limit + 1], page, str)
+            elif page.plan is None:
                 ids = cut(list_subscription_ids(connection, *chosen), page, str)
             else:
                 ids = cut(list_on_plan(connection, page.plan or None, day, *chosen), page, str)
@@ -255,7 +282,7 @@ def subscription_routes(
         with read_transaction(engine) as connection:
             versions = accepted_terms(connection)
         if plan and plan not in versions.on(on).terms.plans:
-            raise _wrong_plan(PlanMissing(plan, on, versions), "query")
+            raise _wrong_field("plan", PlanMissing(plan, on, versions), "query")
         return describe_promise(versions.on(on).terms.for_plan(plan or None))
 
     @routes.get("/dependents")

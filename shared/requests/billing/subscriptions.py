@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Annotated, Literal
 
 from msgspec import UNSET
-from pydantic import BaseModel, Field, StringConstraints
+from pydantic import BaseModel, Field, StringConstraints, model_validator
 
 from garant.choices import Language, Term
 from garant.client.fields import Id
@@ -60,6 +60,9 @@ class ChangeSubscription(RequestBody):
     price: Money | None = None
     deployment: Literal["cloud", "on-premises"] | None = None
     targets: Targets | None = None
+    targets_from: Day | None = Field(
+        default=None, description="The date for `targets`, if first targets are not to apply from the start"
+    )
     plan: PlanName | None = Field(
         default=None,
         description='A plan of the terms; null or "" for their base. Leave it out to keep the plan',
@@ -119,10 +122,17 @@ class UsageQuery(PageById):
 
 
 class SubscriptionQuery(PageById):
-    """Filters the list of subscriptions by account or plan."""
+    """Filters the list of subscriptions by account or plan, or else by target."""
 
     account: AnyId | None = None
     plan: PlanName | None = Field(default=None, description="Only those on this plan today; empty: on none")
+    target: AnyId | None = Field(default=None, description="Only those with this target, today or later")
+
+    @model_validator(mode="after")
+    def _check_filters(self) -> SubscriptionQuery:
+        if self.target is not None and (self.account, self.plan) != (None, None):
+            raise ValueError("give target without account and plan")
+        return self
 
 
 class SubscriptionEventQuery(PageByNumber):

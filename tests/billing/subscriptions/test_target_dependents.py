@@ -43,7 +43,7 @@ def test_subscriptions_that_will_depend_on_a_target_are_listed_on_request(http: 
         more = {"price": "100.00", "term": "year", "starts_on": day, "language": "de"}
         http.post("/subscriptions", json=body | more).raise_for_status()
     for name in ("s-2", "s-3"):
-        change = {"effective_on": "2026-06-01", "targets": ["a"]}
+        change = {"effective_on": "2026-06-01", "targets": ["a"], "targets_from": "2026-06-01"}
         http.post(f"/subscriptions/{name}/changes", json=change).raise_for_status()
     http.post("/subscriptions/s-3/cancellation", json={"ends_on": "2026-05-01"}).raise_for_status()
     assert http.get("/dependents?target=a").json()[0]["count"] == 0
