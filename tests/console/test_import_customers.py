@@ -284,7 +284,7 @@ def test_a_value_is_mapped_to_several_targets(vendor, browser, start_console, tm
     ("answers", "at_start"),
     [
         ({}, (["shop"], "100.00")),
-        ({"targets_from_start_asked": "yes", "price_from_start": "yes"}, ([], "1200.00")),
+        ({"price_from_start": "yes"}, (["shop"], "1200.00")),
     ],
 )
 def test_first_targets_apply_from_the_start_by_default_and_prices_on_request(
@@ -295,19 +295,6 @@ def test_first_targets_apply_from_the_start_by_default_and_prices_on_request(
     send(bruno, sheet, seen=read_seen(send(bruno, sheet, **answers)), **answers)
     first = BILLING.get("/subscriptions/S-1", on="2025-04-01")
     assert (first["targets"], first["price"]) == at_start
-
-
-def test_the_form_of_one_subscription_applies_its_first_targets_from_the_start(vendor, bruno):
-    vendor.apply(SOLD, "S-1,A-1,100,year,2025-04-01")
-    path = "/customers/subscriptions/S-1/change"
-    form = bruno.get(path).text
-    assert 'name="targets_from_start" value="yes" checked' in form
-    sent = {"form": form_token(form), "last_event": "1", "effective_on": "2026-04-01", "deployment": "cloud"}
-    sent |= {"picked": "shop", "targets_from_start": "yes"}
-    assert "Save them on their own" in bruno.post(path, data=sent | {"price": "120"}).text
-    assert bruno.post(path, data=sent | {"price": "100"}).status_code == 303
-    assert BILLING.get("/subscriptions/S-1", on="2025-04-01")["targets"] == ["shop"]
-    assert "targets_from_start" not in bruno.get(path).text
 
 
 def test_a_sheet_that_would_remove_all_targets_asks_for_them(vendor, bruno):

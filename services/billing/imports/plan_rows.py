@@ -20,6 +20,7 @@ from services.billing.customers.parties import iso_country
 from services.billing.imports.quota_check import check_quota
 from services.billing.invoices.documents.printable import PRINTED_AS, find_transliterated
 from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.first_targets import TargetsDateNeeded, date_targets
 from services.billing.subscriptions.plans import PlanMissing, check_plan, first_day_of, list_plans, match_plan
 from services.billing.subscriptions.products import read_products
 from services.billing.subscriptions.region import check_terms_come_first, read_region
@@ -82,7 +83,7 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
         plan = (
             _plan_start(row, result, today, region.language)
             if current is None
-            else _plan_change(row, result, current, today)
+            else _plan_change(row, result, current, today, versions)
         )
         if plan is not None:
             if row.product is not None and row.product != (named := products.get(row.subscription, "")):
@@ -152,7 +153,9 @@ def _plan_start(row: ImportRow, result: RowResult, today: date, language: str) -
     return RowPlan(row, result, apply_event(None, started), [started])
 
 
-def _plan_change(row: ImportRow, result: RowResult, current: Subscription, today: date) -> RowPlan:
+def _plan_change(
+    row: ImportRow, result: RowResult, current: Subscription, today: date, versions: TermsVersions
+) -> RowPlan:
     started, plan = current.started, RowPlan(row, result, current, [])
     result.account = started.account
     for name in _FIXED:
@@ -161,6 +164,8 @@ def _plan_change(row: ImportRow, result: RowResult, current: Subscription, today
             result.problems.append(finding("cannot_change", name, subscription=current.id, **values))
     day, changed = max(today, started.starts_on), dict[str, Any]()
     if started.starts_on < today:
+        if row.targets and not current.targets_on(today):
+            _plan_first_targets(plan, today, versions)
         _plan_from_start(plan)
         current = plan.subscription
     if row.deployment is not None and row.deployment != current.deployment_on(day):
@@ -177,17 +182,37 @@ def _plan_change(row: ImportRow, result: RowResult, current: Subscription, today
     return plan
 
 
+def _plan_first_targets(plan: RowPlan, today: date, versions: TermsVersions) -> None:
+    """Backdates a subscription's first targets to its start. Where that needs a person's answer, the row's
+    answer gives the date, and a row without an answer is refused."""
+    row, started = plan.row, plan.subscription.started
+    asked = SubscriptionChanged(started.account, row.subscription, today, targets=tuple(row.targets or ()))
+    try:
+        day = date_targets(
+            plan.subscription, structs.replace(asked, deployment=row.deployment), today, versions
+        )
+    except TargetsDateNeeded as error:
+        answer = started.starts_on if row.targets_from_start else row.targets_from
+        if answer is None or answer > today:
+            reason = f"{error}. Give --targets-from-start, or --targets-from with a date up to today"
+            values = {"kind": "targets_date", "starts_on": error.starts_on, "month": error.month}
+            plan.result.problems.append(finding("invalid", "targets", reason=reason, **values))
+            return
+        day = max(answer, started.starts_on)
+    if day < today:
+        plan.add(structs.replace(asked, effective_on=day))
+        plan.result.changes.append(Change("targets", "", " ".join(row.targets or ())))
+        plan.result.warnings.append(finding("credits_may_follow"))
+        if day == started.starts_on:
+            _warn_of(plan, "targets", "targets_from_start")
+
+
 def _plan_from_start(plan: RowPlan) -> None:
-    """Handles a row that gives a subscription its first targets, or corrects its first price. The change is
-    backdated to the subscription's start if the row asks for that, and otherwise a warning says that it
-    applies from today. Targets or prices that have changed before are never backdated."""
+    """Handles a row that corrects a subscription's first price. The change is backdated to the
+    subscription's start if the row asks for that, and otherwise a warning says that it applies from today.
+    A price that has changed before is never backdated."""
     row, started, changes = plan.row, plan.subscription.started, plan.subscription.changes
     backdated = dict[str, Any]()
-    if row.targets and not started.targets and not any(one.targets for one in changes):
-        _warn_of(plan, "targets", "targets_from_start" if row.targets_from_start else "targets_from_today")
-        if row.targets_from_start:
-            backdated["targets"] = tuple(row.targets)
-            plan.result.changes.append(Change("targets", "", " ".join(row.targets)))
     first = plan.subscription.price_on(started.starts_on)
     has_changed = any(isinstance(one.price, int) and one.effective_on > started.starts_on for one in changes)
     if row.price is not None and (price := parse_amount(row.price)) != first and not has_changed:

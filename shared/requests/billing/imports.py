@@ -49,7 +49,10 @@ class ImportRow(RequestBody):
     contacts: list[ImportedContact] = Field(default=[], max_length=100, description="For support")
     default_targets: Targets = Field(default=[], description="For a cloud subscription that would have none")
     targets_from_start: bool = Field(
-        default=False, description="A subscription that never had targets gets them from its start, not today"
+        default=False, description="First targets apply from the start even if that changes a past month"
+    )
+    targets_from: Day | None = Field(
+        default=None, description="The date for first targets that would change a past month from the start"
     )
     price_from_start: bool = Field(
         default=False, description="A price that has never changed is corrected from the start, not today"

@@ -148,13 +148,13 @@ def test_a_price_that_has_changed_keeps_its_history(vendor):
     ]
 
 
-@pytest.mark.parametrize(("options", "at_start"), [((), []), (("--targets-from-start",), ["shop"])])
-def test_only_first_targets_apply_from_the_start(vendor, options, at_start):
+def test_only_first_targets_apply_from_the_start(vendor):
     assert "subscriptions without targets: 1" in vendor.run(WRONG).stderr
-    result = vendor.run("subscription,targets\nS-1,shop", *options)
-    assert ("--targets-from-start" in result.stderr) == (not options)
-    vendor.run("subscription,targets\nS-1,api", "--targets-from-start")
-    assert (on("2025-04-01", "targets"), on(None, "targets")) == (at_start, ["api"])
+    stopped = vendor.run("subscription,targets\nS-1,shop")
+    assert (stopped.exit_code, "--targets-from-start" in stopped.output, on(None, "targets")) == (1, True, [])
+    for target in ("shop", "api"):
+        vendor.run(f"subscription,targets\nS-1,{target}", "--targets-from-start")
+    assert (on("2025-04-01", "targets"), on(None, "targets")) == (["shop"], ["api"])
 
 
 def test_default_targets_go_only_to_cloud_subscriptions_that_have_none(vendor):

@@ -106,7 +106,7 @@ def test_a_british_list_needs_only_both_to_be_mapped(vendor):
 
 def test_guessed_ids_do_not_double_a_customer_who_was_imported_by_name(vendor):
     vendor.apply(NAMED, "Kestrel Freight,300,month,2025-06-05")
-    assert vendor.run(BRITISH, *BOTH).exit_code == 0
+    assert vendor.run(BRITISH, *BOTH, "--targets-from-start").exit_code == 0
     assert set(stored()) == {"W01", "W02", "kestrel-freight"}
 
 
@@ -142,7 +142,8 @@ def test_a_sheet_that_imports_without_its_worded_columns_stays_as_it_is(vendor):
 def test_one_customers_second_product_does_not_change_how_the_others_are_read(vendor):
     sheet = f"{NAMED},Service,SLA\nAcme,5,month,2025-04-01,API,Gold\nZeta,5,month,2025-04-01,API,Gold"
     vendor.run(sheet)
-    assert vendor.run(f"{sheet}\nZeta,7,month,2025-05-01,Shop,Gold").stdout.startswith("acme: unchanged\n")
+    again = vendor.run(f"{sheet}\nZeta,7,month,2025-05-01,Shop,Gold", "--targets-from-start")
+    assert again.stdout.startswith("acme: unchanged\n")
     assert stored("product") == {"acme": (None,), "zeta": ("API",), "zeta-shop": ("Shop",)}
 
 
@@ -168,7 +169,7 @@ def test_each_product_is_a_subscription_that_is_found_again(vendor, header):
 
 
 def test_a_subscription_without_a_product_goes_to_the_row_that_continues_it(vendor):
-    sell(vendor, "Acme,,10", "Beta,api,20", "Zeta,api shop,30", header="Company,targets,MRR")
+    sell(vendor, "Acme,db-1,10", "Beta,api,20", "Zeta,api shop,30", header="Company,targets,MRR")
     rows = [f"{name},{sold}" for name in ("Acme", "Beta", "Zeta") for sold in ("Shop,20", "API,10")]
     assert codes(sell(vendor, *rows))[4:] == [["which_product"]] * 2
     named = {id: product for id, (product,) in stored("product").items()}
