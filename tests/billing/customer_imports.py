@@ -71,6 +71,7 @@ class Vendor:
 @contextmanager
 def open_vendor(billing: Billing, kind: str, folder: Path) -> Iterator[Vendor]:
     rules, status = rules_with_seller(folder), FastAPI()
+    status.get("/measuring")(lambda: dict.fromkeys(TARGETS, "measured"))
     status.get("/targets")(
         lambda: [
             REMOVED,
