@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING
 
 from garant.text import clean_text
 from shared.user_input.words import nearest, spellings
+
+if TYPE_CHECKING:
+    from garant.client.status.targets import TargetResponse
 
 
 class TargetNames:
@@ -18,6 +22,21 @@ class TargetNames:
         for id, name in names.items():
             for spelling in spellings(id) | spellings(name):
                 self._ids.setdefault(spelling, set()).add(id)
+
+    @classmethod
+    def of_monitored(cls, listed: Iterable[TargetResponse], measuring: Mapping[str, str]) -> TargetNames:
+        """Returns the targets that a subscription may be given, from the status service's list of targets and
+        its `measuring`. Removed targets are left out. A target whose states another system publishes is not
+        in the list, and counts while it is measured."""
+        measured = {id: id for id, state in measuring.items() if state == "measured"}
+        return cls(measured | {one.target: one.name for one in listed if one.source})
+
+    def explain_unknown(self, typed: str) -> str:
+        """Returns an English sentence that says why `find` has no target for `typed`."""
+        if several := self.candidates(typed):
+            return f"Several targets are called {typed!r}: {', '.join(several)}."
+        close = self.nearest(typed)
+        return f"No monitored target is called {typed!r}." + (f" Did you mean {close}?" if close else "")
 
     def find(self, typed: str) -> str | None:
         """Returns the id of the target that `typed` names, or None if no target or several targets match.
