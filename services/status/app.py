@@ -65,6 +65,7 @@ from services.status.subscribers.webhook_delivery import deliver_calls
 from services.status.tables import BRANDS
 from services.status.targets.declared_targets import keep_declared_targets
 from services.status.targets.exclusions import exclusion_routes
+from services.status.targets.in_use import check_unused
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.measuring import measuring_routes
 from services.status.targets.routes import target_routes
@@ -201,9 +202,10 @@ async def _run(
         return monitors.spans_until_now()
 
     exclusions = exclusion_routes(projection, views, replica, events, clock)
+    targets = target_routes(projection, views, results, events, clock, partial(check_unused, replica))
     more_routes = (
         only_when(consumer.check_caught_up, exclusions),
-        only_when(consumer.check_caught_up, target_routes(projection, views, results, events, clock)),
+        only_when(consumer.check_caught_up, targets),
         only_when(
             consumer.check_caught_up,
             location_routes(projection, locations, views, results, events, settings.receiver_url, clock),

@@ -18,7 +18,7 @@ from cli.local.ports import HOST, accepts
 from cli.local.run_state import read_run
 from cli.local.settings import LocalSettings
 from cli.local.up import _choose_content
-from garant.client import BILLING, STATUS, SUPPORT, send_request
+from garant.client import BILLING, STATUS, SUPPORT, RequestRefused, send_request
 from shared.calendar import local_date
 from shared.settings import KafkaSettings
 from tests.broker import new_prefix
@@ -137,7 +137,9 @@ def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
         sheet.write_text(SHEET)
         garant("subscription", "import", str(sheet))
         assert "2 invoices from an import await review CHF 1,000.00" in today(page)
-        assert re.match(r"removed: shop\n.*depend on shop: 1.*S-1", garant("target", "remove", "shop"), re.S)
+        with pytest.raises(RequestRefused, match="S-1 still has the target shop"):
+            STATUS.delete("/targets/shop")
+        STATUS.delete("/targets/shop?force=true")
         eventually(lambda: "Target shop was removed · Muster AG" in today(page))
         page.get_by_role("link", name="Connect your mailbox").click()
         expect(page.locator("#mailbox-sends")).to_contain_text("Missing", timeout=WITHIN_S * 1_000)

@@ -49,7 +49,7 @@ def live_through_story(garant: Garant, folder: Path) -> None:
     # The demonstration's servers are a port of this run, which is somebody else's when the fixture is opened.
     for target in STATUS.get_all("/targets"):
         if target["target"] != "demo-app":
-            STATUS.delete(f"/targets/{target['target']}")
+            STATUS.delete(f"/targets/{target['target']}?force=true")
 
 
 def _settle_batch(garant: Garant) -> None:

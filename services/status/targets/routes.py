@@ -3,9 +3,10 @@ correcting measurements."""
 
 from __future__ import annotations
 
+import asyncio
 import secrets
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from itertools import islice
 from typing import Annotated, Any
 
@@ -61,8 +62,10 @@ def target_routes(
     results: LatestResults,
     events: EventPublisher,
     clock: Clock,
+    check_unused: Callable[[str, int], None] = lambda _target, _now_ms: None,
 ) -> APIRouter:
-    """Builds the target routes. They are async, because only the event loop may read the projection."""
+    """Builds the target routes. They are async, because only the event loop may read the projection.
+    `check_unused` raises Conflict if subscriptions have a target."""
     routes = APIRouter(tags=["targets"])
     routes.include_router(import_routes(projection, views, events, clock))
 
@@ -184,9 +187,15 @@ def target_routes(
         return await configure(target, settings)
 
     @routes.delete("/targets/{target}", status_code=204, dependencies=events.in_turn(PROBE_TARGETS))
-    async def remove(target: _TargetId) -> None:
-        """Ends the probing of a target, and takes it off the status page. Its history and credits stay."""
+    async def remove(target: _TargetId, force: bool = False) -> None:
+        """Ends the probing of a target, and takes it off the status page. Its history and credits stay.
+
+        If a subscription has the target today or later, the response is a 409. `force` skips that check, for
+        a caller that has just changed the subscriptions in billing.
+        """
         _check_not_in_file(find(target))
+        if not force:
+            await asyncio.to_thread(check_unused, target, clock())
         if target in projection.state.configured or target not in projection.state.removed:
             await events.publish_removal(PROBE_TARGETS, target, request_author())
             await until_applied(lambda: event_of(projection, target) is None)
