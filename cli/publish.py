@@ -11,7 +11,7 @@ from typing import Any
 
 import click
 
-from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
+from cli.commands.target_safeguards import allow_unknown_option, find_targets, warn_of_unmonitored
 from cli.format1.published_files import rename_event
 from cli.local.find_broker import connect_kafka
 from cli.publish_terms import check_against_installation, read_terms_line
@@ -57,7 +57,8 @@ class Unpublishable(OperatorError):
 
 @click.command()
 @click.argument("file")
-def publish(file: str) -> None:
+@allow_unknown_option
+def publish(file: str, allows_unknown: bool = False) -> None:
     """Publish events from a file.
 
     FILE has one event a line, as JSON: maintenance, corrections, terms, or history from another system. -
@@ -65,23 +66,23 @@ def publish(file: str) -> None:
     """
     try:
         if file == "-":
-            publish_lines(read_lines(sys.stdin.buffer))
+            publish_lines(read_lines(sys.stdin.buffer), allows_unknown=allows_unknown)
         else:
             with Path(file).open("rb") as lines:
-                publish_lines(read_lines(lines))
+                publish_lines(read_lines(lines), allows_unknown=allows_unknown)
     except TextUnreadable as error:
         raise Unpublishable(f"{file}: {error}. Nothing was published.") from None
 
 
-def publish_lines(lines: Iterable[bytes]) -> None:
+def publish_lines(lines: Iterable[bytes], *, allows_unknown: bool = False) -> None:
     """Publishes the events in `lines` to this installation's Kafka. If any event is invalid, raises
     Unpublishable and publishes nothing."""
     events = read_events(lines)
     try:
         check_against_installation([one for one in events if isinstance(one, TermsPublished)])
+        _check_targets(events, allows_unknown)
     except OperatorError as error:
         raise Unpublishable(f"{error}\nNothing was published.") from None
-    _warn_of_targets(events)
     if any(isinstance(one, UsageCharged) for one in events):
         click.echo(f"{USAGE_NOTE}.", err=True)
     settings = connect_kafka()
@@ -97,8 +98,9 @@ def publish_lines(lines: Iterable[bytes]) -> None:
     click.echo(f"{count} events published")
 
 
-def _warn_of_targets(events: Iterable[Event]) -> None:
-    """Warns if the events name an unmonitored target, unless they also declare it or give its state."""
+def _check_targets(events: Iterable[Event], allows_unknown: bool) -> None:
+    """Raises OperatorError for a subscription's unknown target, and warns of an unmonitored target in any
+    other event. A target counts as known if the events also declare it or give its state."""
     covered, named, measured = set[str](), set[str](), set[str]()
     for event in events:
         if isinstance(event, SubscriptionStarted | SubscriptionChanged):
@@ -114,7 +116,9 @@ def _warn_of_targets(events: Iterable[Event]) -> None:
             named.add(event.target)
         elif isinstance(event, TargetDeclared | TargetStateChanged):
             measured.add(event.target)
-    warn_of_unmonitored((covered | named) - measured, UNMONITORED_EFFECT if covered else "")
+    if not allows_unknown:
+        find_targets(sorted(covered - measured), by_name=False)
+    warn_of_unmonitored(named - measured)
 
 
 def read_events(lines: Iterable[bytes]) -> list[Event]:

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
+from cli.commands.target_safeguards import warn_of_unmonitored
 from cli.terminal.options import json_option
 from cli.terminal.output import one_line, print_json, print_table
 from garant.client import STATUS
@@ -160,7 +160,11 @@ def _describe_outage(row: Budget) -> Iterator[str]:
 
 def _describe_unmeasured[Row: (Budget, BudgetCause)](rows: list[Row]) -> Iterator[str]:
     if names := sorted({name for row in rows for name in row.unmeasured_targets}):
-        yield f"Not monitored: {', '.join(names)}. {UNMONITORED_EFFECT}"
+        yield (
+            f"Not monitored: {', '.join(names)}. A subscription with such a target is unmeasured except "
+            "while another of its targets is down, so its uptime can fall to 0%. A credit that rests on this "
+            "gap is held for approval."
+        )
 
 
 def _warn_of_unmeasured[Row: (Budget, BudgetCause)](rows: list[Row]) -> None:

@@ -9,7 +9,7 @@ from typing import Any, BinaryIO, Literal
 
 import click
 
-from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
+from cli.commands.target_safeguards import allow_unknown_option, choose_target, find_targets
 from cli.terminal.options import DEPLOYMENTS, LANGUAGES, account_option, json_option, key_option
 from cli.terminal.output import is_interactive, note_encoding, print_json, print_table
 from cli.terminal.typed_values import AMOUNT, CURRENCY, DATE
@@ -35,7 +35,8 @@ from garant.client.billing.subscriptions import (
 )
 from garant.client.status.expected_credits import fetch_expected_total
 from garant.money import format_amount
-from shared.terms.plan_names import promises_uptime
+from shared.clock import wall_clock
+from shared.targets.default_target import needs_target
 
 app = click.Group(help="Start, change and end subscriptions.")
 
@@ -80,8 +81,9 @@ def show_subscription(subscription: str, as_json: bool) -> None:
     "--target",
     "targets",
     multiple=True,
-    help="A target covered by the SLA; may be repeated. Required unless no uptime is promised.",
+    help="A target covered by the SLA; may be repeated. Default: your only public target.",
 )
+@allow_unknown_option
 @click.option("--deployment", type=DEPLOYMENTS, default="cloud", show_default=True)
 @click.option("--plan", help="A plan of the terms. Without it, their base applies.")
 @click.option(
@@ -102,11 +104,13 @@ def show_subscription(subscription: str, as_json: bool) -> None:
     help="Only invoice terms that start on this date or later.",
 )
 @click.option("--product", help='The name that the customer sees, such as "API".')
-def start_subscription(**subscription: Any) -> None:
+def start_subscription(allows_unknown: bool = False, **subscription: Any) -> None:
     """Start a subscription."""
-    plan, starts_on = subscription.get("plan"), subscription["starts_on"]
-    if not subscription["targets"] and promises_uptime(BILLING, plan, starts_on):
-        raise click.UsageError("Missing option '--target': this subscription has a promise of uptime.")
+    starts_on = subscription["starts_on"]
+    if not allows_unknown:
+        subscription["targets"] = find_targets(subscription["targets"])
+        if not subscription["targets"] and needs_target(BILLING, subscription, wall_clock()):
+            subscription["targets"] = choose_target()
     if not subscription.get("currency") and is_interactive():
         subscription["currency"] = _choose_currency()
     subscription["language"] = subscription.get("language") or BILLING.call(GET_REGION).language or "fr"
@@ -271,6 +275,13 @@ def _mention_waiting_invoices() -> None:
     multiple=True,
     help="A target from then on, instead of the current ones; may be repeated.",
 )
+@click.option(
+    "--targets-from",
+    type=DATE,
+    metavar="YYYY-MM-DD",
+    help="The date for a subscription's first targets. Default: its start, or you are asked.",
+)
+@allow_unknown_option
 @click.option("--plan", help="A plan of the terms.")
 @click.option("--no-plan", is_flag=True, help="Go back to the base of the terms.")
 @click.option("--dry-run", is_flag=True, help="Change nothing; show the credits that would follow.")
@@ -285,18 +296,23 @@ def change_subscription(
     plan: str | None = None,
     no_plan: bool = False,
     dry_run: bool = False,
+    targets_from: str | None = None,
+    allows_unknown: bool = False,
 ) -> None:
     """Change the price, deployment, targets or plan from a date on.
 
     A change in the past recalculates the credits since then. Tickets keep their deadlines.
     """
-    body = {
+    body: dict[str, Any] = {
         "effective_on": effective_on,
         "price": price,
         "deployment": deployment,
-        "targets": targets or None,
+        "targets": (targets if allows_unknown else find_targets(targets)) or None,
+        "targets_from": targets_from,
         "plan": _choose_plan(plan, no_plan),
     }
+    if targets and not targets_from:
+        body["targets_from"] = _ask_for_targets_date(subscription, body)
     if body["plan"] is not None:
         _warn_of_later_promise(subscription, body)
     if dry_run:
@@ -304,6 +320,21 @@ def change_subscription(
     else:
         _print(BILLING.call(CHANGE_SUBSCRIPTION, subscription, body=body, key=key))
     _warn_of_entry(subscription, body, effective_on)
+
+
+def _ask_for_targets_date(subscription: str, change: dict[str, Any]) -> str | None:
+    """Returns the date that the person chooses for first targets, or None if billing needs no answer."""
+    try:
+        day = BILLING.call(CHECK_CHANGE, subscription, body=change)["effective_on"]
+    except RequestRefused as refusal:
+        if not (question := refusal.fields.get("targets_from")):
+            return None  # the change itself reports what is wrong with it
+        if not is_interactive():
+            raise click.UsageError(f"Add --targets-from YYYY-MM-DD: {question}.") from None
+        return str(click.prompt(f"{subscription}: {question}.\nTargets from", type=DATE, err=True))
+    if day != change["effective_on"]:
+        click.echo(f"note: these are the subscription's first targets, so they apply from {day}.", err=True)
+    return None
 
 
 def _warn_of_later_promise(subscription: str, change: dict[str, Any]) -> None:
@@ -321,7 +352,6 @@ def _warn_of_entry(subscription: str, entered: dict[str, Any], day: str) -> None
     which has done its work by now."""
     from shared.terms.drafts.quota_currency import QUOTA_WARNING, fetch_quota_mismatch
 
-    warn_of_unmonitored(entered["targets"] or (), UNMONITORED_EFFECT)
     if priced := {name: entered[name] for name in ("price", "plan") if entered.get(name) is not None}:
         try:
             stored = BILLING.call(GET_SUBSCRIPTION, subscription, on=day)

@@ -26,7 +26,7 @@ from cli.commands.target_safeguards import confirm_removal, read_host_and_checks
 from cli.outages.options import dry_run_option, yes_option
 from cli.terminal.options import author_option, json_option
 from cli.terminal.output import one_line, print_fields, print_json, print_rows, print_table
-from garant.client import STATUS, RequestRefused
+from garant.client import BILLING, STATUS, RequestRefused
 from garant.client.status.targets import (
     ADD_TARGET,
     BEGIN_TRIAL,
@@ -37,7 +37,6 @@ from garant.client.status.targets import (
     GET_TARGET,
     GET_TRIAL,
     LIST_TARGETS,
-    REMOVE_TARGET,
     WITHDRAW_EXCLUSION,
     ExclusionResponse,
     ResultResponse,
@@ -300,15 +299,28 @@ def _answers_everywhere(probed: dict[str, Any]) -> bool:
 
 @app.command("remove")
 @click.argument("target")
+@click.option("--replace-with", metavar="TARGET", help="The target that its subscriptions get instead.")
+@click.option(
+    "--no-replacement", is_flag=True, help="Leave subscriptions without a target if it is their last."
+)
 @click.option("--yes", is_flag=True, help="Do not ask at a terminal.")
-def remove_target(target: str, yes: bool = False) -> None:
-    """Stop monitoring a target. Its history and credits are kept.
+def remove_target(
+    target: str, yes: bool = False, replace_with: str | None = None, no_replacement: bool = False
+) -> None:
+    """Stop monitoring a target. Its history is kept.
 
-    The subscriptions that depend on the target are listed first. An ongoing outage counts until monitoring
-    stops.
+    The target also leaves its subscriptions from today, and those are listed first. If the command is
+    interrupted, run it again.
     """
-    confirm_removal(target, is_confirmed=yes)
-    STATUS.call(REMOVE_TARGET, target)
+    from shared.targets import removal
+
+    if replace_with == "" or (replace_with and no_replacement):
+        raise click.UsageError("Give either --replace-with and a target, or --no-replacement.")
+    if STATUS.call(GET_TARGET, target).source == "file":
+        raise OperatorError(f"{target} is in the configuration file of the agents: remove it there first")
+    uses = removal.fetch_uses(BILLING, target)
+    replacement = confirm_removal(uses, "" if no_replacement else replace_with, is_confirmed=yes)
+    removal.remove_target(BILLING, STATUS, uses, replacement)
     click.echo(f"removed: {target}")
 
 

@@ -1,29 +1,35 @@
-"""Warnings and confirmations that prevent costly mistakes in commands about targets."""
+"""Checks and confirmations that prevent costly mistakes in commands about targets."""
 
 from __future__ import annotations
 
 import sys
 from collections.abc import Collection
 from contextlib import redirect_stdout
+from typing import TYPE_CHECKING
 
 import click
 from click.core import ParameterSource
 
 from cli.terminal.output import is_interactive, one_line, print_table
-from garant.client import BILLING, STATUS, RequestRefused
-from garant.client.billing.subscriptions import LIST_DEPENDENTS
-from garant.client.status.targets import GET_MEASURING
+from garant.client import STATUS, RequestRefused
+from garant.client.status.targets import GET_MEASURING, LIST_TARGETS
 from garant.client.tokens import TokenMissing
 from garant.errors import OperatorError
 from shared.user_input.errors import UnreadableValue
 
+if TYPE_CHECKING:
+    from shared.targets.removal import TargetUses
+
 _NAMED_MOST = 1_000
 _MAX_WARNINGS = 20
 _TIMEOUT_S = 10
+_ALLOW_UNKNOWN = "If a pipeline adds the target later, add --allow-unknown-targets."
 
-UNMONITORED_EFFECT = (
-    "A subscription with such a target is unmeasured except while another of its targets is down, so its "
-    "uptime can fall to 0%. A credit that rests on this gap is held for approval."
+allow_unknown_option = click.option(
+    "--allow-unknown-targets",
+    "allows_unknown",
+    is_flag=True,
+    help="Do not check the subscription's targets, because you add them later.",
 )
 
 
@@ -45,9 +51,43 @@ def read_host_and_checks(typed: str | None, checks: tuple[str, ...]) -> tuple[st
     return address.host, tuple(dict.fromkeys((own.name, *(() if is_default else checks))))
 
 
-def warn_of_unmonitored(targets: Collection[str], effect: str = "") -> None:
-    """Warns of each of `targets` that is not monitored, and then prints `effect`. This is only a warning,
-    since monitoring may begin later."""
+def find_targets(typed: Collection[str], advice: str = _ALLOW_UNKNOWN, *, by_name: bool = True) -> list[str]:
+    """Returns the ids of the targets that a person has named for a subscription, by id or else `by_name`.
+    Raises OperatorError, which ends with `advice`, if a target is unknown or removed or cannot be checked."""
+    from shared.targets.names import TargetNames
+
+    try:
+        measuring = STATUS.call(GET_MEASURING) if typed else {}
+        # Listing thousands of targets takes seconds, and a measured target is known without the list.
+        is_measured = all(measuring.get(one) == "measured" for one in typed)
+        known = TargetNames.of_monitored([] if is_measured else STATUS.read_all(LIST_TARGETS), measuring)
+    except (RequestRefused, TokenMissing) as error:
+        raise OperatorError(f"The targets cannot be checked. {error} {advice}") from None
+    for one in typed:
+        if not (known.find(one) if by_name else one in known.names):
+            problem = (
+                f"No monitored target has the id {one!r}." if known.find(one) else known.explain_unknown(one)
+            )
+            raise OperatorError(f"{problem} See `garant target list`. {advice}")
+    return list(dict.fromkeys(filter(None, map(known.find, typed))))
+
+
+def choose_target() -> list[str]:
+    """Returns the target for a subscription that is promised uptime and names none: the only public target,
+    or else what the person answers. Without a terminal, raises UsageError instead of asking."""
+    from shared.targets.default_target import choose_default_target
+
+    if target := choose_default_target(STATUS.read_all(LIST_TARGETS)):
+        click.echo(f"note: the subscription covers {target}, your only public target.", err=True)
+        return [target]
+    if is_interactive():
+        return find_targets([click.prompt("Which target does the promise of uptime cover?", err=True)])
+    raise click.UsageError(f"Missing option '--target': uptime is promised. {_ALLOW_UNKNOWN}")
+
+
+def warn_of_unmonitored(targets: Collection[str]) -> None:
+    """Warns of each of `targets` that is not monitored. This is only a warning, since maintenance or a
+    correction may concern a target whose monitoring has ended or begins later."""
     from shared.user_input.words import nearest
 
     try:
@@ -66,28 +106,37 @@ def warn_of_unmonitored(targets: Collection[str], effect: str = "") -> None:
         click.echo(one_line(f"warning: {target} is not monitored: {reason}"), err=True)
     if others := unmonitored[_MAX_WARNINGS:]:
         click.echo(f"warning: more targets that are not monitored: {len(others)}", err=True)
-    if unmonitored and effect:
-        click.echo(effect, err=True)
 
 
-def confirm_removal(target: str, *, is_confirmed: bool) -> None:
-    """Lists the subscriptions that depend on a target, today or later. If there are any, or billing cannot
-    tell, it asks for confirmation. It does not ask with `is_confirmed`, or without a terminal."""
-    billing = BILLING._replace(timeout_s=_TIMEOUT_S)
-    try:
-        (found,) = billing.call(LIST_DEPENDENTS, target=target, or_later=True, limit=_NAMED_MOST)
-    except (RequestRefused, TokenMissing) as error:
-        click.echo(f"warning: cannot tell which subscriptions depend on {target}: {error}", err=True)
-    else:
-        if not found.count:
-            return
-        with redirect_stdout(sys.stderr):  # scripts read "removed:" alone from standard output
-            click.echo(f"Subscriptions that depend on {target}: {found.count}")
-            print_table(
-                found.subscriptions,
-                subscription=lambda row: row.subscription,
-                account=lambda row: row.account,
-            )
-            click.echo(f"Take {target} out of them, since it will not be monitored. {UNMONITORED_EFFECT}")
-    if not is_confirmed and is_interactive():
+def confirm_removal(uses: TargetUses, replacement: str | None, *, is_confirmed: bool) -> str | None:
+    """Previews the removal of a target, and returns the id of its replacement, if any. A `replacement` of ""
+    is the answer "none". At a terminal it asks, unless `is_confirmed`. Raises UsageError if a subscription
+    would lose its last target and nobody has answered."""
+    target, may_ask = uses.target, is_interactive() and not is_confirmed
+    if not (uses.subscriptions or uses.products):
+        return None
+    with redirect_stdout(sys.stderr):  # scripts read "removed:" alone from standard output
+        click.echo(f"Subscriptions that depend on {target}: {len(uses.subscriptions)}")
+        print_table(
+            uses.subscriptions[:_NAMED_MOST],
+            subscription=lambda row: row.subscription,
+            account=lambda row: row.account,
+            last_target=uses.is_last_of,
+        )
+        for product in uses.products:
+            click.echo(one_line(f"The Stripe product {product.name} loses it too."))
+        click.echo(f"They lose {target} from {uses.today} 00:00, so its downtime of today no longer counts.")
+    if replacement is None and uses.needs_replacement:
+        problem = f"{target} is a subscription's last target, and without a target no outage earns a credit."
+        if not may_ask:
+            raise click.UsageError(f"{problem} Add --replace-with TARGET, or --no-replacement.")
+        answer = click.prompt(f'{problem} Name a replacement, or "none"', err=True).strip()
+        replacement = "" if answer.lower() == "none" else answer
+    if replacement:
+        (replacement,) = find_targets([replacement], "Add the replacement first.")
+        if replacement == target:
+            raise click.UsageError(f"{target} cannot replace itself.")
+        click.echo(f"They all get {replacement} instead.", err=True)
+    if may_ask:
         click.confirm(f"Remove {target}?", abort=True)
+    return replacement or None

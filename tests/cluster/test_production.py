@@ -72,7 +72,9 @@ def test_a_cut_is_on_the_page_and_deducted_from_the_next_invoice(
     beside.python(EVERY_CUT)
     starts_on = datetime.datetime.now(datetime.UTC).date().replace(day=1).isoformat()
     start = ("--account", "A-1", "--price", "290.00", "--starts-on", starts_on, "--term", "month")
-    beside.garant("subscription", "start", "S-1", *start, "--target", APP, "--language", "en")
+    beside.garant(
+        "subscription", "start", "S-1", *start, "--target", APP, "--language", "en", "--allow-unknown-targets"
+    )
 
     def shown() -> str:
         url = f"http://garant-status-public.{production.kube.namespace}.svc.cluster.local:28087{SUMMARY}"

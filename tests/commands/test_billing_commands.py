@@ -20,7 +20,16 @@ from tests.databases import SetClock
 from tests.support.helper import support_database
 
 CLOCK = SetClock()
-SOLD = ("--account", "A-1", "--starts-on", "2025-01-01", "--target", "T-1", "--price")
+SOLD = (
+    "--account",
+    "A-1",
+    "--starts-on",
+    "2025-01-01",
+    "--target",
+    "T-1",
+    "--allow-unknown-targets",
+    "--price",
+)
 CREDIT = "S-1/uptime/2025-11"
 
 
@@ -85,7 +94,7 @@ def test_lists_are_whole_however_many_pages_they_have(
 
 
 def test_terms_of_years_at_once_wait_for_a_person(engine: Engine) -> None:
-    garant("subscription start S-1 --account A-1 --starts-on 2018-03-15 --target T-1 --price 1200.00")
+    garant("subscription start S-1", *SOLD, "1200.00", "--starts-on", "2018-03-15")
     assert "approval: 8 terms at once" in garant("invoice drafts")
     assert "S-1" in garant("invoice issue --through 2026-01-15")
     garant("subscription invoice-from S-1 2026-01-01")

@@ -12,7 +12,7 @@ from garant.errors import OperatorError
 from services.billing.api import build_api
 from shared.targets.address import check_of_address, read_target_address
 from tests.billing.helper import RULES, billing_database
-from tests.commands.helper import TOKEN, garant, run, serve_api
+from tests.commands.helper import TOKEN, run, serve_api
 from tests.databases import SetClock
 
 
@@ -32,32 +32,6 @@ def test_an_address_gives_a_host_and_a_check(typed: str, host: str, check: str |
     address = read_target_address(typed)
     found = check_of_address(address)
     assert (address.host, found and found.name) == (host, check)
-
-
-def test_somebody_at_a_terminal_is_asked_before_a_target_with_subscriptions_is_removed(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("cli.commands.target_safeguards.is_interactive", lambda: True)
-    status, removed, clock = FastAPI(), list[str](), SetClock("2026-01-15T12:00:00.000Z")
-
-    @status.delete("/targets/{target}")
-    def remove(target: str) -> None:
-        removed.append(target)
-
-    with (
-        billing_database("sqlite", tmp_path) as engine,
-        serve_api(build_api(engine, RULES, TOKEN, clock, list, list), "billing"),
-        serve_api(status, "status"),
-    ):
-        garant("subscription start S-1 --account A-1 --price 1 --starts-on 2026-01-01 --target shop")
-        declined = run("target remove shop", typed="n\n")
-        assert (declined.exit_code, "S-1" in declined.output, removed) == (1, True, [])
-        garant("target remove shop", typed="y\n")
-        confirmed = run("target remove shop --yes")
-        assert ("S-1" in confirmed.stderr, confirmed.stdout) == (True, "removed: shop\n")
-        assert "uptime can fall to 0%" in confirmed.stderr
-        garant("target remove unused")
-    assert removed == ["shop", "shop", "unused"]
 
 
 @pytest.fixture
@@ -92,7 +66,7 @@ def test_a_mistyped_target_is_named(command: str, monkeypatch: pytest.MonkeyPatc
 
 
 @pytest.mark.usefixtures("measuring")
-def test_a_subscription_is_stored_with_warnings_about_its_targets_and_support_hours(tmp_path: Path) -> None:
+def test_a_subscription_is_stored_with_a_warning_about_its_support_hours(tmp_path: Path) -> None:
     clock = SetClock("2026-01-15T12:00:00.000Z")
     with (
         billing_database("sqlite", tmp_path) as engine,
@@ -100,11 +74,8 @@ def test_a_subscription_is_stored_with_warnings_about_its_targets_and_support_ho
     ):
         sold = "--account A-1 --price 1234567 --starts-on 2026-01-01 --target shop"
         assert run(f"subscription start S-0 {sold} --currency CHF").stderr == ""
-        started = run(f"subscription start S-1 {sold} --currency JPY --target shpo")
-        changed = run("subscription change S-1 2026-02-01 --price 2000000 --target old --target db")
+        started = run(f"subscription start S-1 {sold} --currency JPY")
+        changed = run("subscription change S-1 2026-02-01 --price 2000000")
     assert (started.exit_code, changed.exit_code) == (0, 0)
-    assert "Did you mean shop?\nA subscription with such a target is unmeasured" in started.stderr
     assert "JPY 1234567.00 a year includes 1234 support hours" in started.stderr
-    assert "db is not monitored: no location reports" in changed.stderr
-    assert "old is not monitored: it was removed" in changed.stderr
     assert "includes 2000 support hours" in changed.stderr

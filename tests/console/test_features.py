@@ -30,6 +30,7 @@ UPTIME_ONLY = replace(BUILT_IN, support=None, quota=None)
 CLOUD_TIMES = BUILT_IN.support.first_response.cloud
 CLOUD_SUPPORT = replace(BUILT_IN.support, first_response=FirstResponseTerms(CLOUD_TIMES, CLOUD_TIMES))
 START = "subscription start S-1 --account A-1 --price 1200 --starts-on 2026-01-01 --target shop"
+START += " --allow-unknown-targets"
 
 
 @pytest.fixture

@@ -32,6 +32,7 @@ from tests.support.helper import support_database
 
 BERLIN = "settings set --country Deutschland --currency eur --zone Europe/Berlin --language Deutsch"
 START = "subscription start S-1 --account A-1 --price 1234,50 --starts-on 2026-01-01 --target shop"
+START += " --allow-unknown-targets"
 SWISS = r"(?i:\bchf|z[uü]ri?ch|zurigo|swiss|switz|schweiz|suisse|svizz|[ck]anton)|\bCHE?\b|\.ch\b|\d’\d|MWST"
 
 

@@ -49,7 +49,10 @@ def serve_sla(metrics):
 
 
 def start_subscription(name, day):
-    garant(f"subscription start {name} --account A-1 --price 100 --starts-on {day} --target shop")
+    garant(
+        f"subscription start {name} --account A-1 --price 100 --starts-on {day} --target shop",
+        "--allow-unknown-targets",
+    )
 
 
 def test_a_new_vendor_answers_one_question_and_sees_its_page(published, browser, start_console):

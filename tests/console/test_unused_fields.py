@@ -25,6 +25,7 @@ from tests.support.helper import support_database
 
 NEW = "/customers/subscriptions/new"
 START = "subscription start S-1 --account A-1 --price 100 --starts-on 2026-01-01 --target shop"
+START += " --allow-unknown-targets"
 REGION = {"company": "Acme", "country": "GB", "currency": "GBP", "zone": "Europe/London", "language": "en"}
 
 

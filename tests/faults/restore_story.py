@@ -182,7 +182,7 @@ class Vendor:
         self.garant(
             f"subscription start {subscription} --account {subscription} --target {target} --price 6000 "
             f"--currency CHF --term year --language en --starts-on {self._starts_on} "
-            f"--invoice-from {self._starts_on}"
+            f"--invoice-from {self._starts_on} --allow-unknown-targets"
         )
         self.garant(f"subscription change {subscription} {self._today + timedelta(days=2)} --plan basic")
         self.garant(f"usage set {subscription} {self._starts_on:%Y-%m} 200")

@@ -82,7 +82,8 @@ class Vendor:
             for number, covered, start in ((1, target, starts_on), (2, "shop", "2026-11-01")):
                 self.garant(
                     f"subscription start {name}-S-{number} --account {name}-A-{number} --plan {plan} "
-                    f"--price 100 --currency CHF --term month --starts-on {start} --target {covered}"
+                    f"--price 100 --currency CHF --term month --starts-on {start} --target {covered} "
+                    "--allow-unknown-targets"
                 )
                 self.garant(f"customer put {name}-A-{number} --name Muster --postal-code 3000 --town Bern")
             self.garant(f"contact put {name}-C-2 --account {name}-A-2 --address {contact_address(name)}")

@@ -131,7 +131,8 @@ def _move_in(installation):
         garant(
             f"subscription start {account} --account {account} {options} "
             f"--price {customer.price} --currency CHF --term {customer.period} --language en "
-            f"--starts-on {customer.starts_on} --invoice-from {installation.now.date()}"
+            f"--starts-on {customer.starts_on} --invoice-from {installation.now.date()} "
+            "--allow-unknown-targets"
         )
 
 
@@ -212,8 +213,9 @@ def _wait_for_state(installation, target, state):
 def _cover_today(installation, target):
     """Moser has the target for a day, so its unmeasured time is too short to hold a credit."""
     today = installation.now.date()
-    installation.garant(f"subscription change moser {today} --target shop --target {target}")
-    installation.garant(f"subscription change moser {today.replace(day=today.day + 1)} --target shop")
+    change = "subscription change --allow-unknown-targets moser"
+    installation.garant(f"{change} {today} --target shop --target {target}")
+    installation.garant(f"{change} {today.replace(day=today.day + 1)} --target shop")
 
 
 def _raise_false_alarm(installation):
@@ -266,7 +268,7 @@ def _remove_target_that_is_down(installation):
     _wait_for_state(installation, "legacy", "down")
     installation.wait(minutes=45)
     _wait_for_state(installation, "legacy", "down")
-    installation.garant("target remove legacy --yes")
+    STATUS.delete("/targets/legacy?force=true")  # the command would also take today from Moser
     installation.hurry_until(lambda: not STATUS.get("/accounts/moser/budgets")[0]["down_targets"])
     installation.wait(minutes=90)  # for so long, a budget expects the measuring to resume
 

@@ -12,6 +12,7 @@ from tests.commands.helper import run
 IN_EUROS = SELLER.replace("  CHF: CH44 3199 9123 0008 8901 2\n", "")
 GERMAN = f"{SOLD},Firma,PLZ,Ort\nS-1,A-1,1250,monatlich,2026-03-03,Havel MVZ,20095,Hamburg"
 START = "subscription start {} --account A-1 --price 1 --starts-on 2026-03-01 --target shop"
+START += " --allow-unknown-targets"
 
 
 @pytest.fixture

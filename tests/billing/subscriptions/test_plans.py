@@ -28,6 +28,7 @@ from tests.commands.helper import TOKEN, run, serve_api
 from tests.databases import SetClock, empty_url
 from tests.plans import NO_UPTIME, QUARTERLY, with_plans
 from tests.stored_terms import store_terms
+from tests.target_list import serve_targets
 from tests.upgrade.releases import load_dump, unpack_database
 
 AS_UP = Plan(uptime=replace(QUARTERLY.uptime, maintenance=Maintenance(True, 48, counts_as_up=True)))
@@ -161,6 +162,7 @@ def test_the_command_warns_of_a_later_promise_without_asking(billing, serve_bill
 
 def test_the_commands_set_show_and_filter_the_plan(billing, serve_billing):
     sold = ("--account", "A-1", "--price", "1200", "--starts-on", "2025-01-01", "--target", "shop")
+    sold += ("--allow-unknown-targets",)
     assert "plan" not in run("subscription start S-0", *sold).output
     assert "gold" in run("subscription start S-1 --plan gold", *sold).output
     assert "gold, none from 2026-03-01" in run("subscription change S-1 2026-03-01 --no-plan").output
@@ -180,8 +182,9 @@ def serve_billing(billing):
 def test_only_a_promise_of_uptime_needs_a_target(serve_billing):
     sold = ("--account", "A-1", "--price", "1200", "--starts-on", "2025-01-01")
     assert run("subscription start S-1 --plan none", *sold).exit_code == 0
-    for plan in ((), ("--plan", "gold")):
-        assert "Missing option '--target'" in run("subscription start S-2", *sold, *plan).output
+    with serve_targets([]):
+        for plan in ((), ("--plan", "gold")):
+            assert "Missing option '--target'" in run("subscription start S-2", *sold, *plan).output
     assert "they have 'gold'" in str(run("subscription start S-2 --plan None", *sold).exception)
 
 

@@ -96,7 +96,8 @@ def test_the_contacts_of_customers_with_an_active_subscription_are_named(publish
         for number, account in enumerate(("active", "active", "silent", "ended", "future")):
             first_day = "2099-01-01" if account == "future" else "2025-01-01"
             garant(
-                f"subscription start S-{number} --account {account} --price 100 --target app --starts-on",
+                f"subscription start S-{number} --account {account} --price 100 --target app "
+                "--allow-unknown-targets --starts-on",
                 first_day,
             )
             options = "--no-notifications" if account == "silent" else ""
