@@ -67,7 +67,7 @@ def test_a_start_some_days_after_an_end_asks_about_the_credit_that_lapses(servic
         "price": "1200",
         "term": "year",
     }
-    fields |= {"currency": "CHF", "language": "fr", "starts_on": "2026-12-10"}
+    fields |= {"currency": "CHF", "language": "fr", "starts_on": "2026-12-10", "no_targets_confirmed": "yes"}
     asked = send.console.post(
         address, data=fields | {"form": form_token(send.console.get(address).text)}
     ).text

@@ -25,7 +25,13 @@ from tests.sla.story import changed
 from tests.stored_terms import store_terms
 
 NEW, CHANGE = "/customers/subscriptions/new", "/customers/subscriptions/S-1/change"
-SOLD = {"price": "1200.00", "deployment": "cloud", "picked": "T-1", "targets": ""}
+SOLD = {
+    "price": "1200.00",
+    "deployment": "cloud",
+    "picked": "T-1",
+    "targets": "",
+    "no_targets_confirmed": "yes",
+}
 NAME = "<b>Gold & Co"
 
 

@@ -71,6 +71,7 @@ def test_a_customer_is_added_and_changed_by_mouse(page: Page) -> None:
     expect(page.get_by_label("Company or full name")).not_to_have_value("")
     assert find_accessibility_problems(page) == []
     page.get_by_label("Price").fill("1’200")
+    pick(page, "Targets", "Demo application")
     page.get_by_role("button", name="Create subscription").click()
 
     page.wait_for_url(f"**/customers/{id}/address")
@@ -314,12 +315,11 @@ def test_an_unclear_price_and_an_unknown_target_are_questioned(page: Page) -> No
     page.locator("#field-targets").fill("next-year")
     send(page)
     assert find_accessibility_problems(page) == []
-    page.get_by_label("Use next-year anyway").check()
-    page.locator("#field-targets").fill("last-year")  # that was not confirmed
+    expect(page.locator("#field-targets-error")).to_have_text("Not a monitored target: next-year.")
+    expect(page.get_by_label("anyway")).to_have_count(0)
+    page.locator("#field-targets").fill("demo-app")
     send(page)
-    page.get_by_label("Use last-year anyway").check()
-    send(page)
-    assert BILLING.get(f"/subscriptions/{id}")["targets"] == ["last-year"]
+    BILLING.post(f"/subscriptions/{id}/changes", {"effective_on": str(today()), "targets": ["last-year"]})
 
     page.goto(f"/customers/subscriptions/{id}/change")
     expect(page.get_by_role("button", name="last-year Not monitored")).to_be_visible()
@@ -454,7 +454,7 @@ def test_targets_are_picked_among_a_thousand_and_kept_while_their_list_is_away(
         assert page.evaluate("document.documentElement.scrollWidth") <= 360
 
         listed.clear()
-        page.get_by_label("Apply these first targets").uncheck()
+        page.locator("#field-effective_on").fill(BILLING.get(f"/subscriptions/{id}")["starts_on"])
         page.locator("#field-price").fill("1300")
         page.locator("#field-targets").fill("Bäckerei 5")
         send(page)

@@ -111,7 +111,7 @@ def test_a_customer_is_named_by_company_account_or_person(console: TestClient) -
 def test_nobody_invents_an_id_and_no_form_starts_two_subscriptions(console: TestClient) -> None:
     new = "/customers/subscriptions/new"
     sent = {"form": form_token(console.get(new).text), "price": "1200", "currency": "CHF", "term": "year"}
-    sent |= {"starts_on": "2025-01-01", "deployment": "cloud", "language": "en"}
+    sent |= {"starts_on": "2025-01-01", "deployment": "on-premises", "language": "en"}
 
     def send(**fields: str) -> str:
         return console.post(new, data=sent | fields).text

@@ -9,7 +9,7 @@ from zoneinfo import ZoneInfo
 import pytest
 from playwright.sync_api import Page, expect
 
-from garant.client import BILLING, STATUS
+from garant.client import BILLING, STATUS, RequestRefused
 from garant.events import DowntimeCorrected, RequestsCounted
 from garant.events.codec import decode_event, encode
 from garant.time import HOUR, MINUTE, Instant, format_instant
@@ -18,7 +18,8 @@ from shared.clock import wall_clock
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.topics import UPTIME_CHANGES
-from tests.console.conftest import find_accessibility_problems, public_page
+from shared.web.refusals import ignore_refusal
+from tests.console.conftest import find_accessibility_problems, pick, public_page
 from tests.garant_up import garant_in
 from tests.waiting import eventually
 
@@ -211,9 +212,21 @@ def test_removing_a_target_first_names_its_subscriptions(olga: Page, installatio
     expect(olga.get_by_text("subscription depends on this target")).to_be_visible()
     expect(olga.get_by_role("listitem").filter(has_text="bank")).to_be_visible()
     assert find_accessibility_problems(olga) == []
-    removed = garant("target", "remove", "ledger")
-    assert removed.startswith("removed: ledger\n")
-    assert "bank-1" in removed  # on standard error
+
+    def is_known_to_status() -> bool:
+        with ignore_refusal(404, 503):
+            return STATUS.get("/accounts/bank/budgets") == []
+        return False
+
+    eventually(is_known_to_status)
+    with pytest.raises(RequestRefused, match="bank-1 still has the target ledger"):
+        STATUS.delete("/targets/ledger")
+    olga.get_by_role("button", name="Remove").click()
+    expect(olga.get_by_text("would lose its last target")).to_be_visible()
+    pick(olga, "Replacement", "Demo application")
+    olga.get_by_role("button", name="Remove", exact=True).click()
+    expect(olga.get_by_text("ledger is no longer monitored.")).to_be_visible()
+    assert BILLING.get("/subscriptions/bank-1")["targets"] == ["demo-app"]
 
 
 def test_a_target_shows_its_failed_requests_and_that_the_terms_ignore_them(olga, installation, tmp_path):

@@ -41,8 +41,11 @@ from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, 
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.credit_preview import CreditPreview
+from shared.calendar import month_of
+from shared.targets.default_target import choose_default_target, needs_target
 from shared.terms.drafts.quota_currency import fetch_quota_mismatch
 from shared.terms.plan_names import fetch_plans
+from shared.web.refusals import ignore_refusal
 
 DEPLOYMENTS = ("cloud", "on-premises")
 _LONGEST_GAP_DAYS = 62
@@ -102,6 +105,8 @@ def start(request: StaffRequest, account: str = "") -> Response:
         "plan": form.values.get("plan") or None,
         "product": form.line("product", 100, required=False) or None,
     }
+    if not body["targets"] and not form.errors:
+        body["targets"] = _choose_target(request, body, picker)
     _question_quota(request, body, body["starts_on"])
     if account and not form.errors:
         _question_gap(request, account, date.fromisoformat(body["starts_on"]))
@@ -131,6 +136,19 @@ def start(request: StaffRequest, account: str = "") -> Response:
     return _render_start(request, account, picker, owner)
 
 
+def _choose_target(request: RequestContext, start: dict[str, Any], picker: TargetPicker) -> list[str]:
+    """Returns the targets of a subscription that names none. If it needs a target, that is the only public
+    target. Failing that, the person must pick a target or confirm that there is none."""
+    with ignore_refusal(422):  # starting reports a plan that the terms lack
+        if needs_target(request.billing, start, request.now):
+            if target := choose_default_target(picker.offered):
+                return [target]
+            request.form.ask("no_targets", "yes", "no_targets_question")
+            if "no_targets" in request.form.errors:  # the form has no such field
+                request.form.errors["targets"] = request.form.errors.pop("no_targets")
+    return []
+
+
 @SCREEN.get("/subscriptions/{subscription}/change")
 def show_change(request: StaffRequest, subscription: str) -> Response:
     """Shows the form that changes a subscription's price, deployment, targets or plan."""
@@ -157,15 +175,9 @@ def _render_change(
         picker=picker,
         on=request.request.query_params.get("on"),
         name_plans=partial(_name_plans, request),
-        never_had_targets=_never_had_targets(request, subscription),
+        month=month_of(request.today),
         **preview,
     )
-
-
-def _never_had_targets(request: RequestContext, subscription: str) -> bool:
-    account = request.billing.call(GET_SUBSCRIPTION, subscription).account
-    events = request.billing.read_all(LIST_SUBSCRIPTION_EVENTS, account=account, subscription=subscription)
-    return not any(one.event.get("targets") for one in events)
 
 
 @SCREEN.post("/subscriptions/{subscription}/change", Role.BILLING)
@@ -187,18 +199,19 @@ def change(request: StaffRequest, subscription: str) -> Response:
         body = _find_changes(before, differs) or differs
         if body.keys() & {"price", "plan"} and "preview" not in form.values:
             _question_quota(request, dict(on_that_day) | body, effective_on)
-        from_start = "targets" in body and "targets_from_start" in form.values
-        effective_on = str(before.starts_on) if from_start else effective_on
         dated = {**body, "effective_on": effective_on}
+        if body.get("targets") and not on_that_day.targets:
+            dated["targets_from"] = _date_targets(request, before, dated)
         if "plan" in body and "preview" not in form.values:
             _question_promise(request, subscription, dated)
+        since = effective_on if "plan" in body else dated.get("targets_from")
         if not body:
             form.refuse("", "nothing_changed")
-        elif from_start and len(body) > 1:
-            form.refuse("", "first_targets_alone")
+        elif form.errors.keys() & {"targets", "targets_from", "targets_day"}:
+            return _render_change(request, subscription, picker)
         elif "preview" in form.values:
             return _render_change(request, subscription, picker, **_preview(request, subscription, dated))
-        elif ("plan" in body or from_start) and effective_on < str(request.today):
+        elif since and since < str(request.today):
             preview = _preview(request, subscription, dated)
             _question_credits(request, preview.get("credits", CreditPreview()), before.currency)
             if form.errors:
@@ -206,6 +219,25 @@ def change(request: StaffRequest, subscription: str) -> Response:
         if not form.errors and _record(request, before, CHANGE_SUBSCRIPTION, dated):
             return request.redirect(address_of(before.account), request.locale.text("changed"))
     return _render_change(request, subscription, picker)
+
+
+def _date_targets(
+    request: RequestContext, before: SubscriptionResponse, change: dict[str, Any]
+) -> str | None:
+    """Returns the date from which billing would apply the targets of `change`, or the date that the person
+    has chosen. If billing needs an answer and has none, the form asks for it."""
+    form, answer = request.form, request.form.values.get("targets_from")
+    if answer:
+        answer = _day_after_start(request, "targets_day" if answer == "other" else "targets_from", before)
+    try:
+        body = change | {"targets_from": answer or None}
+        return str(request.billing.call(CHECK_CHANGE, before.subscription, body=body)["effective_on"])
+    except RequestRefused as refusal:  # saving reports anything else that is wrong with the change
+        if "targets_from" in refusal.fields:
+            form.refuse("targets_from", "first_targets_question")
+        elif "targets" in refusal.fields:
+            form.refuse("targets", "first_targets_alone")
+    return answer or None
 
 
 def _question_promise(request: RequestContext, subscription: str, change: dict[str, Any]) -> None:

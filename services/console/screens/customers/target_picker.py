@@ -8,10 +8,11 @@ from functools import cached_property
 from fastapi import HTTPException
 from fastapi.responses import Response
 
-from garant.client.status.targets import TargetResponse
+from garant.client.status.targets import GET_MEASURING, TargetResponse
 from services.console.screens.customers.screen import SCREEN
-from services.console.staff.picker import TargetOptions, Unknown
+from services.console.staff.picker import TargetOptions
 from services.console.staff.request import RequestContext, StaffRequest
+from shared.targets.names import TargetNames
 
 
 @SCREEN.get("/names/{kind}")
@@ -33,9 +34,10 @@ class TargetPicker:
         present: Sequence[str] = (),
         sources: Sequence[str] = ("console", "file"),
     ) -> None:
-        self._form, self.present = request.form, list(present)
+        self._request, self._form, self.present = request, request.form, list(present)
+        self._is_for_subscription = "file" in sources
         self._options = TargetOptions(request, request.status, sources)
-        kind = "targets" if "file" in sources else "console-targets"
+        kind = "targets" if self._is_for_subscription else "console-targets"
         self._options.candidates = request.pickers[kind].candidates
         request.pickers[kind] = self._options  # so that the page need not read the names again
         self._options.check_service()
@@ -60,8 +62,18 @@ class TargetPicker:
         values = self._form.values
         return list(dict.fromkeys(values.get("picked", "").split())) if values else self.present
 
-    def read(self, unknown: Unknown = "ask") -> list[str]:
-        """Returns the ids that were picked or typed. An unchanged selection keeps its original order."""
-        self._options.allow(self.present)
-        ids = self._options.read("targets", unknown=unknown)
+    def read(self) -> list[str]:
+        """Returns the ids that were picked or typed, and adds a form error for an unknown or removed target.
+        An unchanged selection keeps its original order."""
+        options, new = self._options, [id for id in self.picked if id not in self.present]
+        options.allow(self.present)
+        # A target may have been removed since it was picked.
+        unknown = [one.id for one in options.describe(new).values() if one.is_unprobed]
+        if self._is_for_subscription and (unknown or self._form.values.get("targets")):
+            measuring = self._request.unless_away(lambda: self._request.status.call(GET_MEASURING))
+            measured = TargetNames.of_monitored((), measuring or {}).names
+            options.allow(measured)
+            if unknown := [id for id in unknown if id not in measured]:
+                self._form.refuse("targets", "target_unknown", typed=", ".join(unknown)[:200])
+        ids = options.read("targets")
         return self.present if set(ids) == set(self.present) else ids

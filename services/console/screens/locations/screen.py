@@ -34,7 +34,7 @@ def read_settings(request: RequestContext, picker: TargetPicker, *, is_monitor: 
     every = [one.target for one in picker.offered if is_monitor or one.checks] if "all" in form.values else []
     if "all" in form.values and picker.is_away:  # an empty list would take all targets from the location
         form.refuse("targets", "targets_away")
-    settings: dict[str, Any] = {"targets": every if "all" in form.values else picker.read("refuse")}
+    settings: dict[str, Any] = {"targets": every if "all" in form.values else picker.read()}
     if is_monitor:
         minutes = form.number("silent_after_minutes", 1, 10_080) if "sign_of_life" in form.values else 0
         settings |= {"trusted": "trusted" in form.values, "silent_after_minutes": minutes}

@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from garant.client.billing.subscriptions import LIST_DEPENDENTS, TargetDependentsResponse
 from services.console.staff.request import RequestContext
 
 
-def read_dependents(
-    request: RequestContext, targets: list[str], **query: Any
-) -> dict[str, TargetDependentsResponse]:
+def read_dependents(request: RequestContext, targets: list[str]) -> dict[str, TargetDependentsResponse]:
     """Returns each target's subscriptions, and prefetches customer names. Empty if billing is unreachable."""
-    found = request.start(lambda: request.billing.call(LIST_DEPENDENTS, target=targets, **query))() or []
+    found = request.start(lambda: request.billing.call(LIST_DEPENDENTS, target=targets))() or []
     request.customers.read_names(each.account for one in found for each in one.subscriptions)
     return {one.target: one for one in found}

@@ -19,7 +19,7 @@ from garant.client.status.locations import (
     UnconfirmedOutage,
 )
 from garant.client.status.page import GET_PAGE
-from garant.client.status.targets import CORRECT_DOWNTIME, GET_TARGET, REMOVE_TARGET
+from garant.client.status.targets import CORRECT_DOWNTIME, GET_TARGET
 from garant.errors import OperatorError
 from garant.events import Event, State
 from garant.time import format_instant, parse_instant
@@ -94,15 +94,6 @@ def _read_unconfirmed(request: RequestContext, target: str) -> list[UnconfirmedO
     with ignore_refusal(503):  # the status service is catching up, or its database is down
         return request.status.call(LIST_UNCONFIRMED_OUTAGES, target=target)
     return []
-
-
-@SCREEN.post("/{target}/remove", Role.OPERATIONS)
-def remove(request: StaffRequest, target: str) -> Response:
-    """Ends the probing of a target."""
-    with request.form.sending():
-        request.status.call(REMOVE_TARGET, target)
-        return request.redirect("/targets", request.locale.text("removed", target=target))
-    return show(request, target)
 
 
 @SCREEN.get("/{target}/correct")
