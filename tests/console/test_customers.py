@@ -278,6 +278,7 @@ def fill_new_customer(page: Page, price: str = "1200") -> str:
     for name, typed in (("account", id), ("subscription", id), ("price", price)):
         page.locator(f"#field-{name}").fill(typed)
     page.locator("#field-currency").select_option("CHF")
+    page.locator("#field-targets").fill("demo-app")  # other tests may have made more targets public
     return id
 
 

@@ -71,7 +71,7 @@ def test_outages_are_checked_previewed_and_imported(olga: Page) -> None:
     assert STATUS.get("/measuring-problems")["monitored_since"] is None
     olga.goto("/targets/archive")
     expect(olga.get_by_text("history from a former monitor, imported by Olga")).to_be_visible()
-    STATUS.delete("/targets/archive")
+    STATUS.delete("/targets/archive?force=true")
     BILLING.post("/subscriptions/archivists/cancellation", {"ends_on": str(month + timedelta(days=31))})
 
 

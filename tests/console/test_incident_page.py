@@ -170,4 +170,4 @@ def test_from_the_alert_to_told_customers_a_post_mortem_an_exclusion_and_goodwil
         expect(phone.get_by_text("Only staff can see this incident.")).to_be_visible()
         eventually(lambda: "Checkout outage" not in public_page(installation))
     assert len(STATUS.get("/targets/checkout")["outages"]) == 1
-    STATUS.request("DELETE", "/targets/checkout")
+    STATUS.request("DELETE", "/targets/checkout?force=true")

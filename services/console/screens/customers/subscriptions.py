@@ -199,7 +199,7 @@ def change(request: StaffRequest, subscription: str) -> Response:
         body = _find_changes(before, differs) or differs
         if body.keys() & {"price", "plan"} and "preview" not in form.values:
             _question_quota(request, dict(on_that_day) | body, effective_on)
-        dated = {**body, "effective_on": effective_on}
+        dated: dict[str, Any] = {**body, "effective_on": effective_on}
         if body.get("targets") and not on_that_day.targets:
             dated["targets_from"] = _date_targets(request, before, dated)
         if "plan" in body and "preview" not in form.values:
