@@ -9,7 +9,7 @@ from typing import Any, BinaryIO, Literal, get_args
 
 import click
 
-from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
+from cli.commands.target_safeguards import allow_unknown_option, choose_target, find_targets
 from cli.terminal.options import (
     DEPLOYMENTS,
     LANGUAGES,
@@ -42,8 +42,9 @@ from garant.client.billing.subscriptions import (
 )
 from garant.client.status.expected_credits import fetch_expected_total
 from garant.money import format_amount
+from shared.clock import wall_clock
 from shared.customer_import.columns import Confirmation
-from shared.terms.plan_names import promises_uptime
+from shared.targets.default_target import needs_target
 
 app = click.Group(help="Start, change and end subscriptions.")
 
@@ -88,8 +89,9 @@ def show_subscription(subscription: str, as_json: bool) -> None:
     "--target",
     "targets",
     multiple=True,
-    help="A target covered by the SLA; may be repeated. Required unless no uptime is promised.",
+    help="A target covered by the SLA; may be repeated. Default: your only public target.",
 )
+@allow_unknown_option
 @click.option("--deployment", type=DEPLOYMENTS, default="cloud", show_default=True)
 @click.option("--plan", help="A plan of the terms. Without it, their base applies.")
 @click.option(
@@ -110,11 +112,13 @@ def show_subscription(subscription: str, as_json: bool) -> None:
     help="Only invoice terms that start on this date or later.",
 )
 @click.option("--product", help='The name that the customer sees, such as "API".')
-def start_subscription(**subscription: Any) -> None:
+def start_subscription(allows_unknown: bool = False, **subscription: Any) -> None:
     """Start a subscription."""
-    plan, starts_on = subscription.get("plan"), subscription["starts_on"]
-    if not subscription["targets"] and promises_uptime(BILLING, plan, starts_on):
-        raise click.UsageError("Missing option '--target': this subscription has a promise of uptime.")
+    starts_on = subscription["starts_on"]
+    if not allows_unknown:
+        subscription["targets"] = find_targets(subscription["targets"])
+        if not subscription["targets"] and needs_target(BILLING, subscription, wall_clock()):
+            subscription["targets"] = choose_target()
     if not subscription.get("currency") and is_interactive():
         subscription["currency"] = _choose_currency()
     subscription["language"] = subscription.get("language") or BILLING.call(GET_REGION).language or "fr"
@@ -241,7 +245,7 @@ def import_subscriptions(
         raise click.ClickException(f"{getattr(file, 'name', 'the file')} {error}") from None
     services = Services(BILLING, SUPPORT, STATUS)
     choices = ImportChoices(
-        default_targets=_find_targets(targets),
+        default_targets=targets if allow_unknown_targets else find_targets(targets),
         targets_from_start=targets_from_start,
         price_from_start=prices_from_start,
         default_currency=currency,
@@ -270,19 +274,6 @@ def import_subscriptions(
         raise SystemExit(1)
 
 
-def _find_targets(typed: tuple[str, ...]) -> list[str]:
-    """Resolves names to the IDs of monitored targets, or raises UsageError. An unnoticed typo would leave a
-    whole sheet of subscriptions unmeasured."""
-    from garant.client.status.targets import LIST_TARGETS
-    from shared.targets.names import TargetNames
-
-    listed = STATUS.read_all(LIST_TARGETS) if typed else []
-    known = TargetNames({one.target: one.name for one in listed if one.source})
-    if unknown := [one for one in typed if not known.find(one)]:
-        raise click.UsageError(f"No single target is called {unknown[0]!r}. See `garant target list`.")
-    return list(dict.fromkeys(filter(None, map(known.find, typed))))
-
-
 def _mention_waiting_invoices() -> None:
     if count := BILLING.call(GET_WAITING_SUMMARY, totals=False).terms:
         click.echo(f"Invoices that wait for your decision: {count}. See `garant invoice waiting`.", err=True)
@@ -299,6 +290,13 @@ def _mention_waiting_invoices() -> None:
     multiple=True,
     help="A target from then on, instead of the current ones; may be repeated.",
 )
+@click.option(
+    "--targets-from",
+    type=DATE,
+    metavar="YYYY-MM-DD",
+    help="The date for a subscription's first targets. Default: its start, or you are asked.",
+)
+@allow_unknown_option
 @click.option("--plan", help="A plan of the terms.")
 @click.option("--no-plan", is_flag=True, help="Go back to the base of the terms.")
 @click.option("--dry-run", is_flag=True, help="Change nothing; show the credits that would follow.")
@@ -313,18 +311,23 @@ def change_subscription(
     plan: str | None = None,
     no_plan: bool = False,
     dry_run: bool = False,
+    targets_from: str | None = None,
+    allows_unknown: bool = False,
 ) -> None:
     """Change the price, deployment, targets or plan from a date on.
 
     A change in the past recalculates the credits since then. Tickets keep their deadlines.
     """
-    body = {
+    body: dict[str, Any] = {
         "effective_on": effective_on,
         "price": price,
         "deployment": deployment,
-        "targets": targets or None,
+        "targets": (targets if allows_unknown else find_targets(targets)) or None,
+        "targets_from": targets_from,
         "plan": _choose_plan(plan, no_plan),
     }
+    if targets and not targets_from:
+        body["targets_from"] = _ask_for_targets_date(subscription, body)
     if body["plan"] is not None:
         _warn_of_later_promise(subscription, body)
     if dry_run:
@@ -332,6 +335,21 @@ def change_subscription(
     else:
         _print(BILLING.call(CHANGE_SUBSCRIPTION, subscription, body=body, key=key))
     _warn_of_entry(subscription, body, effective_on)
+
+
+def _ask_for_targets_date(subscription: str, change: dict[str, Any]) -> str | None:
+    """Returns the date that the person chooses for first targets, or None if billing needs no answer."""
+    try:
+        day = BILLING.call(CHECK_CHANGE, subscription, body=change)["effective_on"]
+    except RequestRefused as refusal:
+        if not (question := refusal.fields.get("targets_from")):
+            return None  # the change itself reports what is wrong with it
+        if not is_interactive():
+            raise click.UsageError(f"Add --targets-from YYYY-MM-DD: {question}.") from None
+        return str(click.prompt(f"{subscription}: {question}.\nTargets from", type=DATE, err=True))
+    if day != change["effective_on"]:
+        click.echo(f"note: these are the subscription's first targets, so they apply from {day}.", err=True)
+    return None
 
 
 def _warn_of_later_promise(subscription: str, change: dict[str, Any]) -> None:
@@ -349,7 +367,6 @@ def _warn_of_entry(subscription: str, entered: dict[str, Any], day: str) -> None
     which has done its work by now."""
     from shared.terms.drafts.quota_currency import QUOTA_WARNING, fetch_quota_mismatch
 
-    warn_of_unmonitored(entered["targets"] or (), UNMONITORED_EFFECT)
     if priced := {name: entered[name] for name in ("price", "plan") if entered.get(name) is not None}:
         try:
             stored = BILLING.call(GET_SUBSCRIPTION, subscription, on=day)
