@@ -87,7 +87,6 @@ def open_vendor(billing: Billing, kind: str, folder: Path) -> Iterator[Vendor]:
             ),
         ]
     )
-    status.get("/measuring")(lambda: {})
     with (
         support_database(kind, folder) as support,
         serve_api(build_api(billing.engine, rules, TOKEN, billing.clock, list, list), "billing"),

@@ -297,7 +297,8 @@ def test_first_targets_and_corrected_prices_apply_from_the_chosen_date(vendor, b
     vendor.apply(SOLD, "S-1,A-1,100,year,2025-04-01")
     sheet, answers = "subscription,price\nS-1,1200", answers | {"picked": "shop"}
     asked = send(bruno, sheet, picked="shop").text
-    assert 'name="targets_from"' in asked and 'name="seen"' not in asked
+    assert 'name="targets_from"' in asked
+    assert 'name="seen"' not in asked
     send(bruno, sheet, seen=read_seen(send(bruno, sheet, **answers)), **answers)
     first = BILLING.get("/subscriptions/S-1", on="2025-04-01")
     assert (first["targets"], first["price"]) == at_start
