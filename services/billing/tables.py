@@ -333,6 +333,15 @@ column_mappings = Table(
 )
 """How users have mapped the columns of imported sheets, as JSON. `layout` is a hash of the headers."""
 
+last_imports = Table(
+    "last_imports",
+    metadata,
+    Column("owner", String(220), primary_key=True),
+    Column("cells", Text, nullable=False),
+    info=PRIMARY,
+)
+"""What the last import said of each field of a subscription or an account, as JSON with keyed digests."""
+
 stripe_sync = Table(
     "stripe_sync",
     metadata,

@@ -2,30 +2,30 @@
 
 from __future__ import annotations
 
-import json
 from collections import defaultdict
 from collections.abc import Sequence
 from datetime import date, timedelta
 from typing import Any
 
-from msgspec import Struct, structs
+from msgspec import UNSET, Struct, structs
 from pydantic import ValidationError
-from sqlalchemy import Connection, select
+from sqlalchemy import Connection
 
 from garant.client.billing.customers import Customer
 from garant.errors import InvalidRequest
 from garant.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, start_event_type
 from garant.money import format_amount, parse_amount
 from services.billing.customers.parties import iso_country
+from services.billing.imports.cells import Stored, list_cells, list_values
+from services.billing.imports.last_imports import LastImports, read_stored
 from services.billing.imports.quota_check import check_quota
+from services.billing.imports.three_way import compare_row, note_changes
 from services.billing.invoices.documents.printable import PRINTED_AS, find_transliterated
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.plans import PlanMissing, check_plan, first_day_of, list_plans, match_plan
-from services.billing.subscriptions.products import read_products
 from services.billing.subscriptions.region import check_terms_come_first, read_region
 from services.billing.subscriptions.state import Subscription, apply_event
-from services.billing.subscriptions.store import read_subscriptions
-from services.billing.tables import ERASURES, customers, invoice_starts
+from services.billing.tables import ERASURES
 from shared.calendar import term_of
 from shared.customer_import.findings import MESSAGES, finding
 from shared.customer_import.report import Change, Price, RowResult
@@ -58,26 +58,32 @@ class RowPlan(Struct):
 
 class ImportPlan(Struct):
     """The planned changes of an import. `results` has every row's result in order, `rows` has the plans of
-    the accepted rows, and `customers` has the changed billing details by account."""
+    the accepted rows, and `customers` has the changed billing details by account. `last_imports` includes
+    what the accepted rows said, and is None if they come from Stripe."""
 
     results: list[RowResult]
     rows: list[RowPlan]
     customers: dict[str, Customer]
+    last_imports: LastImports | None = None
 
 
 def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) -> ImportPlan:
     """Plans the import of `rows` on the local date `today`, without storing anything."""
     check_terms_come_first(region := read_region(connection))
-    ids = [row.subscription for row in rows]
-    known, c = read_subscriptions(connection, ids), invoice_starts.c
-    starts = select(c.subscription, c.invoice_from).where(c.subscription.in_(ids)).order_by(c.sequence)
-    invoice_from = dict(connection.execute(starts).all())
-    versions, products = accepted_terms(connection), read_products(connection, ids)
+    stored, versions = read_stored(connection, rows), accepted_terms(connection)
+    last, plan_names = LastImports(connection, stored), list_plans(versions, date.min)
+    values, remembered = {id: list_values(id, one, today) for id, one in stored.items()}, {}
     results = [RowResult(0, row.subscription, row.account or "") for row in rows]
     by_account = defaultdict[str, list[RowPlan]](list)
     erased = ERASURES.find(connection, {row.customer.get("email", "") for row in rows})
     for row, result in zip(rows, results, strict=True):
-        current = known.get(row.subscription)
+        before = stored[row.subscription]
+        if is_erased := row.customer.get("email") in erased:
+            kept = {name: value for name, value in row.customer.items() if name != "email"}
+            row = row.model_copy(update={"customer": kept})
+        cells = list_cells(row, before, values[row.subscription], plan_names)
+        row, result.problems, result.warnings, remembered[row.subscription] = compare_row(row, cells, last)
+        current = before.subscription
         row = _fill_targets(row, current, today)
         plan = (
             _plan_start(row, result, today, region.language)
@@ -85,36 +91,74 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
             else _plan_change(row, result, current, today)
         )
         if plan is not None:
-            if row.product is not None and row.product != (named := products.get(row.subscription, "")):
-                result.changes.append(Change("product", named, row.product))
+            if row.product is not None and row.product != before.product:
+                result.changes.append(Change("product", before.product, row.product))
             _check_country(plan)
-            if plan.row.customer.get("email") in erased:
+            if is_erased:
                 _warn(plan, "email", "erased", "it was erased, and is not stored again")
-                kept = {name: value for name, value in plan.row.customer.items() if name != "email"}
-                plan.row = plan.row.model_copy(update={"customer": kept})
             _plan_end(plan, today)
             _plan_sla_plan(plan, today, versions)
+            _replace_later_changes(plan, current, today)
             _check_sla_plans(plan, current, versions)
             _warn_of_quota(plan, today, versions)
-            _plan_invoice_from(plan, invoice_from)
+            _plan_invoice_from(plan, before)
             _describe_result(plan, today, versions)
             if not result.problems:
                 by_account[result.account].append(plan)
-    details = select(customers.c.account, customers.c.details).where(
-        customers.c.account.in_(list(by_account))
-    )
-    stored = dict(connection.execute(details).all())
+    details = {one.account: one.details for one in stored.values()}
     changed = {
         account: customer
         for account, plans in by_account.items()
-        if (customer := _plan_customer(plans, json.loads(stored.get(account, "{}")), region.country))
-        is not None
+        if (customer := _plan_customer(plans, details[account], region.country)) is not None
     }
     for result in results:
         if result.problems:
             result.is_new, result.changes, result.warnings, result.price = False, [], [], None
     accepted = [plan for plans in by_account.values() for plan in plans if not plan.result.problems]
-    return ImportPlan(results, accepted, changed)
+    for plan in accepted:
+        _list_renamed_contacts(plan)
+        id = plan.subscription.id
+        last.remember(remembered[id])
+        if (after := _predict_stored(plan, stored[id], changed.get(plan.result.account))) != stored[id]:
+            last.remember(note_changes(values[id], list_values(id, after, today), last))
+    return ImportPlan(results, accepted, changed, last)
+
+
+def _predict_stored(plan: RowPlan, before: Stored, customer: Customer | None) -> Stored:
+    """Returns what billing has once the row's plan and the account's changed `customer` are stored."""
+    return structs.replace(
+        before,
+        subscription=plan.subscription,
+        details=customer.model_dump(exclude_defaults=True) if customer else before.details,
+        product=before.product if plan.row.product is None else plan.row.product,
+        invoice_from=plan.invoice_from or before.invoice_from,
+    )
+
+
+def _replace_later_changes(plan: RowPlan, before: Subscription | None, today: date) -> None:
+    """Repeats the row's changes on each later date on which the same field is set. Otherwise a person who
+    chose the sheet's price over one that is dated next month would get the rejected price after all."""
+    for event in [one for one in plan.events if isinstance(one, SubscriptionChanged)]:
+        for later in before.changes if before and event.effective_on >= today else ():
+            fields = {
+                name: getattr(event, name) for name in _list_fields(event) if name in _list_fields(later)
+            }
+            if fields and later.effective_on > event.effective_on:
+                plan.add(SubscriptionChanged(event.account, event.subscription, later.effective_on, **fields))
+
+
+def _list_fields(change: SubscriptionChanged) -> list[str]:
+    names = [
+        name for name in ("price", "deployment", "targets") if getattr(change, name) not in (UNSET, None)
+    ]
+    return names if change.plan is UNSET else [*names, "plan"]
+
+
+def _list_renamed_contacts(plan: RowPlan) -> None:
+    for one in plan.row.contacts:
+        if one.name and one.current_name is not None:
+            before = f"{one.current_name} <{one.address}>" if one.current_name else one.address
+            plan.result.changes.append(Change("contacts", before, f"{one.name} <{one.address}>"))
 
 
 def _fill_targets(row: ImportRow, current: Subscription | None, today: date) -> ImportRow:
@@ -206,7 +250,10 @@ def _describe_result(plan: RowPlan, today: date, versions: TermsVersions) -> Non
     day = max(today, started.starts_on)
     plan.result.price = Price(format_amount(after.price_on(day)), started.currency, started.term)
     is_unmeasured = after.runs_on(day) and after.deployment_on(day) == "cloud" and not after.targets_on(day)
-    if is_unmeasured and versions.on(day).for_plan(after.plan_on(day)).terms.uptime:
+    is_chosen = any(
+        (one.column, one.values.get("kind")) == ("targets", "kept") for one in plan.result.warnings
+    )
+    if is_unmeasured and not is_chosen and versions.on(day).for_plan(after.plan_on(day)).terms.uptime:
         _warn_of(plan, "targets", "no_targets")
 
 
@@ -299,15 +346,15 @@ def _warn_of(plan: RowPlan, column: str, code: str) -> None:
     _warn(plan, column, code, MESSAGES[code], count=1)
 
 
-def _plan_invoice_from(plan: RowPlan, stored: dict[str, date | None]) -> None:
+def _plan_invoice_from(plan: RowPlan, stored: Stored) -> None:
     id, wanted = plan.row.subscription, plan.row.invoice_from
-    if wanted is None or wanted == stored.get(id):
+    if wanted is None or wanted == stored.invoice_from:
         return
-    if id in stored and stored[id] is None:
+    if stored.is_restored:
         plan.result.problems.append(finding("restored", "invoice_from", subscription=id))
     plan.invoice_from = wanted
     if not plan.result.is_new:
-        plan.result.changes.append(Change("invoice_from", str(stored.get(id) or ""), str(wanted)))
+        plan.result.changes.append(Change("invoice_from", str(stored.invoice_from or ""), str(wanted)))
 
 
 def _check_country(plan: RowPlan) -> None:
@@ -422,9 +469,7 @@ def _plan_language(plans: list[RowPlan], details: dict[str, str]) -> list[RowPla
         language, current = plan.row.language, of_account or plan.subscription.started.language
         if language is None or language == current:
             continue
-        # A row that only repeats its subscription's language must not overwrite the customer's language.
-        is_repeated = language == plan.subscription.started.language and not plan.row.customer
-        if details and len(wanted) == 1 and not is_repeated:
+        if details and len(wanted) == 1:
             details["language"] = language
             plan.result.changes.append(Change("language", current, language))
             changed.append(plan)

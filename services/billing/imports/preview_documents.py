@@ -18,7 +18,7 @@ from services.billing.credits.ledger import read_entries
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.store import Parties, find_parties
 from services.billing.imports.plan_rows import ImportPlan
-from services.billing.imports.store import import_rows
+from services.billing.imports.store import import_rows, lock_rows
 from services.billing.invoices.credit_notes import preview_credit_note
 from services.billing.invoices.draft import InvoiceDraft
 from services.billing.invoices.final_invoices import find_final_invoice
@@ -33,7 +33,7 @@ from services.billing.subscriptions.store import find_held_subscriptions, read_s
 from services.billing.tables import invoices, subscriptions
 from shared.calendar import local_date
 from shared.customer_import.report import InvoiceState, PlannedInvoice
-from shared.database import Clock, lock_names
+from shared.database import Clock
 from shared.database.long_lists import MAX_IN_QUERY
 from shared.requests.billing.imports import ImportRow
 
@@ -54,7 +54,7 @@ def preview_import(
 
 def _lock_first(connection: Connection, rows: Sequence[ImportRow]) -> None:
     """Takes the locks in the same order as the invoice run: first the subscriptions, then the invoices."""
-    lock_names(connection, (row.subscription for row in rows))
+    lock_rows(connection, rows)
     lock_invoices(connection)
 
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from datetime import date
 
-from sqlalchemy import Connection
+from sqlalchemy import Connection, select
 
 from services.billing.customers.store import put_customers
 from services.billing.imports.plan_rows import ImportPlan, plan_import
@@ -22,10 +22,19 @@ def import_rows(
 ) -> ImportPlan:
     """Stores an import's valid rows, and returns the changes that were made. The rows' contacts are not
     stored here. `partitions` is the number of partitions of the topic subscription.events."""
-    lock_names(connection, (row.subscription for row in rows))
+    lock_rows(connection, rows)
     plan = plan_import(connection, rows, today)
     store_import(connection, plan, today, clock, partitions)
     return plan
+
+
+def lock_rows(connection: Connection, rows: Sequence[ImportRow]) -> None:
+    """Locks the rows' subscriptions and accounts. Two imports may name different subscriptions of an account,
+    and still both change its billing details."""
+    ids, c = [row.subscription for row in rows], subscriptions.c
+    known = dict(connection.execute(select(c.subscription, c.account).where(c.subscription.in_(ids))).all())
+    accounts = (known.get(row.subscription, row.account or "") for row in rows)
+    lock_names(connection, [*ids, *(f"account {account}" for account in accounts)])
 
 
 def store_import(
@@ -55,3 +64,5 @@ def store_import(
     events = [(event, {"subscription": event.subscription}) for one in plan.rows for event in one.events]
     EVENT_OUTBOX.add_all(connection, events, clock, partitions=partitions)
     put_customers(connection, plan.customers, clock)
+    if plan.last_imports is not None:
+        plan.last_imports.store(connection)

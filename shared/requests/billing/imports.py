@@ -20,10 +20,22 @@ _MAX_ROWS = 500
 class ImportedContact(RequestBody):
     address: Annotated[str, StringConstraints(max_length=254, pattern=r"^[!-~]+@[!-~]+$")]
     name: Annotated[Text, StringConstraints(max_length=300)] = ""
+    current_name: Annotated[Text, StringConstraints(max_length=1000)] | None = Field(
+        default=None,
+        exclude=True,
+        description="The name that support has now. Without it, a name that has changed since the last "
+        "import replaces support's",
+    )
+    is_missing: bool = Field(
+        default=False,
+        exclude=True,
+        description="Support lacks the contact: pass it on even if it is a repeat",
+    )
 
 
 class ImportRow(RequestBody):
-    """The desired state of one subscription. An omitted field keeps its value, or gets its default."""
+    """The desired state of one subscription. An omitted field keeps its value, or gets its default. A
+    field that is the same as in the last import keeps the value that it has been given in Garant since."""
 
     subscription: Id
     account: Id | None = None
@@ -53,6 +65,11 @@ class ImportRow(RequestBody):
     )
     price_from_start: bool = Field(
         default=False, description="A price that has never changed is corrected from the start, not today"
+    )
+    on_conflict: Literal["sheet", "garant"] | None = Field(
+        default=None,
+        description="Whose value counts where both this row and Garant have changed since the last import, "
+        "or where no import is on record. Without it, such a row is refused",
     )
 
     @field_validator("customer")

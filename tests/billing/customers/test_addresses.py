@@ -79,7 +79,7 @@ def test_a_name_alone_does_not_erase_an_address(vendor):
 
 def test_only_a_real_country_is_imported_but_a_stored_one_opens(vendor):
     move_to(vendor.billing, "SW")
-    assert vendor.apply(f"{HEADER},name", f"{ROW},Renamed AB").counts == {"started": 1}
+    assert vendor.apply(f"{HEADER},reference", f"{ROW},PO-1").counts == {"started": 1}
     assert BILLING.get("/customers/A-1")["country"] == "SW"
     answer = BILLING.post("/imports", {"rows": [{"subscription": "S-1", "customer": {"country": "SW"}}]})
     assert [one["column"] for one in answer["rows"][0]["problems"]] == ["country"]

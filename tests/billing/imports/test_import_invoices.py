@@ -24,7 +24,7 @@ from services.sla.audit.credit_preview import preview_partition
 from services.support.tables import notifications
 from shared.customer_import.sla_preview import add_sla_preview
 from shared.database import write_transaction
-from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, codes, open_vendor
+from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, open_vendor
 from tests.billing.helper import ON_BOTH, credit, lines
 from tests.billing.seller import close_month
 from tests.commands.helper import garant, garant_json, run
@@ -276,7 +276,7 @@ def test_a_file_without_addresses_keeps_the_language_that_the_customer_was_given
     sheet = f"{SOLD},language", "S-1,A-1,100,year,2026-02-01,en"
     vendor.apply(*sheet)
     BILLING.put("/customers/A-1", {"name": "M", "postal_code": "8000", "town": "Zürich", "language": "de"})
-    assert codes(vendor.apply(*sheet)) == [["language_kept"]]
+    assert vendor.apply(*sheet).counts == {"unchanged": 1}
     assert BILLING.get("/customers/A-1")["language"] == "de"
 
 
