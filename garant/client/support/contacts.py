@@ -146,6 +146,11 @@ class ContactOutcome(Answer):
         description="The kinds of the account's pending notifications, which a newly added contact will "
         "receive"
     )
+    was_replaced: bool = Field(
+        default=False,
+        description="Whether the address is new only because staff have replaced it with another address of "
+        "one of the account's contacts. The import of a sheet leaves such an address out",
+    )
 
 
 class ImportedContacts(Answer):

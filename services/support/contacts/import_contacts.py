@@ -46,9 +46,11 @@ def _compare(
     pending = select(n.account, n.kind).where(n.state.in_(PENDING), n.kind.in_(("quota", "terms")))
     for account, kind in select_in(connection, pending.order_by(n.kind), n.account, accounts):
         waiting[account].append(kind)
-    present = select(contacts.c.account, contacts.c.contact).where(IS_CONTACT)
-    for account, contact in select_in(connection, present, contacts.c.account, accounts):
-        others[account] += contact not in named
+    c, replaced = contacts.c, set[tuple[str, str]]()
+    every = select(c.account, c.contact, c.former_addresses, IS_CONTACT)
+    for account, contact, former, is_present in select_in(connection, every, c.account, accounts):
+        others[account] += bool(is_present) and contact not in named
+        replaced.update((account, address) for address in (former or "").split())
     first_account, outcomes = dict[str, str](), list[ContactOutcome]()
     erased = ERASURES.find(connection, {one.address for one in wanted} - owners.keys())
     for one in wanted:
@@ -65,7 +67,8 @@ def _compare(
             is_renamed = one.name not in ("", name)
             outcome = "removed" if owner.removed_at is not None else "renamed" if is_renamed else "unchanged"
         values = {"outcome": outcome, "account": account, "name": name, "notifications": kinds}
-        outcomes.append(ContactOutcome.model_validate(values))
+        was_replaced = outcome == "new" and (one.account, one.address) in replaced
+        outcomes.append(ContactOutcome.model_validate(values | {"was_replaced": was_replaced}))
     return ImportedContacts(contacts=outcomes, others={account: n for account, n in others.items() if n})
 
 
