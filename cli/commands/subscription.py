@@ -174,6 +174,13 @@ def _choose_currency(*, may_be_swiss: bool = True) -> str:
 @click.option(
     "--prices-from-start", is_flag=True, help="Correct a price that has never changed from the start."
 )
+@click.option(
+    "--on-conflict",
+    multiple=True,
+    metavar="[ID=]sheet|garant",
+    help="Whose value counts where both the sheet and Garant have changed, for one subscription or for all "
+    "others; may be repeated.",
+)
 @click.option("--no-remembered", is_flag=True, help="Do not use the mapping remembered from the console.")
 @json_option
 def import_subscriptions(
@@ -192,6 +199,7 @@ def import_subscriptions(
     targets_from_start: bool = False,
     prices_from_start: bool = False,
     separator: Literal["thousands", "decimal"] | None = None,
+    on_conflict: tuple[str, ...] = (),
 ) -> None:
     """Import subscriptions, addresses and contacts from CSV or xlsx.
 
@@ -225,6 +233,7 @@ def import_subscriptions(
         sheet = fill_currency(sheet, rows, currency)
     services = Services(BILLING, SUPPORT, STATUS)
     choices = ImportChoices(_find_targets(targets), targets_from_start, prices_from_start)
+    choices = choices._replace(on_conflict=_read_answers(on_conflict))
     with import_report.show_progress() as progress:
         run = preview_import if dry_run else partial(apply_import, all_or_nothing=all_or_nothing)
         report = run(sheet, services, known_targets=known_targets, progress=progress, choices=choices)
@@ -240,6 +249,14 @@ def import_subscriptions(
             _mention_waiting_invoices()
     if report.counts["refused"]:
         raise SystemExit(1)
+
+
+def _read_answers(typed: tuple[str, ...]) -> dict[str, str]:
+    """Reads the values of --on-conflict for `ImportChoices`, or raises UsageError."""
+    answers = {id: answer for id, _, answer in (one.rpartition("=") for one in typed)}
+    if not set(answers.values()) <= {"sheet", "garant"}:
+        raise click.UsageError("Write --on-conflict like sheet, garant, S-1=sheet or S-1=garant.")
+    return answers
 
 
 def _find_targets(typed: tuple[str, ...]) -> list[str]:

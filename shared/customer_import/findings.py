@@ -131,6 +131,7 @@ MESSAGES = {
         "subscriptions with a target that is not monitored: {count}. Outages of such a target go "
         "unnoticed, and an outage of another of the subscription's targets gives an uptime of 0 %"
     ),
+    "rows_kept": "rows that keep a value that was set in Garant: {count}. A preview (--dry-run) lists them",
     "total_row": "line {line} is a total, and is not imported",
     "list_prices": "an export of list prices knows no discounts; correct the price where a customer has one",
     "ignored_column": "the column {header!r} is unknown, and is not imported",

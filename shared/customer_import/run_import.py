@@ -81,6 +81,8 @@ class ImportChoices(NamedTuple):
     default_targets: Sequence[str] = ()
     targets_from_start: bool = False
     price_from_start: bool = False
+    on_conflict: dict[str, str] | None = None
+    """The answers "sheet" or "garant" by subscription. The answer under "" is for all other rows."""
 
 
 _NO_CHOICES = ImportChoices()
@@ -145,6 +147,8 @@ class _Import:
         self._rows, self._warnings = [prepare_row(row) for row in rows], list(sheet.warnings)
         for row in self._rows:
             row.body |= choices._asdict()
+            answers = choices.on_conflict or {}
+            row.body["on_conflict"] = answers.get(row.result.subscription, answers.get(""))
         self._find_targets(known_targets)
         self._read_standard_plans()
         self._find_accounts()
@@ -243,14 +247,18 @@ class _Import:
         others = dict(answer.others)
         for (row, contact), found in zip(asked, answer.contacts, strict=True):
             result, outcome, (name, address) = row.result, found.outcome, contact
+            outcome = "removed" if found.was_replaced else outcome
             if outcome == "taken":
                 result.problems.append(
                     finding("contact_taken", "contacts", address=address, account=found.account)
                 )
             elif outcome == "removed":
                 result.warnings.append(finding("contact_removed", "contacts", address=address))
+            elif name and outcome in ("renamed", "unchanged"):  # billing decides whose name counts
+                row.body.setdefault("contacts", []).append(contact._asdict() | {"current_name": found.name})
             elif outcome != "unchanged":
                 row.body.setdefault("contacts", []).append(contact._asdict())
+                row.body["contacts"][-1]["is_missing"] = True
                 before = "" if outcome == "new" else _format_contact(found.name, address)
                 row.contact_changes.append(Change("contacts", before, _format_contact(name, address)))
                 row.emails += [
@@ -276,6 +284,11 @@ class _Import:
             self._warnings.append(finding("contacts_follow"))
         report = self._report()
         report.is_applied = True
+        # A nightly import would otherwise list the same kept values every night.
+        kept = [row for row in report.rows if any(one.values.get("kind") == "kept" for one in row.warnings)]
+        for row in kept:
+            row.warnings = [one for one in row.warnings if one.values.get("kind") != "kept"]
+        report.warnings += [finding("rows_kept", count=len(kept))] if kept else []
         return report
 
     def _pass_on_contacts(
