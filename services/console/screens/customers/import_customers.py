@@ -23,6 +23,7 @@ from garant.client.billing.seller import GET_CURRENCIES
 from garant.errors import OperatorError
 from garant.events import MAX_TARGETS
 from services.console.pages.progress_response import Progress, respond_with_progress
+from services.console.screens.customers.import_conflicts import describe_conflicts, read_answers
 from services.console.screens.customers.import_options import ask_about_values, choose_options
 from services.console.screens.customers.import_report import (
     describe_report,
@@ -140,6 +141,7 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
     picker = TargetPicker(request)
     cells = {row.line: {one: row.values.get(one) or "" for one in ("name", "product")} for row in sheet.rows}
     choices = _decide(request, picker)
+    choices = choices._replace(on_conflict=read_answers(request, data))
     file_digest = sha256(data + repr((mapped, options, choices, currency)).encode()).hexdigest()
     seen_file, _, seen_report = request.form.values.get("seen", "").partition(" ")
     if seen_file == file_digest and seen_report and not request.form.errors:
@@ -159,6 +161,7 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
         remember()
     return render(
         **describe_with_credits(request, report),
+        **describe_conflicts(report, choices.on_conflict or {}, data),
         seen=f"{file_digest} {report.digest}",
         is_outdated=bool(seen_file),
         cells=cells,

@@ -74,6 +74,9 @@ def explain_finding(locale: Locale, finding: Finding) -> str:
     keys = f"finding_{finding.code}_{finding.values.get('kind')}", f"finding_{finding.code}"
     key = next((one for one in keys if one in locale.translations), None)
     column = name_column(locale, finding.column)
+    if finding.values.get("kind") in ("conflict", "kept"):
+        sides = {side: finding.values[side] or locale.text("import_no_value") for side in ("garant", "sheet")}
+        finding = Finding(finding.code, finding.column, finding.values | sides)
     return locale.text(key, column=column, **finding.values) if key else finding.message
 
 
