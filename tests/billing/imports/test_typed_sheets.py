@@ -140,7 +140,7 @@ def test_a_wrong_price_is_corrected_from_the_start_only_on_request(vendor, monke
 def test_a_price_that_has_changed_keeps_its_history(vendor):
     vendor.run(WRONG)
     vendor.billing.change_price("2025-10-01", "2600.00")
-    vendor.run(*CORRECTED, "--prices-from-start")
+    vendor.run(*CORRECTED, "--prices-from-start", "--on-conflict", "sheet")
     assert [on(day, "price") for day in ("2025-04-01", "2025-10-01", None)] == [
         "2500.00",
         "2600.00",
@@ -309,7 +309,7 @@ def test_a_guessed_name_never_replaces_a_stored_one(vendor):
 
 def test_losing_all_targets_is_warned_of(vendor):
     sheet = f"{SOLD},targets\nS-1,A-1,$10,month,2025-04-01,"
-    assert "without targets" not in vendor.run(sheet, "--target", "shop").stderr
+    assert "without targets" not in vendor.run(f"{sheet}shop").stderr
     result = vendor.run(sheet)
     assert result.stdout == "S-1: changed targets\n"
     assert "subscriptions without targets: 1" in result.stderr
