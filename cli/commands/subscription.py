@@ -192,6 +192,13 @@ def _choose_currency() -> str:
 @click.option(
     "--prices-from-start", is_flag=True, help="Correct a price that has never changed from the start."
 )
+@click.option(
+    "--on-conflict",
+    multiple=True,
+    metavar="[ID=]sheet|garant",
+    help="Whose value counts where both the sheet and Garant have changed, for one subscription or for all "
+    "others; may be repeated.",
+)
 @click.option("--no-remembered", is_flag=True, help="Do not use the mapping remembered from the console.")
 @hidden_rows_option
 @json_option
@@ -215,6 +222,7 @@ def import_subscriptions(
     confirmed: tuple[str, ...] = (),
     separator: Literal["thousands", "decimal"] | None = None,
     hidden_rows: Literal["skip", "import"] | None = None,
+    on_conflict: tuple[str, ...] = (),
 ) -> None:
     """Import subscriptions, addresses and contacts from CSV or xlsx.
 
@@ -253,6 +261,7 @@ def import_subscriptions(
         confirmed=confirmed,
         renamed={name: id.strip() for name, _, id in (pair.rpartition("=") for pair in renamed)},
         allow_unknown_targets=allow_unknown_targets,
+        on_conflict=_read_answers(on_conflict),
     )
     with import_report.show_progress() as progress:
         run = preview_import if dry_run else partial(apply_import, all_or_nothing=all_or_nothing)
@@ -272,6 +281,14 @@ def import_subscriptions(
             _mention_waiting_invoices()
     if report.questions or report.counts["refused"]:
         raise SystemExit(1)
+
+
+def _read_answers(typed: tuple[str, ...]) -> dict[str, str]:
+    """Reads the values of --on-conflict for `ImportChoices`, or raises UsageError."""
+    answers = {id: answer for id, _, answer in (one.rpartition("=") for one in typed)}
+    if not set(answers.values()) <= {"sheet", "garant"}:
+        raise click.UsageError("Write --on-conflict like sheet, garant, S-1=sheet or S-1=garant.")
+    return answers
 
 
 def _mention_waiting_invoices() -> None:

@@ -160,6 +160,7 @@ MESSAGES = QUESTIONS | {
         "--amount-separator decimal"
     ),
     "standard_plan": "subscriptions whose SLA 'Standard' is read as the base terms: {count}",
+    "rows_kept": "rows that keep a value that was set in Garant: {count}. A preview (--dry-run) lists them",
     "total_row": "line {line} is a total, and is not imported",
     "list_prices": "an export of list prices knows no discounts; correct the price where a customer has one",
     "ignored_column": "the column {header!r} is unknown, and is not imported",

@@ -93,6 +93,8 @@ class ImportChoices(NamedTuple):
     confirmed: Sequence[str] = ()
     renamed: Mapping[str, str] = {}
     allow_unknown_targets: bool = False
+    on_conflict: Mapping[str, str] = {}
+    """The answers "sheet" or "garant" by subscription. The answer under "" is for all other rows."""
 
 
 _NO_CHOICES = ImportChoices()
@@ -156,7 +158,8 @@ class _Import:
         sent = choices._replace(renamed={}, allow_unknown_targets=False)
         for_billing = {name: value for name, value in sent._asdict().items() if value}
         for row in self._rows:
-            row.body |= for_billing
+            answer = choices.on_conflict.get(row.result.subscription, choices.on_conflict.get(""))
+            row.body |= for_billing | {"on_conflict": answer}
         self._find_targets(choices)
         self._read_standard_plans()
         self._find_accounts()
@@ -258,14 +261,18 @@ class _Import:
         others = dict(answer.others)
         for (row, contact), found in zip(asked, answer.contacts, strict=True):
             result, outcome, (name, address) = row.result, found.outcome, contact
+            outcome = "removed" if found.was_replaced else outcome
             if outcome == "taken":
                 result.problems.append(
                     finding("contact_taken", "contacts", address=address, account=found.account)
                 )
             elif outcome == "removed":
                 result.warnings.append(finding("contact_removed", "contacts", address=address))
+            elif name and outcome in ("renamed", "unchanged"):  # billing decides whose name counts
+                row.body.setdefault("contacts", []).append(contact._asdict() | {"current_name": found.name})
             elif outcome != "unchanged":
                 row.body.setdefault("contacts", []).append(contact._asdict())
+                row.body["contacts"][-1]["is_missing"] = True
                 before = "" if outcome == "new" else _format_contact(found.name, address)
                 row.contact_changes.append(Change("contacts", before, _format_contact(name, address)))
                 row.emails += [
@@ -291,6 +298,11 @@ class _Import:
             self._warnings.append(finding("contacts_follow"))
         report = self._report()
         report.is_applied = True
+        # A nightly import would otherwise list the same kept values every night.
+        kept = [row for row in report.rows if any(one.values.get("kind") == "kept" for one in row.warnings)]
+        for row in kept:
+            row.warnings = [one for one in row.warnings if one.values.get("kind") != "kept"]
+        report.warnings += [finding("rows_kept", count=len(kept))] if kept else []
         return report
 
     def _pass_on_contacts(

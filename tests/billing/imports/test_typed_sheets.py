@@ -147,7 +147,7 @@ def test_a_wrong_price_is_corrected_from_the_start_only_on_request(vendor, monke
 def test_a_price_that_has_changed_keeps_its_history(vendor):
     vendor.run(WRONG)
     vendor.billing.change_price("2025-10-01", "2600.00")
-    vendor.run(*CORRECTED, "--prices-from-start")
+    vendor.run(*CORRECTED, "--prices-from-start", "--on-conflict", "sheet")
     assert [on(day, "price") for day in ("2025-04-01", "2025-10-01", None)] == [
         "2500.00",
         "2600.00",

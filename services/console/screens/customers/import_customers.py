@@ -22,6 +22,7 @@ from garant.client.billing.imports import PUT_COLUMN_MAPPING
 from garant.client.billing.seller import GET_CURRENCIES
 from garant.errors import OperatorError
 from services.console.pages.progress_response import Progress, respond_with_progress
+from services.console.screens.customers.import_conflicts import describe_conflicts, read_answers
 from services.console.screens.customers.import_options import (
     ask_about_names,
     ask_about_values,
@@ -116,7 +117,7 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
     said = {name: one for name, one in structs.asdict(options).items() if one and name not in _REGION}
     is_remembered = options == remembered and bool(said)
     picker = TargetPicker(request)
-    choices = read_choices(request, picker)
+    choices = read_choices(request, picker)._replace(on_conflict=read_answers(request, data))
     render = partial(
         _render,
         request,
@@ -173,6 +174,7 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
         asked=asked,
         asked_columns={one.values["header"]: one for one in report.questions if one.code in _ABOUT_COLUMNS},
         asked_names=ask_about_names(report, choices),
+        **describe_conflicts(report, choices.on_conflict, data),
         seen=f"{file_digest} {report.digest}",
         is_outdated=bool(seen_file),
         cells=cells,
