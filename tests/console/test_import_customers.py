@@ -139,7 +139,7 @@ def test_another_console_takes_the_confirmation_but_only_of_what_was_previewed(v
     other.cookies = bruno.cookies
     seen = read_seen(send(bruno))
     assert "has changed since the preview" in send(other, SHEET.replace(",shop,", ",api,"), seen=seen).text
-    vendor.apply(SOLD, "S-1,A-1,900,year,2025-04-01")
+    vendor.apply(f"{SOLD},targets", "S-1,A-1,900,year,2025-04-01,shop")
     outdated = send(other, seen=seen)
     assert "has changed since the preview" in outdated.text
     assert subscriptions() == ["S-1"]
@@ -201,11 +201,11 @@ def test_only_the_currency_that_was_previewed_is_imported_and_then_offered(vendo
     vendor.rules.seller_file.unlink()
     assert '<option value="" selected>' in bruno.get("/customers/subscriptions/new").text
     assert 'name="seen"' not in send(bruno, currency="money").text
-    again = send(bruno, currency="SEK", seen=read_seen(send(bruno, currency="EUR")))
+    again = send(bruno, currency="USD", seen=read_seen(send(bruno, currency="EUR")))
     assert subscriptions() == []
-    send(bruno, currency="SEK", seen=read_seen(again))
-    assert {one["currency"] for one in BILLING.get_all("/subscriptions")} == {"SEK"}
-    assert '<option value="SEK" selected>' in bruno.get("/customers/subscriptions/new").text
+    send(bruno, currency="USD", seen=read_seen(again))
+    assert {one["currency"] for one in BILLING.get_all("/subscriptions")} == {"USD"}
+    assert '<option value="USD" selected>' in bruno.get("/customers/subscriptions/new").text
 
 
 def test_columns_are_mapped_and_remembered(vendor, browser, start_console, tmp_path):

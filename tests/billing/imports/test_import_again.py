@@ -11,7 +11,7 @@ from garant.events import SubscriptionChanged
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import last_imports
 from shared.customer_import.run_import import ImportChoices
-from tests.billing.customer_imports import SOLD, codes, open_vendor
+from tests.billing.customer_imports import ANSWERS, SOLD, codes, open_vendor
 from tests.billing.helper import ON_BOTH
 from tests.commands.helper import garant
 from tests.plans import with_plans
@@ -46,8 +46,8 @@ EDITS = {
     "email": ("new@muster.example", "other@muster.example"),
     "contacts": ("Eva Neu <eva@muster.example>", "Eva Alt <eva@muster.example>"),
 }
-SHEET, GARANT = (ImportChoices(on_conflict={"": one}) for one in ("sheet", "garant"))
-SHOP = ImportChoices(default_targets=["shop"])
+SHEET, GARANT = (ANSWERS._replace(on_conflict={"": one}) for one in ("sheet", "garant"))
+SHOP = ANSWERS._replace(default_targets=["shop"])
 
 
 @pytest.fixture
@@ -251,6 +251,7 @@ def test_a_corrected_address_of_a_contact_does_not_return(vendor):
 
 def test_a_contact_that_never_reached_support_is_added_by_a_repeat(vendor):
     row = dict(zip(*(line.split(",") for line in sheet(price="500")), strict=True))
+    row |= {"currency": "CHF", "targets": ["shop"]}
     body = {"rows": [row | {"contacts": [{"address": "eva@muster.example", "name": "Eva"}]}]}
     assert [len(BILLING.post("/imports", body)["contacts"]) for _ in range(2)] == [1, 0]
     vendor.apply(*full())

@@ -160,7 +160,7 @@ def test_default_targets_go_only_to_cloud_subscriptions_that_have_none(vendor):
     sheet = "\n".join(
         ("account,deployment,targets,price,term,start", *(f"{one},$1,year,2025-01-01" for one in rows))
     )
-    assert "No single target is called 'shpo'" in vendor.run(sheet, "--target", "shpo").stderr
+    assert "No monitored target is called 'shpo'" in str(vendor.run(sheet, "--target", "shpo").exception)
     assert "without targets" not in vendor.run(sheet, "--target", "shop").stderr
     vendor.run("account,price\nA,1\nB,1", "--target", "db-1")
     assert stored("targets") == {"A": (["shop"],), "B": (["api"],), "C": ([],)}

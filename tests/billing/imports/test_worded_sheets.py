@@ -106,7 +106,7 @@ def test_a_british_list_needs_only_both_to_be_mapped(vendor):
 
 def test_guessed_ids_do_not_double_a_customer_who_was_imported_by_name(vendor):
     vendor.apply(NAMED, "Kestrel Freight,£300,month,2025-06-05")
-    assert vendor.run(BRITISH, *BOTH, "--targets-from-start").exit_code == 0
+    assert vendor.run(BRITISH, *BOTH, "--targets-from-start", "--column", "Products=targets").exit_code == 0
     assert set(stored()) == {"W01", "W02", id_of("Kestrel Freight")}
 
 
@@ -160,9 +160,9 @@ def test_each_product_is_a_subscription_that_is_found_again(vendor, header):
 
 
 def test_a_subscription_without_a_product_goes_to_the_row_that_continues_it(vendor):
-    sell(vendor, "acme,db-1,10", "beta,api,20", "zeta,api shop,30", header="account,targets,MRR")
-    rows = [f"{name},{sold}" for name in ("Acme", "Beta", "Zeta") for sold in ("Shop,20", "API,10")]
-    assert codes(sell(vendor, *rows))[4:] == [["which_product"]] * 2
+    sell(vendor, "acme,db-1,10", "beta,api,20", "zeta,api shop,30", header="account,targets,Price")
+    rows = [f"{name},{sold}" for name in ("acme", "beta", "zeta") for sold in ("Shop,20", "API,10")]
+    assert codes(sell(vendor, *rows, header="account,Product,Price"))[4:] == [["which_product"]] * 2
     named = {id: product for id, (product,) in stored("product").items()}
     assert named == {"acme": "API", "acme-shop": "Shop", "beta": "API", "beta-shop": "Shop", "zeta": None}
 

@@ -405,7 +405,7 @@ def _question_quota(request: RequestContext, subscription: dict[str, Any], day: 
     """Asks for confirmation if the terms' price per support hour seems meant for another currency."""
     if mismatch := fetch_quota_mismatch(request.billing, subscription, day):
         form = request.form
-        form.ask("quota", str(mismatch.hours), "finding_invalid_quota", **dict(mismatch))
+        form.ask("quota", str(mismatch.hours), "finding_quota_currency", **dict(mismatch))
         if "quota" in form.errors:  # the form has no such field
             form.errors.setdefault("", form.errors.pop("quota"))
 
