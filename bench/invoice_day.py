@@ -141,6 +141,7 @@ def _subscription(n: int, starts_on: date) -> ImportRow:
         "subscription": f"S-{n}",
         "account": f"A-{n}",
         "price": f"{100 + n % 900}.{n % 97:02}",
+        "currency": "CHF",
         "term": "month",
         "starts_on": str(starts_on),
         "invoice_from": str(add_months(starts_on, 1)),

@@ -6,6 +6,7 @@ import shlex
 import time
 from contextlib import contextmanager
 from datetime import date, timedelta
+from decimal import Decimal
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from subprocess import check_output
@@ -179,4 +180,21 @@ def test_a_vendor_moves_in_and_nothing_follows_that_a_preview_did_not_show(
         shown_emails = sorted([iban_alert, *(one["to"] for one in customers["emails"])])
         assert sorted(one["recipient"] for one in SUPPORT.get("/outbox")) == shown_emails
         assert sorted(to for one in relay.accepted for to in one.recipients) == shown_emails
-        assert garant("subscription", "import", "customers.xlsx").count(": unchanged") == CUSTOMERS
+
+        held = BILLING.get_all("/held")
+        assert ({one["credit"] for one in held}, {one["review"] for one in held}) == (
+            set(shown_credits),
+            {"imported"},
+        )
+        total = sum(Decimal(one["amount"]) for one in held)
+        garant("credit", "paid-before", "--amount", f"CHF={total}")
+
+        # Staff change something, and somebody moves in a second time.
+        garant("subscription", "change", "S-20", str(today), "--price", "8000")
+        garant("subscription", "cancel", "S-21", str(today + timedelta(400)))
+        assert follow(7)[1].count(": unchanged") == CUSTOMERS
+        assert follow(9)[0]["credits"] == []
+        assert BILLING.get("/subscriptions/S-20")["price"] == "8000.00"
+        assert BILLING.get("/subscriptions/S-21")["ends_on"] == str(today + timedelta(400))
+        assert BILLING.get_all("/held") == []
+        assert sorted(one["recipient"] for one in SUPPORT.get("/outbox")) == shown_emails

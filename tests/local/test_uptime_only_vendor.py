@@ -66,7 +66,7 @@ def test_no_screen_speaks_of_a_feature_that_the_vendor_does_not_use(relay, tmp_p
             "Subscription,Account,Company,Price,Billing period,Start date,Targets,Contacts\n"
             f"fh103,fh103,Fernhill,500,monthly,2027-05-01,api,{contact}\n"
         )
-        imported = garant("subscription import customers.csv")
+        imported = garant("subscription import customers.csv --currency GBP")
         assert STAFF_NEVER_READ.findall(imported) == []
         installation.move_to(local_time("2027-05-12 12:00"))
         eventually(lambda: any("Fernhill" in one.text for one in installation.emails_to(STAFF_ADDRESS)))
