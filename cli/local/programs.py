@@ -99,7 +99,6 @@ def garant_programs(
     sla = {"GARANT_SLA_INSTANCE": _instance(home)} | _ALONE
     if empty:
         sla["GARANT_SLA_UPTIME_SNAPSHOT_EVERY_S"] = "30"
-        billing["GARANT_BILLING_REQUIRE_SELLER"] = "true"
         relay = os.environ.get("GARANT_SUPPORT_SMTP_HOST", os.environ.get("GARANT_SUPPORT_MAIL_PROVIDER"))
         if not (os.environ.get("GARANT_SUPPORT_ADDRESS") and relay):
             # Support would email invoices from its made-up address.

@@ -76,7 +76,7 @@ def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
             "name": name,
             "seller": seller,
             "zone": rules.zone,
-            "issues_invoices": not rules.credits_only and (seller is not None or rules.requires_seller),
+            "issues_invoices": not rules.credits_only,
             "subscriptions": [
                 describe_subscription(one, today(), versions, products.get(id, ""))
                 for id, one in found.items()

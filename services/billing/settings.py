@@ -38,8 +38,6 @@ class BillingSettings(ServiceSettings):
     """How long invoices, credit notes, transfers and emails wait after a subscription or credit changed."""
     seller_file: Path | None = None
     """The file with the seller's name, address and bank accounts. It overrides the seller in the database."""
-    require_seller: bool = False
-    """Whether invoices are blocked until the seller's details have been entered."""
     email_invoices: bool = True
     """Whether invoices and credit notes are handed to support to be emailed. If not, their emails wait."""
     support_url: str = "http://127.0.0.1:28084"
@@ -94,7 +92,6 @@ class BillingSettings(ServiceSettings):
             self.seller_file,
             credits_only=self.invoiced_by != "garant",
             final_invoice_after_days=self.final_invoice_after_days,
-            requires_seller=self.require_seller,
             is_issuer_fixed="invoiced_by" in self.model_fields_set,
             quiet_minutes=self.quiet_minutes,
             clock_jump_hours=self.clock_jump_hours,

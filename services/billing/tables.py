@@ -187,8 +187,8 @@ invoices = Table(
 )
 """The issued invoices. `edition` counts the invoices of one billing period: edition 2 replaces a voided first
 invoice. `held` is the credit that could not be deducted because it was on hold. `document` is the content for
-the customer, as JSON (see `document.py`). `document` and `due_on` are NULL if no seller had been entered. A
-final invoice has an empty billing period (see `final_invoices.py`)."""
+the customer, as JSON (see `document.py`). `document` and `due_on` are NULL if an earlier release issued the
+invoice without a seller. A final invoice has an empty billing period (see `final_invoices.py`)."""
 
 credit_notes = Table(
     "credit_notes",

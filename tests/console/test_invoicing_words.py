@@ -11,7 +11,7 @@ from services.console.pages.invoicing_words import _BLOCKED_TEXTS, word_blocked
 from services.console.pages.renderer import read_locale
 from tests.source_files import ROOT, sources
 
-SHOWN_AS_MESSAGE = {"no-seller", "seller", "other"}
+SHOWN_AS_MESSAGE = {"seller", "other"}
 
 
 def test_each_code_of_billing_begins_with_a_released_reason_and_has_its_text():

@@ -16,6 +16,7 @@ from tests.docs.test_reference import PAGES, ROOT, named, settings_variables
 pytestmark = pytest.mark.slow  # `make check` runs these, too
 
 REMOVED = {"GARANT_CONSOLE_OTHER_PROGRAMS", "GARANT_FORMAT1_ANSWERS", "garant old-names"}
+REMOVED |= {"GARANT_BILLING_REQUIRE_SELLER"}
 """Settings and commands that only the pages about upgrades may name."""
 
 

@@ -76,7 +76,7 @@ def test_nothing_of_the_demonstration_reaches_an_empty_installation(
     programs = programs_of(tmp_path, own_mail=False, empty=True)
     assert list(programs) == ["sla", "billing", "support", "status", "console", "portal", "receiver", "probe"]
     billing = {name.removeprefix("GARANT_BILLING_") for name in programs["billing"].env}
-    assert billing == {"SUPPORT_URL", "STATUS_URL", "REQUIRE_SELLER", "EMAIL_INVOICES"}
+    assert billing == {"SUPPORT_URL", "STATUS_URL", "EMAIL_INVOICES"}
     assert set(programs["support"].env) == {"GARANT_SUPPORT_CONSOLE_URL"}
     assert programs["console"].env["GARANT_CONSOLE_LOCAL_STAFF"]
     page = load(Path(programs["status"].env["GARANT_STATUS_CONFIG"]))

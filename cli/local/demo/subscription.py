@@ -13,6 +13,7 @@ from cli.local.mail_server import CUSTOMER
 from garant.client import BILLING, SUPPORT
 from garant.client.billing.customers import PUT_CUSTOMER
 from garant.client.billing.invoices import ISSUE_INVOICES
+from garant.client.billing.seller import GET_SELLER
 from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS, START_SUBSCRIPTION
 from garant.client.support.contacts import PUT_CONTACT
 from garant.events import TermsPublished
@@ -40,12 +41,13 @@ ADDRESS = {
 
 def set_up_demo(now_ms: int, *, invoice: bool = True) -> str:
     """Creates the demo's subscription, terms and contact if they are missing, and returns a summary to print.
-    With `invoice`, a new subscription's first month is invoiced now. Without it, that month is never
-    invoiced. Credits go on next month's invoice in both cases. Raises RequestRefused."""
+    With `invoice`, a new subscription's first month is invoiced now, if there is a seller. Otherwise that
+    month is never invoiced. Credits go on next month's invoice in both cases. Raises RequestRefused."""
     today = local_date(now_ms, BUILT_IN.zone)
     if not has_subscription():
         month = month_of(today)
         BILLING.call(PUT_CUSTOMER, ACCOUNT, body=ADDRESS)
+        invoice = invoice and BILLING.call(GET_SELLER).seller is not None
         invoice_from = month if invoice else next_month(month)
         _start_subscription(invoice_from=invoice_from.isoformat(), starts_on=month.isoformat())
         if invoice:

@@ -156,9 +156,7 @@ class SellerResponse(Answer):
     problem: str | None = Field(
         description="Why the seller's details cannot be used, or null if nothing is wrong"
     )
-    is_required: bool = Field(
-        description="Whether billing issues no invoices until the seller's details are set"
-    )
+    is_required: bool = Field(description="Always true: Garant issues no invoice without a seller")
     invoiced_here: bool = Field(
         description="True if Garant issues the invoices, and false if another system issues them"
     )

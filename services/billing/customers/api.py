@@ -21,7 +21,7 @@ from garant.client.billing.customers import (
 from garant.client.fields import Id
 from garant.errors import InvalidRequest, NotFound
 from services.billing.customers.parties import InvoicingRules, check_taxable, rates_for
-from services.billing.customers.seller.store import current_seller, has_seller
+from services.billing.customers.seller.store import current_seller
 from services.billing.customers.store import delete_customer, list_names, put_customer, read_customer
 from services.billing.customers.vat import rate_on
 from services.billing.invoices.api import document_routes
@@ -130,8 +130,7 @@ def vat_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter
     def vat_rate(country: Annotated[str, Query(pattern="^[A-Z]{2}$")]) -> VatRateResponse:
         """Shows today's rate of VAT for a customer in a country."""
         with read_transaction(engine) as connection:
-            is_invoiced = not rules.credits_only and has_seller(connection, rules)
-            seller = current_seller(connection, rules) if is_invoiced else None
+            seller = None if rules.credits_only else current_seller(connection, rules)
         rates = rates_for(seller, Party.model_construct(country=country)) if seller else ()
         if seller and seller.charges_vat and not rates:
             check_taxable(seller, seller)

@@ -111,8 +111,7 @@ class InvoicingRules(Struct, frozen=True):
     billing period. A final invoice waits `final_invoice_after_days`, so that staff can waive it.
 
     The seller comes from `seller_file`, or else from the database. A preview overrides both with
-    `proposed_seller`. Without a seller, invoices wait if `requires_seller` is set. Otherwise they have
-    neither addresses nor VAT, and another system must complete them. With `credits_only`, another system
+    `proposed_seller`. Without a seller, invoices and credit notes wait. With `credits_only`, another system
     issues all invoices, and gets only the credits from Garant.
     """
 
@@ -122,7 +121,6 @@ class InvoicingRules(Struct, frozen=True):
     seller_file: Path | None = None
     credits_only: bool = False
     final_invoice_after_days: int = 7
-    requires_seller: bool = False
     proposed_seller: Seller | None = None
     is_issuer_fixed: bool = False
     """Whether GARANT_BILLING_INVOICED_BY has set `credits_only`. Otherwise the stored choice decides."""

@@ -100,6 +100,12 @@ def has_name(account: ColumnElement[str], text: str) -> ColumnElement[bool]:
     return account.in_(select(customers.c.account).where(contains_text(text, customers.c.name)))
 
 
+_NO_SELLER = (
+    "there is no seller yet; enter your company in the console or with `garant seller set`, or run "
+    "`garant seller issuer other` if another system issues your invoices"
+)
+
+
 class Parties(NamedTuple):
     seller: Seller
     customer: Customer
@@ -112,14 +118,14 @@ def find_parties(
     issued_on: date | None = None,
 ) -> dict[tuple[str, str], Parties | InvoiceBlocked]:
     """Returns the seller and customer for each (account, currency), or the InvoiceBlocked that prevents its
-    invoices. Returns {} if invoicing is set up without seller details. With `issued_on`, also checks the
-    details that a payment needs, such as a bank account that is usable on that date."""
+    invoices and credit notes. With `issued_on`, also checks the details that a payment needs, such as a bank
+    account that is usable on that date."""
     try:
         seller = current_seller(connection, rules)
     except InvoiceBlocked as problem:
         return dict.fromkeys(accounts, problem)
     if seller is None or not accounts:
-        return {}
+        return dict.fromkeys(accounts, InvoiceBlocked(_NO_SELLER, code="no-seller"))
     details = _read_details(connection, [account for account, _ in accounts])
     return {key: _check_parties(rules, seller, *key, details.get(key[0]), issued_on) for key in accounts}
 

@@ -1,7 +1,5 @@
 """Issues credit notes: for a voided invoice that is not replaced, and for the credit that is left when a
 subscription has ended. Garant does not pay credit notes out; the vendor's bookkeeping does.
-
-Without the seller's details, billing issues no credit notes, and lists leftover credit as unsettled.
 """
 
 from __future__ import annotations
@@ -24,7 +22,7 @@ from services.billing.credits.purposes import CREDIT_NOTE
 from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.credits.quoted_figures import read_quoted_credits
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, rates_for
-from services.billing.customers.seller.store import has_seller, with_chosen_issuer
+from services.billing.customers.seller.store import with_chosen_issuer
 from services.billing.customers.store import Parties, find_parties, read_customer
 from services.billing.customers.vat import VatRate, total_with_vat
 from services.billing.invoices.documents.document import (
@@ -66,9 +64,9 @@ def issue_credit_notes(
     before each credit note, for the liveness check. A caller that has already found the subscriptions with
     `is_to_refund` can pass their ids as `among`, which saves the search.
     """
+    if rules.credits_only:
+        return []
     with read_transaction(engine) as connection:
-        if rules.credits_only or not has_seller(connection, rules):
-            return []
         if among is None:
             among = [one.subscription for one in list_unsettled(connection) if is_to_refund(one)]
         ready = list(_list_ready(connection, rules, among, local_date(clock(), rules.zone)))

@@ -35,7 +35,7 @@ _FEES_OF_ONE = _FEES.where(invoices.c.subscription == bindparam("id"))
 
 class InvoicedTerm(Struct, frozen=True):
     """The fee and the VAT rates of a billing period, as its latest invoice charged them. `rates` is empty if
-    the invoice shows none. For example, an invoice that was issued without the seller's details leaves the
+    the invoice shows none. For example, an invoice that an earlier release issued without a seller left the
     VAT to another system."""
 
     term: Term

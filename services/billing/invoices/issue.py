@@ -187,10 +187,10 @@ def issue_term(
     if not rules.is_issuer_fixed and with_chosen_issuer(connection, rules).credits_only:
         raise InvoiceBlocked("another system issues the invoices; see `garant seller issuer`")
     today = local_date(clock(), rules.zone)
-    parties = find_parties(connection, rules, [subscription.payer], today).get(subscription.payer)
+    parties = find_parties(connection, rules, [subscription.payer], today)[subscription.payer]
     if isinstance(parties, InvoiceBlocked):
         raise parties
-    if parties and rules.seller_file:  # the file may be changed back before `IbanWatch` reads it
+    if rules.seller_file:  # the file may be changed back before `IbanWatch` reads it
         record_ibans(connection, parties.seller, clock(), in_file=True)
     return issue_for_parties(connection, subscription, term, parties, rules, clock, replaced)
 
@@ -208,7 +208,7 @@ def issue_for_parties(
     connection: Connection,
     subscription: Subscription,
     term: Term,
-    parties: Parties | None,
+    parties: Parties,
     rules: InvoicingRules,
     clock: Clock,
     replaced: Invoice | None = None,
@@ -223,32 +223,22 @@ def issue_for_parties(
         raise InvalidRequest(f"no price increase of {replaced.number} is left; void it without a replacement")
     started, now = subscription.started, clock()
     today = local_date(now, rules.zone)
-    number = next_invoice_number(connection, today, parties.seller.invoice_prefix if parties else "")
-    language, document, due_on = started.language, None, None
-    if parties is not None:
-        language = choose_language(parties.customer, started.language)
-        credits = read_quoted_credits(
-            connection, [one.credit for one in draft.lines if one.credit], rules.zone
-        )
-        seller, replaces = (
-            with_vat_number(connection, parties.seller, draft),
-            replaced.number if replaced else None,
-        )
-        written = write_invoice(
-            draft,
-            number,
-            today,
-            started.account,
-            seller,
-            parties.customer,
-            language,
-            credits,
-            rules.zone,
-            replaces,
-            _name_subscription(connection, subscription, term[0]),
-        )
-        document, due_on = encode_with_brand(connection, written), written.due_on
-        queue_email(connection, number, parties.customer.email, now, written.account)
+    number = next_invoice_number(connection, today, parties.seller.invoice_prefix)
+    language = choose_language(parties.customer, started.language)
+    document = write_invoice(
+        draft,
+        number,
+        today,
+        started.account,
+        with_vat_number(connection, parties.seller, draft),
+        parties.customer,
+        language,
+        read_quoted_credits(connection, [one.credit for one in draft.lines if one.credit], rules.zone),
+        rules.zone,
+        replaced.number if replaced else None,
+        _name_subscription(connection, subscription, term[0]),
+    )
+    queue_email(connection, number, parties.customer.email, now, document.account)
     of_term = invoices.c.subscription == subscription.id, invoices.c.term_start == term[0]
     last_edition = connection.execute(select(func.max(invoices.c.edition)).where(*of_term)).scalar_one()
     connection.execute(
@@ -259,9 +249,9 @@ def issue_for_parties(
             edition=(last_edition or 0) + 1,
             issued_on=today,
             issued_at=now,
-            due_on=due_on,
+            due_on=document.due_on,
             language=language,
-            document=document,
+            document=encode_with_brand(connection, document),
         )
     )
     _store_lines(connection, number, draft, now)

@@ -37,7 +37,7 @@ def preview_invoice(
     The fee is the price on the period's first date, and the next invoice settles any price change within the
     period. A billing period that has begun is invoiced in full.
     """
-    parties = find_parties(connection, rules, [subscription.payer]).get(subscription.payer)
+    parties = find_parties(connection, rules, [subscription.payer])[subscription.payer]
     return preview_for_parties(connection, subscription, term, parties, rules, replaced)
 
 
@@ -45,7 +45,7 @@ def preview_for_parties(
     connection: Connection,
     subscription: Subscription,
     term: Term,
-    parties: Parties | InvoiceBlocked | None,
+    parties: Parties | InvoiceBlocked,
     rules: InvoicingRules,
     replaced: Invoice | None = None,
 ) -> InvoiceDraft:
@@ -114,7 +114,7 @@ def draft_for_parties(
     subscription: Subscription,
     term: Term,
     fee: Amount,
-    parties: Parties | InvoiceBlocked | None,
+    parties: Parties | InvoiceBlocked,
     rules: InvoicingRules,
     credits: Sequence[CreditBalance] = (),
     changes: Sequence[PriceChange] = (),

@@ -237,7 +237,7 @@ def _describe_pending(
     holds, quiet = read_holds(connection, ids), find_quiet_periods(connection, ids, rules.quiet_minutes, now)
     restored = InvoiceBlocked(HELD, code="restored")
     for subscription, terms, final in uninvoiced:
-        problem = restored if subscription.id in held else parties.get(subscription.payer)
+        problem = restored if subscription.id in held else parties[subscription.payer]
         hold = holds.get(subscription.id)
         invoice = PendingInvoice(
             subscription,

@@ -92,7 +92,7 @@ def _count_at_old_rate(connection: Connection, rules: InvoicingRules, seller: Se
     """Counts the non-void invoices that would have the wrong VAT rate for any billed day under `seller`."""
     try:
         old, new = rates_for(current_seller(connection, rules) or seller, None), rates_for(seller, None)
-    except InvoiceBlocked:  # there is no seller yet
+    except InvoiceBlocked:  # the current seller's details are invalid
         return 0
 
     def is_affected(invoiced: InvoicedTerm) -> bool:

@@ -29,8 +29,8 @@ class Invoice(InvoiceDraft, frozen=True, kw_only=True):
     issued_on: date
     issued_at: Instant
     due_on: date | None
-    """The date on which payment is due. None if the invoice was issued without the seller's details, in which
-    case it has no PDF and cannot be paid as it is."""
+    """The date on which payment is due. None if an earlier release issued the invoice without a seller, in
+    which case it has no PDF and cannot be paid as it is."""
     language: str
     author: str | None
     """The staff id of the person who had the invoice issued. None if billing issued it automatically."""

@@ -70,15 +70,13 @@ def sum_waiting(
     """Returns for each subscription in `waiting` the total that Garant would invoice for its waiting billing
     periods (see `sum_fees`)."""
     parties = find_parties(connection, rules, {one.subscription.payer for one in waiting})
-    return [
-        sum_fees(one.subscription, one.terms, parties.get(one.subscription.payer), rules) for one in waiting
-    ]
+    return [sum_fees(one.subscription, one.terms, parties[one.subscription.payer], rules) for one in waiting]
 
 
 def sum_fees(
     subscription: Subscription,
     terms: Sequence[Term],
-    parties: Parties | InvoiceBlocked | None,
+    parties: Parties | InvoiceBlocked,
     rules: InvoicingRules,
 ) -> Amount:
     """Returns the total that Garant would invoice for the billing periods `terms`, with VAT. Credits are left

@@ -10,7 +10,7 @@ from garant.errors import Conflict, InvalidRequest
 from garant.time import DAY, Instant
 from services.billing.customers.email_switches import skip_after_restore
 from services.billing.customers.parties import InvoicingRules
-from services.billing.customers.seller.store import current_seller, has_seller
+from services.billing.customers.seller.store import current_seller
 from services.billing.invoices.store import lock_invoices
 from services.billing.restore.history import note_restore
 from services.billing.restore.invoices import (
@@ -67,7 +67,7 @@ def _order(number: str) -> list[int]:
 def check_plausible(connection: Connection, text: str, rules: InvoicingRules, now: Instant) -> str:
     """Checks a document number that staff typed after a restore, and returns it without the seller's prefix.
     Raises InvalidRequest if the number is malformed or is probably a typing error."""
-    seller = current_seller(connection, rules) if has_seller(connection, rules) else None
+    seller = current_seller(connection, rules)
     prefix = seller.invoice_prefix if seller else ""
     this_year, parts = local_date(now, rules.zone).year, NUMBER.fullmatch(text.strip().upper())
     if parts is None or parts["prefix"] not in ("", prefix):

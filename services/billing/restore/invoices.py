@@ -19,7 +19,7 @@ from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.restored_events import STANDING_DEDUCTIONS, find_voided_deduction
 from services.billing.customers.parties import InvoicingRules
-from services.billing.customers.seller.store import current_seller, has_seller, with_chosen_issuer
+from services.billing.customers.seller.store import current_seller, with_chosen_issuer
 from services.billing.invoices.schedule import next_term
 from services.billing.runtime.clock_jumps import accept_clock
 from services.billing.subscriptions.state import Subscription, fold_events
@@ -62,7 +62,7 @@ def find_settled_by(
     number = NUMBER.fullmatch(event.document)
     if number is None or rules.credits_only or int(number["year"]) > local_date(at, rules.zone).year:
         return None
-    seller = current_seller(connection, rules) if has_seller(connection, rules) else None
+    seller = current_seller(connection, rules)
     if number["prefix"] != (seller.invoice_prefix if seller else ""):
         return None
     subscription = find_subscription(connection, event.subscription)

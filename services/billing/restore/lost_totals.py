@@ -59,7 +59,7 @@ def draft_lost_invoice(
     deducts only the credits that are booked under that number. The second deducts the credits that are open
     now. Each further draft goes back by one credit revision, and deducts the credits that were open then."""
     entries, charges = read_entries(connection, subscription.id), sum_charges(charged)
-    parties = find_parties(connection, rules, [subscription.payer]).get(subscription.payer)
+    parties = find_parties(connection, rules, [subscription.payer])[subscription.payer]
     rates: Sequence[VatRate] = ()
     known = {}
     if isinstance(parties, Parties):

@@ -9,6 +9,7 @@ _BLOCKED_TEXTS = {
     "no-address": "waits_for_address",
     "no-address/street": "waits_for_street",
     "no-iban": "waits_for_payment",
+    "no-seller": "waits_for_seller",
     "restored": "waits_for_start",
     "seller/no-tax": "waits_for_reason",
     "seller/sales-tax": "waits_for_sales_tax",

@@ -26,7 +26,6 @@ from services.billing.customers.parties import SELLER_SETTING, InvoiceBlocked, I
 from services.billing.customers.seller.store import (
     LATEST,
     current_seller,
-    has_seller,
     store_seller,
     with_chosen_issuer,
 )
@@ -128,14 +127,14 @@ def _describe(connection: Connection, rules: InvoicingRules) -> SellerResponse:
     stored = None if rules.seller_file else connection.execute(LATEST).one_or_none()
     seller, problem = None, None
     try:
-        seller = current_seller(connection, rules) if has_seller(connection, rules) else None
+        seller = current_seller(connection, rules)
     except InvoiceBlocked as error:
         problem = str(error)
     return SellerResponse(
         seller=seller,
         source="file" if rules.seller_file else "database" if stored else None,
         problem=problem,
-        is_required=rules.requires_seller,
+        is_required=True,
         invoiced_here=not with_chosen_issuer(connection, rules).credits_only,
         can_switch=not rules.is_issuer_fixed,
         keeps_swiss_vat=seller is not None and seller.has_swiss_vat and seller.country not in SWISS,

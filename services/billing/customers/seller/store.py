@@ -16,9 +16,6 @@ from services.billing.customers.seller.ibans import record_ibans
 from services.billing.tables import invoices, issuers, sellers
 from shared.clock import Clock
 
-NO_SELLER = "there is no seller yet; enter one in the console, or with `garant seller set`"
-
-
 LATEST = select(sellers).order_by(sellers.c.sequence.desc()).limit(1)
 
 
@@ -45,8 +42,8 @@ def has_seller(connection: Connection, rules: InvoicingRules) -> bool:
 
 
 def current_seller(connection: Connection, rules: InvoicingRules) -> Seller | None:
-    """Returns the current seller, or None if invoices are issued without one. Raises InvoiceBlocked if the
-    seller's details are invalid, or if they are required and missing."""
+    """Returns the current seller, or None if none has been entered. Raises InvoiceBlocked if the seller's
+    details are invalid."""
     seller = _find_entered(connection, rules)
     if seller is None or seller.has_swiss_vat or seller.vat_rates or seller.charges_no_tax:
         return seller
@@ -74,11 +71,7 @@ def _find_entered(connection: Connection, rules: InvoicingRules) -> Seller | Non
     if rules.seller_file is not None:
         return find_seller(rules)
     latest = connection.execute(LATEST).one_or_none()
-    if latest is not None:
-        return _decode(latest.details)
-    if rules.requires_seller and not rules.credits_only:
-        raise InvoiceBlocked(NO_SELLER, code="no-seller")
-    return None
+    return None if latest is None else _decode(latest.details)
 
 
 @lru_cache(maxsize=4)
