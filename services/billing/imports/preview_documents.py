@@ -80,7 +80,7 @@ def _list_documents(
         for id, terms in read_uninvoiced_terms(connection, found).items():
             subscription = found[id]
             its_parties = (
-                InvoiceBlocked(HELD, code="restored") if id in restored else parties.get(subscription.payer)
+                InvoiceBlocked(HELD, code="restored") if id in restored else parties[subscription.payer]
             )
             forecast = _Forecast(
                 connection, subscription, its_parties, rules, clock, today, id in with_history
@@ -94,7 +94,7 @@ class _Forecast(Struct):
 
     connection: Connection
     subscription: Subscription
-    parties: Parties | InvoiceBlocked | None
+    parties: Parties | InvoiceBlocked
     rules: InvoicingRules
     clock: Clock
     today: date

@@ -72,7 +72,7 @@ def list_steps(
                 else Step("terms", "terms", "/terms")
             )
         if seller is not None and seller.invoiced_here and seller.source is None:
-            yield Step("seller", "invoices", "/system/seller", is_optional=not seller.is_required)
+            yield Step("seller", "invoices", "/system/seller", is_optional=False)
         elif seller is not None and seller.source is None:
             yield Step("seller", "invoices", "/system/seller", wording="address")
         if seller and seller.invoiced_here and (dict(seller).get("seller") or {}).get("country") == "FR":
