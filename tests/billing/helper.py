@@ -8,10 +8,12 @@ from datetime import date
 from hashlib import sha256
 from pathlib import Path
 from typing import Concatenate
+from unittest.mock import Mock, patch
 
 import pytest
-from sqlalchemy import Connection, Engine
+from sqlalchemy import Connection, Engine, select
 
+from garant.client.billing.customers import Customer
 from garant.events import (
     Credit,
     CreditAdjusted,
@@ -34,6 +36,7 @@ from services.billing.credits.holds.release import HeldCredit, list_held_credits
 from services.billing.credits.ledger import ReceivedCredit, book_credits, read_entries
 from services.billing.credits.limits import CreditLimits
 from services.billing.customers.parties import InvoicingRules
+from services.billing.customers.store import put_customers
 from services.billing.invoices.issue import issue_final_invoice, issue_through, void_invoice
 from services.billing.invoices.price_waivers import waive_price_rises
 from services.billing.invoices.settlements import settle_credit
@@ -41,11 +44,15 @@ from services.billing.invoices.store import Invoice, read_invoice
 from services.billing.invoices.unsettled import list_unsettled
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions.store import record_event
-from services.billing.tables import BILLING_DATABASE
-from shared.database import Clock, read_transaction
+from services.billing.tables import BILLING_DATABASE, customers, subscriptions
+from shared.database import Clock, read_transaction, write_transaction
 from tests.databases import KINDS, SetClock, migrated_database
 
-RULES = BillingSettings().rules
+UNTAXED_SELLER = Path(__file__).with_name("untaxed_seller.yaml")
+RULES = BillingSettings(seller_file=UNTAXED_SELLER).rules
+DEFAULT_RULES = BillingSettings().rules
+"""The rules without a seller's file. Invoices wait until the test stores a seller."""
+ADDRESS = {"postal_code": "1204", "town": "Genève"}
 DEFAULT_LIMITS = BillingSettings().limits
 ON_BOTH = pytest.mark.parametrize("kind", KINDS)
 """Runs a test on SQLite and on PostgreSQL."""
@@ -105,9 +112,29 @@ class Billing:
     def book(self, record: Credit, limits: CreditLimits | None = None) -> str:
         return book(self.engine, record, self.clock, limits or self.limits)
 
+    def add_addresses(self) -> None:
+        """Gives each account without billing details the address that its invoices need."""
+        accounts = select(subscriptions.c.account).except_(select(customers.c.account))
+        if missing := self.read(lambda connection: connection.scalars(accounts).all()):
+            with write_transaction(self.engine) as connection:
+                put_customers(connection, {one: Customer(name=one, **ADDRESS) for one in missing}, self.clock)
+
     def issue(self, through: str, rules: InvoicingRules = RULES) -> list[Invoice]:
+        """Issues the invoices. Only a test that brings its own seller must also enter the addresses."""
+        if rules.seller_file == UNTAXED_SELLER:
+            self.add_addresses()
         numbers = issue_through(self.engine, date.fromisoformat(through), rules, self.clock)
         return [self.read(read_invoice, number) for number in numbers]
+
+    def issue_without_seller(self, through: str) -> list[Invoice]:
+        """Issues invoices as releases up to 0.6.0 did without a seller: no document, due date or email."""
+        with patch.multiple(
+            "services.billing.invoices.issue",
+            write_invoice=lambda *_: Mock(due_on=None),
+            encode_with_brand=lambda *_: None,
+            queue_email=Mock(),
+        ):
+            return self.issue(through)
 
     def void(self, number: str, *, replace: bool = False, rules: InvoicingRules = RULES) -> Invoice | None:
         replacement = void_invoice(self.engine, number, "wrong address", rules, self.clock, replace=replace)

@@ -47,6 +47,10 @@ def random_steps(billing, seed, steps, every=30, more=(), conditions=dict):
             credit(**amounts, revision=revision, period=period, subscription=id, **payer, **conditions())
         )
 
+    def issue(id):
+        billing.add_addresses()
+        issue_through(billing.engine, day(), RULES, billing.clock, id.__eq__)
+
     def void(id):
         for one in billing.read(list_invoices, id)[-1:]:
             billing.void(one.number, replace=chance.random() < 0.3)
@@ -58,7 +62,7 @@ def random_steps(billing, seed, steps, every=30, more=(), conditions=dict):
 
     actions = [
         *[book] * 5,
-        *[lambda id: issue_through(billing.engine, day(), RULES, billing.clock, id.__eq__)] * 3,
+        *[issue] * 3,
         void,
         settle,
         lambda id: billing.change_price(str(day()), chance.choice(("900.00", "1500.00")), id),

@@ -22,7 +22,7 @@ from shared.database import write_transaction
 from shared.security.signatures import sign
 from shared.web.api import new_api
 from shared.web.support_client import SupportClient
-from tests.billing.helper import RULES
+from tests.billing.helper import DEFAULT_RULES
 from tests.commands import helper as commands
 from tests.sla.story import Story, instant
 from tests.support.helper import TOKEN, api_client, serve_api, support_database, support_settings
@@ -43,7 +43,7 @@ class Services:
         self.http = self.client()
         self.at("2026-11-01 00:00")
 
-    def client(self, rules=RULES, sources=None):
+    def client(self, rules=DEFAULT_RULES, sources=None):
         api = new_api("statements")
         api.include_router(
             statement_routes(self.billing.engine, rules, sources or self.sources, self.billing.clock)

@@ -14,7 +14,7 @@ from garant.money import Amount
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.settings import BillingSettings
 from shared.settings import SettingsInvalid
-from tests.billing.helper import ON_BOTH, Billing, credit, month_closed
+from tests.billing.helper import ADDRESS, ON_BOTH, Billing, credit, month_closed
 
 STARTED = {
     "account": "A-1",
@@ -32,6 +32,8 @@ STARTED = {
 def start(http: TestClient, subscription: str = "S-1", **fields: Any) -> None:
     response = http.post("/subscriptions", json={**STARTED, "subscription": subscription, **fields})
     assert response.status_code == 201, response.text
+    account = response.json()["account"]
+    http.put(f"/customers/{account}", json={"name": account, **ADDRESS}).raise_for_status()
 
 
 def test_every_route_but_health_requires_the_token(http: TestClient) -> None:

@@ -137,6 +137,7 @@ def test_a_round_at_rest_reads_no_subscription_and_no_ledger_entry(billing, run_
     for id in IDS:
         billing.start(id, starts_on="2026-01-01")
         billing.book(credit("10.00", subscription=id))
+    billing.add_addresses()
     assert len(run_round()) == len(IDS)
     billing.book(credit("20000.00", period="2025-12"))
     run_round()
@@ -168,6 +169,7 @@ def test_what_becomes_due_without_a_new_row_is_issued(billing, run_round, tmp_pa
 def test_a_term_is_invoiced_at_a_midnight_that_is_no_full_hour(billing, run_round):
     rules = structs.replace(RULES, zone="Asia/Kolkata", issue_after_hours=0)
     billing.start(starts_on="2026-01-16")
+    billing.add_addresses()
     billing.clock.now = parse_instant("2026-01-15T18:29:59.000Z")
     assert run_round(rules) == []
     billing.clock.now += 1_000
@@ -176,6 +178,7 @@ def test_a_term_is_invoiced_at_a_midnight_that_is_no_full_hour(billing, run_roun
 
 def test_a_hold_that_somebody_deletes_is_noticed(billing, run_round):
     billing.start(starts_on="2026-01-01")
+    billing.add_addresses()
     hold(billing, "S-1", TODAY)
     assert run_round() == []
     with write_transaction(billing.engine) as connection:

@@ -56,7 +56,7 @@ def test_invoices_and_credits_come_without_what_staff_typed_and_only_to_their_ac
 
 def test_an_invoice_that_another_system_finished_is_not_shown(portal, billing):
     billing.book(credit("30.00"))
-    assert billing.issue("2026-01-15")
+    assert billing.issue_without_seller("2026-01-15")
 
     assert portal.get(f"{OWN}/invoices").json() == []
     assert portal.get(f"{OWN}/credits/{CREDIT}").json()["entries"][1]["invoice"] is None

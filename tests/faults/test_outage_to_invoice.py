@@ -23,6 +23,7 @@ from shared.kafka.blocking_reader import read_topic
 from shared.kafka.publish import publish_events
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, MONTHS, QUOTA, UPTIME_CHANGES, Topic
+from tests.billing.helper import ADDRESS, UNTAXED_SELLER
 from tests.faults.garant_processes import GarantProcess, is_ready, process_starter
 from tests.faults.service_environment import kafka_environment
 from tests.sla.service import replayed
@@ -67,6 +68,7 @@ class Installation:
             "GARANT_DEMO_TCP_PORT": port["tcp"],
             "GARANT_BILLING_TOKEN": TOKEN,
             "GARANT_BILLING_ISSUE_EVERY_S": "1",
+            "GARANT_BILLING_SELLER_FILE": str(UNTAXED_SELLER),
             "GARANT_SLA_INSTANCE": "sla",
             "GARANT_SLA_SNAPSHOT_EVERY_S": "0.5",
             "GARANT_SLA_UPTIME_SNAPSHOT_EVERY_S": "0.5",
@@ -115,6 +117,7 @@ def start_subscription(it: Installation, today: date) -> None:
     asyncio.run(publish_events(it.kafka, [terms], "/test"))
     subscription = {"account": "A-1", "subscription": "S-1", "deployment": "cloud", "targets": ["shop"]}
     price = {"price": "300.00", "term": "month", "language": "fr"}
+    it.billing("PUT", "/customers/A-1", {"name": "Muster AG", **ADDRESS})
     it.billing("POST", "/subscriptions", subscription | price | {"starts_on": str(today.replace(day=1))})
 
 

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from tests.billing.helper import ADDRESS
 from tests.faults.backup_installation import DATABASES, Installation
 from tests.faults.test_backup_restore import open_ticket, start_subscription, wait_for_outages
 from tests.faults.two_outages import events
@@ -17,8 +18,11 @@ pytestmark = [pytest.mark.needs("initdb"), pytest.mark.slow]
 
 def work(it: Installation, subscription: str) -> list[tuple[str, str]]:
     """Changes each database. Returns the services and paths that show the changes."""
+    seller = {"name": "Vendor AG", **ADDRESS, "charges_no_tax": True, "payment_instructions": "By transfer"}
+    it.request("billing", "PUT", "/seller", seller)
     start_subscription(it, subscription)
     it.wait_for_credits(subscription, 2)
+    it.request("billing", "PUT", f"/customers/A{subscription}", {"name": "Muster AG", **ADDRESS})
     (invoice,) = it.request("billing", "POST", "/invoices", {"through": "2026-10-01"})["issued"]
     ticket = open_ticket(it)
     it.request("support", "POST", f"/tickets/{ticket}/close", {})

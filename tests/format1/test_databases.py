@@ -52,7 +52,7 @@ from services.support.email.sending.due_emails import select_due_emails
 from services.support.notifications.write_notifications import write_due_notifications
 from shared.database import SENDING, DatabaseUnusable, migrate, open_engine, read_transaction, try_lock
 from shared.topics import CREDITS, DEADLINES, NOTICES, QUOTA, TERMS_EVENTS, UPTIME_CHANGES, Topic
-from tests.billing.helper import book_credit
+from tests.billing.helper import RULES, Billing, book_credit
 from tests.databases import KINDS, SetClock, empty_url
 from tests.format1.old_installation import old_databases, recorded_answers, unpack_backup
 from tests.status.projected_page import ProjectedPage, page_config
@@ -85,7 +85,7 @@ class Upgrade:
     def api(self, service: str) -> TestClient:
         engine, token = self.engines[service], secrets.token_urlsafe()
         if service == "billing":
-            api = billing_api.build_api(engine, BILLING.rules, token, self.clock, list, list)
+            api = billing_api.build_api(engine, RULES, token, self.clock, list, list)
         elif service == "support":
             api = support_api.build_api(engine, support_settings(), token, self.clock, list, list)
         else:
@@ -219,6 +219,7 @@ def test_billing_shows_the_same_and_goes_on_without_charging_anything_again(upgr
     }
     assert booked == {"repeat"}
     last = answers["billing /invoices"][-1]
+    Billing(engine, upgrade.clock).add_addresses()
     assert http.post("/invoices", json={"through": last["issued_on"]}).json()["issued"] == []
     for table in ("invoice_emails", "email_switches", "credit_queue", "credit_transfers"):
         assert sql(upgrade.new["billing"], f"SELECT * FROM {table}") == []

@@ -12,8 +12,8 @@ from services.billing.invoices.documents.document import cancel_invoice
 from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.store import read_document
-from tests.billing.customers.test_stored_seller import IBAN, REQUIRED, blocked, client, issue
-from tests.billing.helper import CREDIT, ON_BOTH, RULES, credit
+from tests.billing.customers.test_stored_seller import IBAN, blocked, client, issue
+from tests.billing.helper import CREDIT, DEFAULT_RULES, ON_BOTH, RULES, credit
 from tests.billing.invoices.test_invoice_documents import text_of
 from tests.billing.invoices.test_invoices_abroad import DAY, FRENCH, in_xml, invoice_to
 from tests.billing.seller import move_to, taxed
@@ -76,7 +76,7 @@ def test_invoices_wait_for_an_account_and_rates_and_are_not_rounded(billing):
         assert issue(billing) == []
         garant("seller set --vat-rate 19 --vat-rate 2026-12-31=20,0")
         assert "a date of its own" in run("seller set --vat-rate 21").output
-    (invoice,) = billing.issue("2026-01-01")
+    (invoice,) = billing.issue("2026-01-01", DEFAULT_RULES)
     assert (taxed(invoice), invoice.total) == ([("364.00", "19"), ("1.00", "20")], 434_36)
 
 
@@ -87,11 +87,11 @@ def test_a_seller_abroad_who_has_invoiced_with_swiss_vat_keeps_it_until_it_has_r
     http.put("/seller", json=BARE | accounts)
     with monkeypatch.context() as earlier_release:
         earlier_release.setattr(Seller, "has_swiss_vat", True)
-        billing.issue("2025-01-01")
+        billing.issue("2025-01-01", DEFAULT_RULES)
     assert http.put("/seller", json=http.get("/seller").json()["seller"]).json()["keeps_swiss_vat"]
-    assert taxed(billing.issue("2026-01-01")[0]) == [("1200.00", "8.1")]
+    assert taxed(billing.issue("2026-01-01", DEFAULT_RULES)[0]) == [("1200.00", "8.1")]
     http.put("/seller", json=BERLIN | accounts)
-    assert not billing.read(read_document, billing.issue("2027-01-01")[0].number).has_swiss_vat
+    assert not billing.read(read_document, billing.issue("2027-01-01", DEFAULT_RULES)[0].number).has_swiss_vat
 
 
 @ON_BOTH
@@ -102,7 +102,7 @@ def test_a_switch_deducts_no_credit_and_invoices_no_period_twice(billing):
         assert "Another system" in garant("seller issuer other")
         assert billing.issue("2026-01-01") == []  # by an instance that has not noticed yet
         assert CREDIT in refusal("seller issuer garant")
-        fixed = client(billing, structs.replace(REQUIRED, is_issuer_fixed=True))
+        fixed = client(billing, structs.replace(DEFAULT_RULES, is_issuer_fixed=True))
         assert fixed.get("/seller").json()["invoiced_here"]
         assert fixed.put("/seller/issuer", json={"invoiced_here": False}).status_code == 409
         settle_credit(billing.engine, "S-1", CREDIT, 10_00, "by-hand", "INV-1", billing.clock)

@@ -24,8 +24,8 @@ from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock, write_transaction
 from tests.billing.customers.test_seller_abroad import BERLIN
-from tests.billing.customers.test_stored_seller import REQUIRED, blocked, client
-from tests.billing.helper import credit
+from tests.billing.customers.test_stored_seller import blocked, client
+from tests.billing.helper import DEFAULT_RULES, credit
 from tests.billing.invoice_kinds import SMALL_BUSINESS, TEXAN, write_every_kind
 from tests.billing.invoices.test_invoice_documents import text_of
 from tests.billing.invoices.test_invoice_rules import seller
@@ -45,7 +45,7 @@ def test_a_seller_without_tax_or_iban_invoices_everybody(billing, country, numbe
     with serve_api(client(billing).app, "billing"):
         address = "--name Longhorn --town Austin --state TX --postal-code 78701 --country US"
         garant(f"seller set {address} --no-tax --payment-instructions", "ACH 111000025\n\n Or by check")
-    (invoice,) = billing.issue("2025-01-01")
+    (invoice,) = billing.issue("2025-01-01", DEFAULT_RULES)
     document = billing.read(read_document, invoice.number)
     text, note = text_of(render_pdf(document)), cancel_invoice(document, "2026-000002", DAY)
     assert "Austin, TX 78701" in text
@@ -129,7 +129,7 @@ def test_an_invoice_waits_and_the_console_has_words_for_why(billing, details, st
     move_to(billing, details["country"], street=street)
     http = client(billing)
     http.put("/seller", json=details)
-    assert billing.issue("2026-01-01") == []
+    assert billing.issue("2026-01-01", DEFAULT_RULES) == []
     assert blocked(http) == [(reason, 1, "A-1")]
     code = http.get("/overview").json()["blocked"][0]["code"]
     assert word_blocked(read_locale("en", "today"), "any message", code).startswith(words)
@@ -143,7 +143,7 @@ def test_reverse_charge_without_the_sellers_vat_number_is_the_sellers_to_mend(bi
     move_to(billing, "FR", street="Rue 2", vat_number=FRENCH)
     http = client(billing)
     http.put("/seller", json=SMALL)
-    assert billing.issue("2026-01-01") == []
+    assert billing.issue("2026-01-01", DEFAULT_RULES) == []
     assert blocked(http) == [("seller", 1, "A-1")]
 
 
@@ -158,8 +158,8 @@ def test_the_credit_note_at_the_end_is_for_the_days_of_its_credits(billing):
     billing.start(currency="EUR")
     move_to(billing, "DE", street="Weg 2")
     client(billing).put("/seller", json=BERLIN)
-    billing.issue("2025-01-01")
+    billing.issue("2025-01-01", DEFAULT_RULES)
     billing.book(credit("10.00", currency="EUR", period="2025-11"))
     billing.cancel("2026-01-01")
-    note = issue_credit_note(billing, REQUIRED, "2025-12")
+    note = issue_credit_note(billing, DEFAULT_RULES, "2025-12")
     assert (note.first_day, note.last_day) == (date(2025, 11, 1), date(2025, 11, 30))

@@ -6,29 +6,29 @@ from pathlib import Path
 
 import pytest
 from fastapi.testclient import TestClient
-from msgspec import structs
 
 from services.billing.api import build_api
 from services.billing.app import issue_and_update_gauges
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.store import read_document
-from tests.billing.helper import ON_BOTH, RULES, Billing, credit
+from services.billing.metrics import REGISTRY
+from services.billing.settings import BillingSettings
+from tests.billing.helper import DEFAULT_RULES, ON_BOTH, Billing, credit
 from tests.billing.seller import close_month, move_to, rules_with_seller
 from tests.commands.helper import TOKEN, garant, garant_json, refusal, run, serve_api
 
-REQUIRED = structs.replace(RULES, requires_seller=True)
 IBAN = "CH93 0076 2011 6238 5295 7"
 PLACE = {"name": "Beispiel AG", "postal_code": "8001", "town": "Zürich"}
 SELLER = {**PLACE, "vat_number": "CHE-107.787.577 MWST", "accounts": {"CHF": IBAN}}
 
 
-def client(billing: Billing, rules: InvoicingRules = REQUIRED) -> TestClient:
+def client(billing: Billing, rules: InvoicingRules = DEFAULT_RULES) -> TestClient:
     api = build_api(billing.engine, rules, TOKEN, billing.clock, list, list)
     return TestClient(api, headers={"Authorization": f"Bearer {TOKEN}"})
 
 
 def issue(billing: Billing) -> list[str]:
-    return issue_and_update_gauges(billing.engine, REQUIRED, billing.clock)
+    return issue_and_update_gauges(billing.engine, DEFAULT_RULES, billing.clock)
 
 
 def blocked(http: TestClient) -> list[tuple[str, int, str | None]]:
@@ -60,23 +60,46 @@ def test_invoices_wait_for_the_seller_and_then_follow_as_previewed(billing: Bill
     assert billing.read(read_document, first) == issued
 
 
+def test_staff_cannot_issue_an_invoice_or_a_final_invoice_without_a_seller(billing: Billing) -> None:
+    billing.start("S-1")
+    billing.issue_without_seller("2025-01-01")
+    billing.change_price("2025-06-01", "2400.00")
+    billing.cancel("2025-07-01")
+    billing.start("S-2", starts_on="2026-01-01")
+    http = client(billing)
+    with serve_api(http.app, "billing"):
+        assert "not issued: there is no seller yet" in garant("invoice issue --through 2026-01-15")
+        assert "`garant seller set`" in refusal("invoice issue --subscription S-1 --final")
+    assert (len(http.get("/invoices").json()), blocked(http)) == (1, [("no-seller", 2, "A-1")])
+    assert (issue(billing), REGISTRY.get_sample_value("garant_billing_invoices_blocked")) == ([], 2)
+
+
+def test_nothing_waits_for_a_seller_if_another_system_issues_the_invoices(billing: Billing) -> None:
+    billing.start()
+    rules = BillingSettings(invoiced_by="api").rules
+    http = client(billing, rules)
+    assert (blocked(http), http.get("/drafts").json()) == ([], [])
+    issue_and_update_gauges(billing.engine, rules, billing.clock)
+    assert REGISTRY.get_sample_value("garant_billing_invoices_blocked") == 0
+
+
 def test_a_new_vat_rate_is_previewed_with_the_invoices_that_keep_the_old_one(billing: Billing) -> None:
     client(billing).put("/seller", json=SELLER)
     move_to(billing, "CH")
     billing.start("S-1")  # only its second year is affected
     billing.start("S-2", starts_on="2026-01-01")
-    billing.void(billing.issue("2026-01-01", REQUIRED)[-1].number, rules=REQUIRED)
+    billing.void(billing.issue("2026-01-01", DEFAULT_RULES)[-1].number, rules=DEFAULT_RULES)
     move_to(billing, "DE")
     billing.start("S-3", starts_on="2026-01-01")
-    assert billing.issue("2026-01-01", REQUIRED)
-    with serve_api(build_api(billing.engine, REQUIRED, TOKEN, billing.clock, list, list), "billing"):
+    assert billing.issue("2026-01-01", DEFAULT_RULES)
+    with serve_api(build_api(billing.engine, DEFAULT_RULES, TOKEN, billing.clock, list, list), "billing"):
         assert "stay as they are: 1." in run("seller set --vat-rate 2026-07-01=9").stderr
         assert run("seller set --vat-rate 2027-01-01=10").stderr == ""
 
 
 def test_credit_that_is_left_at_the_end_is_previewed_and_gets_its_credit_note(billing: Billing) -> None:
     billing.start()
-    billing.issue("2025-01-01")
+    billing.issue_without_seller("2025-01-01")
     billing.cancel("2026-01-01")
     billing.book(credit("10.00"))
     close_month(billing, "2025-12")
@@ -122,7 +145,7 @@ def test_the_file_wins_and_says_so(billing: Billing, tmp_path: Path) -> None:
 
 def test_the_command_takes_options_or_a_file(billing: Billing, tmp_path: Path) -> None:
     options = ("--name", "Beispiel AG", "--postal-code", "8001", "--town", "Zürich", "--iban", IBAN)
-    with serve_api(build_api(billing.engine, REQUIRED, TOKEN, billing.clock, list, list), "billing"):
+    with serve_api(build_api(billing.engine, DEFAULT_RULES, TOKEN, billing.clock, list, list), "billing"):
         assert "Also give --vat-number" in run("seller set", *options).output
         assert "nothing is stored" in garant("seller set --dry-run", *options, "--vat-number", "")
         assert "no seller yet" in run("seller show").output

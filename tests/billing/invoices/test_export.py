@@ -90,7 +90,7 @@ def test_the_command_exports_last_month_even_without_documents(billing, http, pr
     http.put(
         "/customers/A-1", json={"name": "=Müller; AG", "postal_code": "1204", "town": "Genf", "country": "CH"}
     )
-    (invoice,) = billing.issue("2026-01-01")
+    (invoice,) = billing.issue_without_seller("2026-01-01")
     billing.void(invoice.number)
     assert len(run("invoice export").stdout.splitlines()) == 1
     billing.clock.now += 20 * DAY

@@ -30,7 +30,7 @@ from garant.money import Amount, format_amount
 from services.billing.app import issue_and_update_gauges
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.limits import CreditLimits
-from services.billing.customers.parties import InvoicingRules, read_seller
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, read_seller
 from services.billing.customers.store import put_customer
 from services.billing.invoices import emails
 from services.billing.invoices.credit_notes import issue_credit_notes, list_credit_notes
@@ -46,7 +46,7 @@ from services.support.tables import outgoing_emails
 from shared.database import write_transaction
 from shared.user_input.yaml_text import ConfigurationInvalid
 from shared.web.support_client import SupportAway, SupportClient
-from tests.billing.helper import RULES, Billing, credit, month_closed
+from tests.billing.helper import CREDIT, DEFAULT_RULES, RULES, Billing, credit, month_closed
 from tests.billing.invoice_kinds import SELLER, write_long_names
 from tests.broken_steps import break_for, retry_set_aside
 from tests.logos import BRAND
@@ -456,12 +456,22 @@ async def test_a_customer_who_is_forgotten_while_the_email_is_written_does_not_g
     assert (invoice.email_problem, invoice.emailed_at) == ("forgotten", None)
 
 
-def test_an_invoice_without_a_seller_is_as_before(billing: Billing) -> None:
+def test_an_earlier_releases_invoice_without_a_seller_opens_and_can_be_voided_and_replaced(
+    billing: Billing, rules: InvoicingRules
+) -> None:
     billing.start(price="1200.01")
-    invoice, *_ = billing.issue("2025-01-01")
+    billing.book(credit("30.00"))
+    first, invoice = billing.issue_without_seller("2026-01-01")
     assert (invoice.total, invoice.vat, invoice.due_on, invoice.has_pdf) == (1_200_01, (), None, False)
     with pytest.raises(LookupError, match="without seller details"):
         document_of(billing, invoice)
+    with pytest.raises(InvoiceBlocked, match="no seller yet"):
+        billing.void(first.number, replace=True, rules=DEFAULT_RULES)
+    assert billing.open_amounts() == {CREDIT: "0.00"}  # the invoice is still valid
+    billing.void(first.number, rules=DEFAULT_RULES)
+    assert billing.open_amounts() == {CREDIT: "30.00"}
+    replacement = billing.void(first.number, replace=True, rules=rules)
+    assert (replacement.has_pdf, billing.open_amounts()) == (True, {CREDIT: "0.00"})
 
 
 async def test_an_email_that_fails_unexpectedly_is_listed_or_retried_and_holds_up_no_other(

@@ -44,6 +44,7 @@ def test_a_round_holds_one_page_and_numbers_invoices_in_the_order_of_their_terms
         return issue_due_invoices(engine, pending, *others)
 
     monkeypatch.setattr(app, "issue_due_invoices", issue)
+    due.add_addresses()
     assert app.issue_and_update_gauges(due.engine, RULES, due.clock) == [
         f"2026-00000{n}" for n in range(1, 6)
     ]
@@ -70,6 +71,7 @@ def test_a_scan_and_a_short_list_agree_with_the_whole_list(due):
 
 
 def test_a_cancelled_round_ends_after_the_invoice_in_hand_and_the_next_one_goes_on(due):
+    due.add_addresses()
     in_hand, cancelled = threading.Event(), threading.Event()
 
     def beat():

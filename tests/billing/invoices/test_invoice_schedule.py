@@ -32,10 +32,12 @@ def billing(billing: Billing) -> Billing:
 
 
 def issue_due(billing: Billing) -> list[str]:
+    billing.add_addresses()
     return issue_and_update_gauges(billing.engine, RULES, billing.clock)
 
 
 def pending(billing: Billing) -> list[PendingInvoice]:
+    billing.add_addresses()
     return billing.read(list_pending_invoices, RULES, billing.clock())
 
 

@@ -134,7 +134,7 @@ def test_without_a_next_invoice_a_lower_price_is_paid_out_by_hand_and_a_higher_o
 ) -> None:
     for subscription, price in (("S-1", "600.00"), ("S-2", "2400.00")):
         billing.start(subscription)
-        billing.issue("2025-01-01")
+        billing.issue_without_seller("2025-01-01")  # voiding it gives no credit note that offsets a refund
         billing.change_price("2025-06-01", price, subscription)
         billing.cancel("2025-07-01", subscription)
     (final,) = billing.issue("2027-01-01")
@@ -210,7 +210,7 @@ def test_a_replaced_invoice_is_issued_anew_with_what_is_open_then(billing: Billi
     second = billing.void(first.number, replace=True)
     assert second is not None
     assert billing.void(first.number, replace=True) == second
-    assert (second.number, second.term_start) == ("2026-000002", first.term_start)
+    assert (second.number, second.term_start) == ("2026-000003", first.term_start)  # after the credit note
     assert format_amount(second.total) == "1165.00"
     assert [one.number for one in billing.read(list_invoices, voided=False)] == [second.number]
     assert billing.issue("2025-01-01") == []
@@ -305,6 +305,7 @@ def test_a_credit_in_another_currency_or_of_another_account_is_never_deducted(
 def test_credits_that_arrive_while_invoices_are_issued_are_deducted_exactly_once(billing: Billing) -> None:
     """Eight threads book 60 credits, each twice, while two others issue the same 24 invoices."""
     billing.start(term="month", price="20.00", starts_on="2024-01-01")
+    billing.add_addresses()
     records = [credit("7.00", period=f"P-{number:03d}") for number in range(60)]
 
     def issue_all(_: int) -> list[str]:

@@ -154,7 +154,7 @@ def test_where_another_system_added_the_vat_the_rate_of_the_date_holds(
     billing.start(starts_on="2023-01-01")
     if is_taken_over:
         set_invoice_from(billing.engine, "S-1", date(2024, 1, 1), billing.clock)
-    billing.issue("2023-01-01")
+    billing.issue_without_seller("2023-01-01")
     billing.book(credit("30.00", period="2023-11"))
     assert taxed(*billing.issue("2024-01-01", rules_with_seller(tmp_path))) == [
         ("1200.00", "8.1"),

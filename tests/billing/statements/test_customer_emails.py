@@ -33,7 +33,7 @@ from services.support.tables import outgoing_emails
 from services.support.tickets.people.erase_contact import erase_contact
 from shared.database import write_transaction
 from tests.billing.goodwill import give_goodwill, take_goodwill_back
-from tests.billing.helper import ON_BOTH, RULES, credit
+from tests.billing.helper import DEFAULT_RULES, ON_BOTH, credit
 from tests.billing.invoices.test_invoice_documents import text_of
 from tests.billing.released_database import upgraded_billing
 from tests.billing.runtime.test_clock_jumps import let_rounds_pass
@@ -81,7 +81,7 @@ class Post:
         query = select(outgoing_emails).where(outgoing_emails.c.purpose.in_(("statement", "credit")))
         return self.services.in_support(lambda connection: connection.execute(query).all())
 
-    async def send(self, after_minutes=10, rules=RULES):
+    async def send(self, after_minutes=10, rules=DEFAULT_RULES):
         """The new emails, by contact."""
         billing = self.billing
         billing.clock.now += after_minutes * MINUTE
@@ -261,7 +261,7 @@ async def test_a_late_credit_is_told_with_its_ticket_and_its_cap(post, billing):
 
 
 async def test_a_credit_that_is_taken_back_in_its_quiet_period_is_never_told(post, billing):
-    rules = replace(RULES, quiet_minutes=15)
+    rules = replace(DEFAULT_RULES, quiet_minutes=15)
     post.switch(credits=True)
     post.close_november()
     billing.book(credit("5.00", period="2026-11"))
@@ -275,7 +275,7 @@ async def test_a_credit_that_is_taken_back_in_its_quiet_period_is_never_told(pos
 
 
 async def test_a_statement_waits_for_the_quiet_period(post, billing):
-    rules = replace(RULES, quiet_minutes=15)
+    rules = replace(DEFAULT_RULES, quiet_minutes=15)
     post.switch(statements=True)
     post.close_november()
     post.services.story.record(corrected("2026-11-25 00:00", "2026-11-25 09:00", "down"))

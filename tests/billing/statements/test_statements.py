@@ -22,7 +22,7 @@ from shared.web.support_client import SupportClient
 from tests.audit.test_evidence_check import check, evidence
 from tests.billing.customers.test_seller_abroad import BARE, client
 from tests.billing.goodwill import give_goodwill, take_goodwill_back
-from tests.billing.helper import RULES, credit
+from tests.billing.helper import DEFAULT_RULES, credit
 from tests.billing.invoice_kinds import SELLER
 from tests.billing.invoices.test_invoice_documents import put, text_of
 from tests.billing.statement_services import closed_port, statement_services
@@ -67,7 +67,7 @@ def test_it_has_uptime_outages_responses_work_and_credits(services, billing, tmp
     close_november(services, OUTAGE)
     put(billing, language="de", name="Αθήνα 上海", postal_code="", town="")
     (tmp_path / "seller.yaml").write_text(SELLER)
-    http = services.client(structs.replace(RULES, seller_file=tmp_path / "seller.yaml"))
+    http = services.client(structs.replace(DEFAULT_RULES, seller_file=tmp_path / "seller.yaml"))
 
     text = read(http)
 
@@ -206,7 +206,7 @@ def test_a_long_table_says_how_many_rows_it_leaves_out(services, monkeypatch):
 def test_it_names_a_seller_without_a_bank_account_or_else_the_company(services, billing):
     close_november(services)
     BRANDS.save(billing.engine, Brand(company="Havel GmbH"))
-    http = services.client(RULES)
+    http = services.client(DEFAULT_RULES)
     assert read(http).startswith("Havel GmbH")
     client(billing).put("/seller", json=BARE)
     assert read(http).startswith("Spree Ufer 1 · 10115 Berlin Customer")
@@ -259,7 +259,7 @@ def test_paper_and_tax_follow_the_country(services, billing, country, seller, in
     put(billing, **TEXAS)
     if seller:
         assert client(billing).put("/seller", json=seller).is_success
-    http = services.client(structs.replace(RULES, credits_only=not invoiced_here))
+    http = services.client(structs.replace(DEFAULT_RULES, credits_only=not invoiced_here))
 
     document = http.get(f"{NOVEMBER}/pdf", params={"language": "en"}).content
 

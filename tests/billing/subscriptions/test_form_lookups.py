@@ -8,6 +8,7 @@ import yaml
 from fastapi.testclient import TestClient
 
 from services.billing.api import build_api
+from tests.billing.customers.test_stored_seller import client
 from tests.billing.helper import ON_BOTH, Billing
 from tests.billing.invoice_kinds import SELLER
 from tests.billing.seller import rules_with_seller
@@ -37,7 +38,8 @@ def test_the_country_decides_the_vat(billing: Billing, http: TestClient, tmp_pat
     assert rates == ["8.1", "8.1", "0"]
 
 
-def test_a_stored_seller_has_vat_too(http: TestClient) -> None:
+def test_a_stored_seller_has_vat_too(billing: Billing) -> None:
+    http = client(billing)
     http.put("/seller", json=yaml.safe_load(SELLER)).raise_for_status()
     assert http.get("/vat?country=CH").json() == {"percent": "8.1"}
 
