@@ -16,6 +16,15 @@ class Conflict(InvalidRequest):
     """The same id or idempotency key was used before for something else. An HTTP API answers 409."""
 
 
+class InvalidValue(ValueError):
+    """A validator refuses a field's value. The message is English. A form shows the translation of the text
+    `form_{code}` instead, with `values` in it."""
+
+    def __init__(self, message: str, code: str, **values: object) -> None:
+        super().__init__(message)
+        self.code, self.values = code, values
+
+
 class NotFound(LookupError):
     """No object has the requested id. The message says where to find valid ids. An HTTP API responds with
     404."""

@@ -22,6 +22,7 @@ from pydantic_settings import BaseSettings, SettingsConfigDict, SettingsError
 from garant.errors import OperatorError
 from garant.home import DEFAULT_HOME, home_folder
 from shared.calendar import spell_zone
+from shared.locales.mistakes import word_in_english
 from shared.topics import Spread, Topic
 
 
@@ -64,7 +65,7 @@ class Settings(BaseSettings):
 def _reason(mistake: ErrorDetails) -> str:
     if mistake.get("ctx", {}).get("min_length") == 1:
         return "this must be set"
-    return mistake["msg"].removeprefix("Value error, ")
+    return word_in_english(mistake).removesuffix(".")
 
 
 def _line(prefix: str, place: tuple[int | str, ...], reason: str) -> str:

@@ -88,7 +88,7 @@ LAYERS = {
         *("terms", "events", "client", "replay"),
     ),
     "shared": (
-        *("clock", "calendar", "topics", "settings", "locales", "security", "user_input"),
+        *("clock", "calendar", "topics", "locales", "settings", "security", "user_input"),
         *("runtime", "tracing", "conditions", "web", "kafka", "database", "service", "profile", "terms"),
         *(
             "targets",

@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import date
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import quote, urlencode, urljoin, urlsplit
@@ -35,14 +35,20 @@ class RequestRefused(OperatorError):
     """A service rejected a request. The message gives the reason and says what to do.
 
     `service` is the name of the service, and `status` is the HTTP status code. `fields` maps each invalid
-    field of the request to an error message.
+    field of the request to an error message. `mistakes` has the response's entries about these fields.
     """
 
     def __init__(
-        self, message: str, service: str = "", status: int = 0, fields: Mapping[str, str] | None = None
+        self,
+        message: str,
+        service: str = "",
+        status: int = 0,
+        fields: Mapping[str, str] | None = None,
+        mistakes: Sequence[Mapping[str, Any]] = (),
     ) -> None:
         super().__init__(message)
         self.service, self.status, self.fields = service, status, dict(fields or {})
+        self.mistakes = mistakes
 
 
 class ServiceAway(RequestRefused):
@@ -240,7 +246,16 @@ def read_refusal(service: str, status: int, body: Any) -> RequestRefused:
 
 def _read_refusal(service: str, status: int, body: bytes) -> RequestRefused:
     kind = ServiceAway if status in (502, 503, 504) else RequestRefused
-    return kind(_error_message(status, body), service, status, _wrong_fields(body))
+    try:
+        detail = json.loads(body)["detail"]
+        if not isinstance(detail, list):
+            return kind(str(detail), service, status)
+        sentences = [(list(map(str, one["loc"])), one.get("sentence") or one["msg"]) for one in detail]
+        fields = {place[-1]: sentence for place, sentence in sentences}
+    except ValueError, LookupError, TypeError:
+        return kind(f"the service answered {status}: {body.decode(errors='replace')[:500]}", service, status)
+    message = "; ".join(f"{'.'.join(place[1:])}: {text.removesuffix('.')}" for place, text in sentences)
+    return kind(message, service, status, fields, detail)
 
 
 def _encode_date(value: object) -> str:
@@ -252,21 +267,3 @@ def _encode_date(value: object) -> str:
 
 def _without_none(values: dict[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in values.items() if value is not None}
-
-
-def _error_message(status: int, body: bytes) -> str:
-    try:
-        detail = json.loads(body)["detail"]
-    except ValueError, KeyError, TypeError:
-        return f"the service answered {status}: {body.decode(errors='replace')[:500]}"
-    if isinstance(detail, list):
-        return "; ".join(f"{'.'.join(str(part) for part in one['loc'][1:])}: {one['msg']}" for one in detail)
-    return str(detail)
-
-
-def _wrong_fields(body: bytes) -> dict[str, str]:
-    """Returns the message for each invalid field that an error response lists, keyed by the field's name."""
-    try:
-        return {str(one["loc"][-1]): str(one["msg"]) for one in json.loads(body)["detail"]}
-    except ValueError, KeyError, TypeError, IndexError:
-        return {}

@@ -14,6 +14,7 @@ from urllib.parse import quote
 
 import structlog
 from fastapi import Depends, FastAPI, Request
+from fastapi.exceptions import RequestValidationError
 from fastapi.responses import RedirectResponse, Response, StreamingResponse
 from prometheus_client import CollectorRegistry
 from starlette.exceptions import HTTPException
@@ -30,6 +31,7 @@ from services.console.background.outage_imports import OutageImports
 from services.console.background.terms_comparisons import TermsComparisons
 from services.console.lookups.service_health import read_counters
 from services.console.pages.assets import Assets
+from services.console.pages.forms import describe_refusal
 from services.console.pages.live_updates import LiveUpdates
 from services.console.pages.preparing import show_preparation
 from services.console.settings import SESSION_KEY, ConsoleSettings
@@ -175,7 +177,11 @@ def _add_error_pages(app: FastAPI, console: Console) -> None:
             return page(request, "away", 503, refusal.service)
         log.warning("console.request.refused", service=refusal.service, status=refusal.status)
         name = "missing" if refusal.status == 404 else "refused"
-        return page(request, name, refusal.status or 502, str(refusal))
+        locale = RequestContext(request, console, request.state.session).locale
+        return page(request, name, refusal.status or 502, describe_refusal(refusal, locale))
+
+    async def wrong_address(request: Request, _error: Exception) -> Response:
+        return page(request, "missing", 404)
 
     async def no_token(request: Request, error: Exception) -> Response:
         return page(request, "token", 503, str(error))
@@ -193,6 +199,7 @@ def _add_error_pages(app: FastAPI, console: Console) -> None:
         (ForeignForm, foreign),
         (RoleMissing, role),
         (RequestRefused, refused),
+        (RequestValidationError, wrong_address),
         (TokenMissing, no_token),
         (HTTPException, http_error),
         (Exception, failed),

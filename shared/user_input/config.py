@@ -14,6 +14,7 @@ import yaml
 from pydantic import BaseModel, ValidationError
 from yaml.constructor import SafeConstructor
 
+from shared.locales.mistakes import word_in_english
 from shared.user_input.unknown_keys import KeyPath, explain_unknown_key
 from shared.user_input.yaml_document import (
     TAG,
@@ -32,13 +33,13 @@ _CONSTRUCTOR = SafeConstructor()
 
 def explain_mistake(mistake: Any) -> str:
     """Turns one of pydantic's validation errors into a message for the user."""
-    kind, value, reason = mistake["type"], mistake["input"], str(mistake["msg"])
+    kind, value, reason = mistake["type"], mistake["input"], word_in_english(mistake)
     if kind == "value_error":
-        return str(mistake["ctx"]["error"])
+        return reason
     if kind == "string_type" and value is None:
         return 'has no value; write one, or "" for none'
     is_shown = kind not in ("missing", "extra_forbidden") and not isinstance(value, dict | list)
-    return f"{reason}, not {value!r}" if is_shown and len(repr(value)) < 80 else reason
+    return f"{value!r} is not allowed. {reason}" if is_shown and len(repr(value)) < 80 else reason
 
 
 def parse_model[Model: BaseModel](

@@ -20,6 +20,7 @@ from garant.client.conditions import ActiveCondition
 from garant.client.tokens import Token, TokenMissing, environment_token
 from garant.errors import Conflict, InvalidRequest, NotFound, Unavailable
 from shared.conditions.watch import ConditionWatch
+from shared.locales.mistakes import summarize_mistake, word_in_english
 from shared.security.certificate_watch import report_expiring
 from shared.security.proxies import refuse_public
 from shared.security.tokens import PORTAL_TOKEN
@@ -58,14 +59,11 @@ def new_api(title: str) -> FastAPI:
 def _report_wrong_fields(_request: Request, error: Exception) -> Response:
     """Returns a 422 response that says which fields are invalid, and why. It omits their values, which may be
     personal data or not representable in JSON."""
-    wrong = [
-        {
-            "loc": [_printable(part) for part in one["loc"]],
-            "msg": _printable(one["msg"].removeprefix("Value error, ")),
-            "type": one["type"],
-        }
-        for one in cast(RequestValidationError, error).errors()
-    ]
+    wrong = []
+    for one in cast(RequestValidationError, error).errors():
+        entry = summarize_mistake(one) | {"sentence": word_in_english(one)}
+        place = [_printable(part) for part in one["loc"]]
+        wrong.append({"loc": place} | {key: _printable(value) for key, value in entry.items()})
     return JSONResponse({"detail": wrong}, 422)
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from fastapi import FastAPI
-from pydantic import BaseModel
+from pydantic import BaseModel, Field
 from pydantic.json_schema import models_json_schema
 
 _ERRORS = {
@@ -24,6 +24,8 @@ class WrongField(BaseModel):
     loc: list[str | int]
     msg: str
     type: str
+    ctx: dict[str, str | float] = Field(description="The rule that the value breaks, such as `max_length`")
+    sentence: str = Field(description="What to enter instead, in English for a person")
 
 
 class Problem(BaseModel):

@@ -59,7 +59,7 @@ def test_settings_that_contradict_each_other_are_refused_by_name(given: dict[str
     ("setting", "value", "told"),
     [
         ("USERNAME", "garant-sla", "is set, but GARANT_KAFKA_SECURITY_PROTOCOL is PLAINTEXT"),
-        ("SECURITY_PROTOCOL", "TLS", "Input should be 'PLAINTEXT', 'SSL'"),
+        ("SECURITY_PROTOCOL", "TLS", "Use one of these values: 'PLAINTEXT', 'SSL'"),
         ("BOOTSTRAP", "kafka.example", "write HOST:PORT, with commas between several brokers"),
     ],
 )

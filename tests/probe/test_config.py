@@ -68,7 +68,7 @@ def test_the_shipped_examples_are_valid() -> None:
         (
             "port: 443}",
             "port: '443'}",
-            "14: targets[0].checks[1].port: '443' is not allowed; use a valid integer",
+            "14: targets[0].checks[1].port: '443' is not allowed. Enter a whole number.",
         ),
         (
             "port: 443}",

@@ -15,6 +15,7 @@ from garant.client.answer import AfterValidator, Answer, BeforeValidator, Config
 from garant.client.endpoint import Endpoint
 from garant.client.erasure import ErasedBillingAddresses
 from garant.email_address import InvalidAddress, normalize_address
+from garant.errors import InvalidValue
 from garant.text import clean_text
 
 if TYPE_CHECKING:
@@ -39,7 +40,7 @@ def _tidy(text: object) -> object:
         return text
     text = " ".join(clean_text(text).translate(_PLAIN).split())
     if _GARBLED.search(text):
-        raise ValueError("it has a control character or a garbled letter; type it again")
+        raise InvalidValue("it has a control character or a garbled letter; type it again", "plain")
     return text
 
 
@@ -61,7 +62,7 @@ _Town = Annotated[str, StringConstraints(min_length=1, max_length=35), _Tidy]
 
 def _check_country(code: str) -> str:
     if not re.fullmatch("[A-Z]{2}", code):
-        raise ValueError("write the country's code, like CH")
+        raise InvalidValue("write the country's code, like CH", "country_code")
     return code
 
 
@@ -69,7 +70,7 @@ def _check_email(address: str) -> str:
     try:
         return normalize_address(address) if address else ""
     except InvalidAddress as error:
-        raise ValueError(f"that is not an email address: {error}") from None
+        raise InvalidValue(f"that is not an email address: {error}", "email") from None
 
 
 def check_vat_number(number: str, country: str) -> str:
@@ -94,7 +95,8 @@ def check_vat_number(number: str, country: str) -> str:
         return prefix + str(module.validate(number.removeprefix(country))).removeprefix(prefix)
     except InvalidNumber as error:
         example = {"CH": "CHE-116.281.710", "LI": "54321"}.get(country, f"one of {country}")
-        raise ValueError(f"{number!r} is not a VAT number ({error}); it must be like {example}") from None
+        message = f"{number!r} is not a VAT number ({error}); it must be like {example}"
+        raise InvalidValue(message, "vat_number", country=country) from None
 
 
 def _check_own_vat_number(number: str, info: ValidationInfo) -> str:

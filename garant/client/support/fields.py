@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Annotated, Any
 
 from garant.client.answer import AfterValidator, BeforeValidator, StringConstraints, WithJsonSchema
+from garant.errors import InvalidValue
 from garant.time import parse_instant
 
 StaffId = Annotated[str, StringConstraints(min_length=1, max_length=200, pattern=r"^[^\x00-\x1f\x7f]+$")]
@@ -21,7 +22,7 @@ def _parse_time(value: Any) -> int:
 def check_one_line(value: str) -> str:
     """Returns `value` unchanged. Raises ValueError if it has several lines or control characters."""
     if not value.isprintable():
-        raise ValueError("write it in one line, without control characters")
+        raise InvalidValue("write it in one line, without control characters", "line")
     return value
 
 

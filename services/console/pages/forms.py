@@ -21,6 +21,7 @@ from garant.text import clean_text
 from garant.time import parse_instant
 from shared.calendar import zone
 from shared.locales.locale import Locale
+from shared.locales.mistakes import word_mistake
 from shared.user_input.addresses import NamedAddress, read_addresses
 from shared.user_input.countries import read_country
 from shared.user_input.dates import read_date, read_moment
@@ -61,6 +62,16 @@ def describe_unreadable(problem: UnreadableValue, locale: Locale) -> str:
         return locale.text("form_ambiguous", typed=problem.typed, first=first, second=second)
     key = {"date": "day", "choice": "choose", "number": "decimal"}.get(problem.kind, problem.kind)
     return locale.text(f"form_{key}", typed=problem.typed)
+
+
+def describe_refusal(refusal: RequestRefused, locale: Locale) -> str:
+    """Returns a translated sentence for each field that a service refused, after the field's name in the API.
+    A refusal that names no field keeps the service's message."""
+    sentences = []
+    for mistake in refusal.mistakes:
+        name = next((part for part in mistake["loc"][:0:-1] if isinstance(part, str)), "")
+        sentences.append((name and name + locale.text("colon")) + word_mistake(locale, mistake))
+    return " ".join(dict.fromkeys(sentences)) or str(refusal)
 
 
 class Form:
@@ -246,5 +257,6 @@ class Form:
                 self.values = {**self.values, "key": ""}
                 self.refuse("", "form_sent_before")
                 return
-            known = {name: text for name, text in refusal.fields.items() if name in self.values}
-            self.errors.update(known or {"": str(refusal)})
+            worded = {str(one["loc"][-1]): word_mistake(self._locale, one) for one in refusal.mistakes}
+            known = {name: text for name, text in (refusal.fields | worded).items() if name in self.values}
+            self.errors.update(known or {"": describe_refusal(refusal, self._locale)})

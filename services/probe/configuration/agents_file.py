@@ -19,6 +19,7 @@ from services.probe.checks.registry import CheckConfig, list_model_kinds
 from services.probe.checks.request_headers import hide_header_values
 from services.probe.checks.web.config import Http
 from services.probe.configuration.prometheus import PrometheusLocation
+from shared.locales.mistakes import word_in_english
 from shared.targets.check_options import MAX_TIMEOUT_SHARE, is_secret_header
 from shared.targets.checks import TARGET
 from shared.user_input.config import parse_model
@@ -254,7 +255,6 @@ def _explain(mistake: Any) -> str:
     if kind == "union_tag_not_found":
         *others, last = map(repr, list_model_kinds())
         return f"kind is missing; use {', '.join(others)} or {last}"
-    allowed = str(mistake["msg"]).removeprefix("Input should be ")
     if isinstance(value, float) and not math.isfinite(value):
-        allowed = "a number"
-    return f"{shown} is not allowed; use {allowed}"
+        return f"{shown} is not allowed; use a number"
+    return f"{shown} is not allowed. {word_in_english(mistake)}"

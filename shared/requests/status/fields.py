@@ -8,6 +8,7 @@ from typing import Annotated, Any
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
 
 from garant.choices import Language
+from garant.errors import InvalidValue
 from garant.time import parse_instant
 
 TITLE_LENGTH, TEXT_LENGTH = 300, 20_000
@@ -30,17 +31,21 @@ def _is_plain(character: str) -> bool:
 def _check_texts(texts: dict[Language, str]) -> dict[Language, str]:
     texts = {language: text.replace("\r\n", "\n").strip() for language, text in texts.items()}
     if not texts or not all(texts.values()):
-        raise ValueError('write it in at least one language, such as {"fr": "..."}, and leave out empty ones')
+        raise InvalidValue(
+            'write it in at least one language, such as {"fr": "..."}, and leave out empty ones', "required"
+        )
     if any(len(text) > TEXT_LENGTH for text in texts.values()):
-        raise ValueError(f"a text has at most {TEXT_LENGTH:,} characters")
+        raise InvalidValue(f"a text has at most {TEXT_LENGTH:,} characters", "too_long", most=TEXT_LENGTH)
     if not all(_is_plain(one) or one in "\n\t" for text in texts.values() for one in text):
-        raise ValueError("write plain text, without control characters")
+        raise InvalidValue("write plain text, without control characters", "plain")
     return texts
 
 
 def _check_title(title: dict[Language, str]) -> dict[Language, str]:
     if any(len(text) > TITLE_LENGTH or not all(map(_is_plain, text)) for text in title.values()):
-        raise ValueError(f"write it in one line of at most {TITLE_LENGTH} characters")
+        raise InvalidValue(
+            f"write it in one line of at most {TITLE_LENGTH} characters", "title", most=TITLE_LENGTH
+        )
     return title
 
 

@@ -8,6 +8,7 @@ from typing import Annotated
 from pydantic import Field, ValidationInfo, field_validator
 
 from garant.client.status.incidents import Impact, Status
+from garant.errors import InvalidValue
 from shared.requests.request_body import RequestBody
 from shared.requests.status.fields import Components, InstantText, Texts, Title
 
@@ -99,7 +100,7 @@ class MaintenancePlan(Post):
     @classmethod
     def _check_end(cls, ends_at: int, info: ValidationInfo) -> int:
         if ends_at <= info.data.get("starts_at", 0):
-            raise ValueError("it must end after it begins")
+            raise InvalidValue("it must end after it begins", "end")
         return ends_at
 
 

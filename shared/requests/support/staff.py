@@ -10,6 +10,7 @@ from garant.choices import Language, Role
 from garant.client.support.fields import EmailAddress, Line, check_one_line
 from garant.client.support.staff import TemplateText
 from garant.email_address import is_valid_address
+from garant.errors import InvalidValue
 from shared.requests.request_body import RequestBody
 from shared.requests.support.portal import Secret
 
@@ -42,7 +43,7 @@ class StaffRoles(StaffChange):
 def _check_address(address: str) -> str:
     """Validates an email address. Does not normalise it, because sign-in compares it with the typed one."""
     if not is_valid_address(address):
-        raise ValueError("no email can be sent to this address; write it like anna@example.com")
+        raise InvalidValue("no email can be sent to this address; write it like anna@example.com", "email")
     return address
 
 

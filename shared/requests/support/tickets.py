@@ -20,6 +20,7 @@ from pydantic import (
 from garant import events
 from garant.client.fields import Id
 from garant.client.support.fields import EmailAddress, Line, RequestTime, StaffId
+from garant.errors import InvalidValue
 from shared.requests.request_body import RequestBody
 from shared.user_input.encoded_words import sanitize_header
 
@@ -28,7 +29,7 @@ Minutes = Annotated[int, Field(ge=0, le=100_000, strict=True)]
 
 def _check_not_blank(text: str) -> str:
     if not text.strip():
-        raise ValueError("there is no text; leave the field out where there is nothing to say")
+        raise InvalidValue("there is no text; leave the field out where there is nothing to say", "required")
     return text
 
 
@@ -186,7 +187,7 @@ class AddNote(ChangeTicket):
     @model_validator(mode="after")
     def _check_not_empty(self) -> AddNote:
         if self.text is None and not self.attachments:
-            raise ValueError("write a text, or attach a file")
+            raise InvalidValue("write a text, or attach a file", "text")
         return self
 
 

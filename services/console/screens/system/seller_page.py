@@ -25,6 +25,7 @@ from garant.client.billing.seller import (
     SellerResponse,
 )
 from garant.client.reading import read
+from services.console.pages.forms import describe_refusal
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.locales.postal_address import has_states
 from shared.user_input.countries import country_names
@@ -153,7 +154,7 @@ def _explain_refusal(request: RequestContext, refusal: RequestRefused) -> None:
         elif name in form.values:
             form.refuse(name, f"wrong_{name}" if name in _EXPLAINED else "wrong_text")
         else:
-            form.errors[""] = str(refusal)
+            form.errors[""] = describe_refusal(refusal, request.locale)
 
 
 def _render(

@@ -20,6 +20,7 @@ from services.support.help_desks.zammad.delivery_record import ADVICE, DeliveryP
 from services.support.help_desks.zammad.payload import ZammadDelivery
 from services.support.settings import SupportSettings
 from shared.database import Clock, write_transaction
+from shared.locales.mistakes import word_in_english
 from shared.web.api_document import Problem
 
 log = structlog.get_logger()
@@ -108,7 +109,7 @@ def _parse(body: bytes) -> ZammadDelivery:
         return ZammadDelivery.model_validate_json(body)
     except ValidationError as error:
         problems = "; ".join(
-            f"{'.'.join(str(part) for part in one['loc']) or 'body'}: {one['msg']}"
+            f"{'.'.join(map(str, one['loc'])) or 'body'}: {word_in_english(one).removesuffix('.')}"
             for one in error.errors()[:5]
         )
         problems = problems.encode("utf-8", "replace").decode()
