@@ -13,6 +13,7 @@ from garant.client.status.targets import TargetDetailsResponse, TargetResponse
 from garant.errors import OperatorError
 from services.status.site.config import new_id
 from services.status.targets.checks import describe_checks, merge_checks
+from shared.locales.mistakes import word_in_english
 from shared.requests.status.targets import NewTarget
 
 
@@ -57,7 +58,7 @@ def _as_stored(body: dict[str, Any]) -> dict[str, Any]:
     try:
         new = NewTarget.model_validate({key: value for key, value in body.items() if value is not None})
     except ValidationError as error:  # its own text would quote the input, which may be a secret header
-        mistakes = [{"loc": ("body", *mistake["loc"]), "msg": mistake["msg"]} for mistake in error.errors()]
+        mistakes = [{"loc": ("body", *one["loc"]), "msg": word_in_english(one)} for one in error.errors()]
         raise read_refusal(STATUS.name, 422, {"detail": mistakes}) from None
     checks = describe_checks(*merge_checks(new.checks, None))
     return new.model_dump(exclude_none=True) | {"checks": [check.model_dump() for check in checks]}

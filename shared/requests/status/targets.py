@@ -7,6 +7,7 @@ from typing import Annotated, Literal
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field
 
 from garant.client.status.targets import Condition
+from garant.errors import InvalidValue
 from garant.events import MAX_CHECKS, MAX_LOCATIONS
 from shared.requests.status.checks import HostText, ProbeCheck, PromQlText
 from shared.requests.status.fields import InstantText
@@ -16,7 +17,7 @@ from shared.web.paging import PageByNumber
 
 def _one_line(text: str) -> str:
     if not text.strip() or not text.isprintable():
-        raise ValueError("write it in one line, and not empty")
+        raise InvalidValue("write it in one line, and not empty", "line")
     return text.strip()
 
 

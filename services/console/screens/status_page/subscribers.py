@@ -21,6 +21,7 @@ from garant.client.status.subscribers import (
 )
 from garant.client.support.notifications import LIST_PAUSED_ADDRESSES, RESUME_ADDRESS
 from services.console.pages.column_questions import ColumnQuestions
+from services.console.pages.forms import describe_refusal
 from services.console.pages.renderer import read_locale
 from services.console.screens.customers.screen import LANGUAGE_CHOICES
 from services.console.screens.status_page.screen import SCREEN, WRITERS, name_components
@@ -98,7 +99,8 @@ def import_subscribers(request: StaffRequest) -> Response:
     except ServiceAway:
         raise
     except RequestRefused as refusal:
-        return _render(request, "import", result=None, problem=str(refusal), questions=questions)
+        problem = describe_refusal(refusal, request.locale)
+        return _render(request, "import", result=None, problem=problem, questions=questions)
     questions.undecided = result.undecided_columns
     shown = {"seen": seen, "is_done": is_done, "language_choices": LANGUAGE_CHOICES}
     shown["gone_contacts"] = find_gone_contacts(result, request.support)

@@ -28,6 +28,7 @@ from garant.client.status.terms import LIST_TERMS, TermsResponse
 from garant.events import TermsPublished
 from garant.terms import Plan
 from services.console.access.errors import RoleMissing
+from services.console.pages.forms import describe_refusal
 from services.console.screens.terms.screen import SCREEN
 from services.console.screens.terms.terms_fields import PLANS_MOST, write_fields
 from services.console.staff.request import RequestContext, StaffRequest
@@ -116,7 +117,7 @@ def move_subscriptions(request: RequestContext, version: TermsResponse, notice: 
                 request.billing.call(CHANGE_SUBSCRIPTION, one.subscription, body=body)
             return request.redirect("/terms", notice)
         except RequestRefused as refusal:
-            reason = str(refusal)[:300]
+            reason = describe_refusal(refusal, request.locale)[:300]
             if "plan" not in refusal.fields:
                 break
     return request.redirect("/terms", request.locale.text("own_failed", reason=reason))
