@@ -29,6 +29,7 @@ from services.billing.tables import ERASURES, customers, invoice_starts
 from shared.calendar import term_of
 from shared.customer_import.findings import MESSAGES, finding
 from shared.customer_import.report import Change, Price, RowResult
+from shared.locales.mistakes import summarize_mistake, word_in_english
 from shared.requests.billing.imports import ImportRow
 from shared.requests.billing.subscriptions import PricedSubscription
 from shared.terms.drafts.quota_currency import QUOTA_WARNING
@@ -342,7 +343,8 @@ def _plan_customer(plans: list[RowPlan], stored: dict[str, str], home: str) -> C
     try:
         customer = Customer.model_validate(details)
     except ValidationError as error:
-        problems = [finding("invalid", name, reason=reason) for name, reason in list_reasons(error).items()]
+        reasons = list_reasons(error)
+        problems = [finding("invalid", name, reason=one["why"], **one) for name, one in reasons.items()]
         for plan in with_address + with_language:
             plan.result.problems = list(problems)
         return None
@@ -397,13 +399,18 @@ def _leave_out_invalid(plans: list[RowPlan], details: dict[str, str]) -> set[str
         reasons = list_reasons(error)
         for plan in plans:
             for name in filter(plan.row.customer.get, reasons):
-                _warn(plan, name, "left_out", "it is not stored: {why}", why=reasons[name])
+                _warn(plan, name, "left_out", "it is not stored: {why}", **reasons[name])
         return set(reasons)
     return set()
 
 
-def list_reasons(error: ValidationError) -> dict[str, str]:
-    return {str(one["loc"][0]): one["msg"].removeprefix("Value error, ") for one in error.errors()}
+def list_reasons(error: ValidationError) -> dict[str, dict[str, str]]:
+    """Returns the values for a finding about each invalid field: `why` is an English sentence, and `mistake`
+    is the JSON from which the console translates that sentence."""
+    return {
+        str(one["loc"][0]): {"why": word_in_english(one), "mistake": json.dumps(summarize_mistake(one))}
+        for one in error.errors()
+    }
 
 
 def _name_kept_values(plans: list[RowPlan], stored: dict[str, str], given: dict[str, str]) -> None:

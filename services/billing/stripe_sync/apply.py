@@ -120,8 +120,8 @@ def _plan_customer(row: RowPlan, given: dict[str, str], stored: dict[str, str], 
     except ValidationError as error:
         reasons = list_reasons(error)
         row.result.warnings += [
-            finding("invalid", name, kind="left_out", reason=f"it is not stored: {why}", why=why)
-            for name, why in reasons.items()
+            finding("invalid", name, kind="left_out", reason=f"it is not stored: {one['why']}", **one)
+            for name, one in reasons.items()
             if name in details
         ]
         if "name" in reasons:

@@ -17,10 +17,14 @@ from pydantic_core.core_schema import ErrorType
 
 from garant.choices import LANGUAGES
 from garant.client import read_refusal
+from garant.client.billing.customers import Customer
 from garant.client.endpoint import Endpoint
 from garant.client.fields import Id
+from services.billing.imports.plan_rows import list_reasons
 from services.console.pages.forms import Form
 from services.console.pages.renderer import read_locale
+from services.console.screens.customers.import_report import explain_finding
+from shared.customer_import.findings import finding
 from shared.locales.locale import Locale, read_translations
 from shared.locales.mistakes import summarize_mistake, word_in_english, word_mistake
 from tests.console.test_texts import fields
@@ -164,3 +168,12 @@ def test_a_message_without_a_code_is_quoted_in_a_translated_sentence():
     mistake = {"type": "value_error", "msg": "a target is named twice"}
     assert word_mistake(Locale("en", {}), mistake) == "a target is named twice"
     assert word_mistake(Locale("de", {}), mistake).endswith("auf Englisch: a target is named twice")
+
+
+def test_an_imports_finding_has_the_same_sentences():
+    with pytest.raises(ValidationError) as raised:
+        Customer(name="Muster AG", town="x" * 36)
+    values = list_reasons(raised.value)["town"]
+    found = finding("invalid", "town", reason=values["why"], **values)
+    assert found.message == "town: Use at most 35 characters."
+    assert explain_finding(read_locale("de", "customers"), found).endswith(": Bitte höchstens 35 Zeichen.")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections import defaultdict
 from datetime import timedelta
 from functools import partial
@@ -15,6 +16,7 @@ from shared.customer_import.findings import Finding
 from shared.customer_import.report import PlannedInvoice, Price, Report, sum_totals
 from shared.customer_import.sla_preview import add_sla_preview
 from shared.locales.locale import Locale
+from shared.locales.mistakes import word_mistake
 
 _STATES = ("due", "waiting", "approval", "blocked", "later")
 _LABELS = {
@@ -74,7 +76,10 @@ def explain_finding(locale: Locale, finding: Finding) -> str:
     keys = f"finding_{finding.code}_{finding.values.get('kind')}", f"finding_{finding.code}"
     key = next((one for one in keys if one in locale.translations), None)
     column = name_column(locale, finding.column)
-    return locale.text(key, column=column, **finding.values) if key else finding.message
+    values = dict(finding.values)
+    if "mistake" in values:
+        values["reason"] = values["why"] = word_mistake(locale, json.loads(values["mistake"]))
+    return locale.text(key, column=column, **values) if key else finding.message
 
 
 def name_column(locale: Locale, column: str) -> str:
