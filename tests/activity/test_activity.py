@@ -10,6 +10,8 @@ from fastapi.routing import iter_route_contexts
 from garant.choices import LANGUAGES
 from garant.client import BILLING, SUPPORT
 from garant.events.codec import encode
+from services.billing.customers.parties import read_seller
+from services.billing.customers.seller.store import store_seller
 from services.billing.tables import EVENT_OUTBOX, activity
 from services.sla.runtime.journal_entries import encode_record, read_entry
 from services.status import tables as status_tables
@@ -17,9 +19,10 @@ from shared.activity.actions import ACTIONS
 from shared.activity.published import find_published
 from shared.activity.requests import LENIENT_ROUTES
 from shared.activity.store import activity_row
+from shared.database import write_transaction
 from shared.locales.locale import read_translations
 from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS, UPTIME_CHANGES
-from tests.billing.helper import CREDIT, ON_BOTH, book, credit, started
+from tests.billing.helper import CREDIT, ON_BOTH, UNTAXED_SELLER, Billing, book, credit, started
 from tests.commands.helper import garant, garant_json, refusal, run
 from tests.console.console import new_console, sign_in
 from tests.databases import SetClock
@@ -86,6 +89,9 @@ def test_the_bodies_that_the_log_reads_have_no_unknown_fields(service):
 def test_changes_are_listed_once_by_customer_person_and_date(engines):
     for _ in range(2):
         BILLING.post("/subscriptions", SUBSCRIPTION)
+    Billing(engines["billing"], SetClock()).add_addresses()
+    with write_transaction(engines["billing"]) as connection:
+        store_seller(connection, read_seller(UNTAXED_SELLER), SetClock())
     [number] = BILLING.post("/invoices", {"through": "2026-01-01"})["issued"]
     garant("invoice void", number, "--reason", "Wrong address")
     refusal("invoice void 7 --reason none")

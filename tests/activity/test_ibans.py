@@ -12,7 +12,7 @@ from services.billing.tables import BILLING_DATABASE, activity, iban_changes
 from shared.database.schema import apply_migrations
 from shared.web.support_client import SupportAway, SupportClient
 from tests.alerts.test_alert_delivery import add, bodies, emails
-from tests.billing.helper import ON_BOTH, RULES, Billing
+from tests.billing.helper import DEFAULT_RULES, ON_BOTH, Billing
 from tests.broken_steps import break_for, retry_set_aside
 from tests.commands.helper import TOKEN, garant, garant_json
 from tests.console.console import new_console, sign_in
@@ -21,7 +21,7 @@ from tests.databases import SetClock
 OLD, NEW = "CH4431999123000889012", "CH9300762011623852957"
 
 
-def watch(engines, rules=RULES, token=TOKEN):
+def watch(engines, rules=DEFAULT_RULES, token=TOKEN):
     clients = SupportClient(SUPPORT.url, lambda: token, ""), SupportClient(STATUS.url, lambda: TOKEN, "")
     return IbanWatch(engines["billing"], lambda: rules, *clients, SetClock())
 
@@ -56,7 +56,7 @@ def test_a_stored_iban_alerts_people_once_also_if_support_was_away(engines, tmp_
 
 def test_an_iban_that_was_in_the_file_for_one_invoice_is_found(engines, tmp_path):
     file, text = tmp_path / "seller.yaml", DEMO_SELLER.read_text()
-    rules, billing = replace(RULES, seller_file=file), Billing(engines["billing"], SetClock())
+    rules, billing = replace(DEFAULT_RULES, seller_file=file), Billing(engines["billing"], SetClock())
     file.write_text(text)
     ibans = watch(engines, rules)
     asyncio.run(ibans.check())

@@ -32,7 +32,7 @@ from shared.database import DatabaseConfig, read_transaction, wall_clock, write_
 from shared.database.event_outbox import EventOutbox
 from shared.database.outbox_check import DatabaseOutOfSync, compare_with_log
 from shared.settings import KafkaSettings
-from tests.billing.helper import RULES, book, credit, started
+from tests.billing.helper import RULES, Billing, book, credit, started
 from tests.databases import SetClock, migrated_database
 from tests.ordered_producer import ordered_producer
 
@@ -119,6 +119,7 @@ def test_a_restored_subscription_is_invoiced_once_somebody_says_from_when(
     restored = new_database(BILLING_DATABASE)
     report = align_database(topics, "billing", "R-2026-000123")
     assert "Not invoiced until `garant subscription invoice-from` says from when: S-1" in report
+    Billing(restored, clock).add_addresses()
 
     assert issue_and_update_gauges(restored, RULES, clock) == []
     assert issue_through(restored, date(2026, 2, 1), RULES, clock) == []
@@ -136,6 +137,7 @@ def test_invoicing_waits_after_aligning_unless_the_last_number_is_given(
 ) -> None:
     engine, clock = new_database(BILLING_DATABASE), SetClock()
     record_event(engine, started(starts_on="2026-01-01"), clock)
+    Billing(engine, clock).add_addresses()
     for _ in range(2):
         assert "garant invoice resume" in align_database(topics, "billing")
         assert issue_and_update_gauges(engine, RULES, clock) == []

@@ -58,6 +58,7 @@ def _other_services_away(engines, monkeypatch):
 
 
 def issue(billing):
+    billing.add_addresses()
     return issue_and_update_gauges(billing.engine, RULES, billing.clock)
 
 

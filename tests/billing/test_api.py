@@ -32,8 +32,13 @@ STARTED = {
 def start(http: TestClient, subscription: str = "S-1", **fields: Any) -> None:
     response = http.post("/subscriptions", json={**STARTED, "subscription": subscription, **fields})
     assert response.status_code == 201, response.text
-    account = response.json()["account"]
-    http.put(f"/customers/{account}", json={"name": account, **ADDRESS}).raise_for_status()
+
+
+def issue(http: TestClient, **request: Any) -> Any:
+    """Gives each account an address, and asks for invoices."""
+    for account in {one["account"] for one in http.get("/subscriptions").json()}:
+        http.put(f"/customers/{account}", json={"name": account, **ADDRESS}).raise_for_status()
+    return http.post("/invoices", **request)
 
 
 def test_every_route_but_health_requires_the_token(http: TestClient) -> None:
@@ -120,7 +125,7 @@ def test_a_repeated_key_undoes_no_later_change(http: TestClient) -> None:
 
 def test_a_cancellation_can_be_withdrawn(http: TestClient) -> None:
     start(http)
-    http.post("/invoices", json={"through": "2026-01-01"})
+    issue(http, json={"through": "2026-01-01"})
     too_early = http.post("/subscriptions/S-1/cancellation", json={"ends_on": "2024-12-31"})
     assert (too_early.status_code, "before it starts" in too_early.json()["detail"]) == (422, True)
     ended = http.post("/subscriptions/S-1/cancellation", json={"ends_on": "2025-12-31"})
@@ -144,7 +149,7 @@ def test_a_credit_is_on_the_draft_then_on_the_invoice_and_open_again_when_that_i
     billing.book(credit("33.27"))
     draft = http.get("/subscriptions/S-1/next-invoice").json()
     assert (draft["total"], draft["lines"][1]["credit"]) == ("1166.73", "S-1/uptime/2025-11")
-    assert http.post("/invoices", json={"through": "2025-01-01"}).json()["issued"] == ["2026-000001"]
+    assert issue(http, json={"through": "2025-01-01"}).json()["issued"] == ["2026-000001"]
     invoice = http.get("/invoices/2026-000001").json()
     assert {name: invoice[name] for name in draft} == draft
     assert http.get("/invoices?subscription=S-1").json() == http.get("/invoices").json() == [invoice]
@@ -165,7 +170,7 @@ def test_a_draft_says_what_it_waits_for_and_more_than_two_terms_need_approval(ht
     assert (many["subscription"], many["uninvoiced_terms"], many["needs_approval"]) == ("S-1", 8, True)
     assert (one["subscription"], one["term_start"], one["needs_approval"]) == ("S-3", "2025-12-15", False)
     assert (one["waits_for_month"], one["issue_at"]) == (None, "2025-12-15T23:00:00.000Z")
-    issued = http.post("/invoices", json={"through": "2026-01-15"}).json()
+    issued = issue(http, json={"through": "2026-01-15"}).json()
     assert (len(issued["issued"]), issued["waiting"]) == (2, ["S-1"])
     http.put("/subscriptions/S-1/invoice-from", json={"invoice_from": "2026-03-01"})
     assert http.get("/drafts").json() == []
@@ -174,7 +179,7 @@ def test_a_draft_says_what_it_waits_for_and_more_than_two_terms_need_approval(ht
 def test_invoices_are_found_by_account_date_total_and_validity(http: TestClient) -> None:
     start(http)
     start(http, "S-2", account="A-2", price="99.00")
-    http.post("/invoices", json={"through": "2025-01-01"})
+    issue(http, json={"through": "2025-01-01"})
     http.post("/invoices/2026-000001/void", json={"reason": "wrong address", "replace": True})
     for query, numbers in (
         ({"account": "A-2"}, [2]),
@@ -193,9 +198,9 @@ def test_invoices_are_found_by_account_date_total_and_validity(http: TestClient)
 
 def test_invoices_are_issued_at_most_two_years_ahead(http: TestClient) -> None:
     start(http)
-    refused = http.post("/invoices", json={"through": "2028-01-16"})
+    refused = issue(http, json={"through": "2028-01-16"})
     assert (refused.status_code, "24 months ahead" in refused.json()["detail"]) == (422, True)
-    assert len(http.post("/invoices", json={"through": "2028-01-15"}).json()["issued"]) == 4
+    assert len(issue(http, json={"through": "2028-01-15"}).json()["issued"]) == 4
 
 
 # Credits
@@ -274,9 +279,9 @@ def test_lists_come_in_pages_that_do_not_shift_while_they_grow(billing: Billing,
         start(http, f"S-{number}", account=f"A-{number % 2}")
         for amount in ("20000.00", "9.00"):
             billing.book(credit(amount, subscription=f"S-{number}", at=(0, number, 0)))
-    http.post("/invoices", json={"through": "2025-01-01"})
+    issue(http, json={"through": "2025-01-01"})
     first = http.get("/invoices", params={"limit": 3})
-    http.post("/invoices", json={"through": "2026-01-01"})
+    issue(http, json={"through": "2026-01-01"})
     rest = http.get(str(first.url.join(first.links["next"]["url"]))).json()
     assert [one["number"] for one in first.json() + rest] == [f"2026-{number:06}" for number in range(1, 7)]
     for path in ("/subscriptions", "/quarantine", "/held", "/unsettled"):
@@ -376,7 +381,7 @@ def test_drafts_of_coming_terms_come_in_the_order_of_their_dates(http: TestClien
 def test_invoices_are_searched_newest_first_and_say_who_voided_them(http: TestClient) -> None:
     start(http)
     start(http, "S_1", account="A-2")
-    http.post("/invoices", json={"through": "2025-01-01"}, headers={"Garant-Author": "bruno"})
+    issue(http, json={"through": "2025-01-01"}, headers={"Garant-Author": "bruno"})
     void = {"reason": "wrong address", "replace": True}
     http.post("/invoices/2026-000001/void", json=void, headers={"Garant-Author": "anna"})
 

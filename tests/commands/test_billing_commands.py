@@ -33,6 +33,11 @@ def engine(tmp_path: Path) -> Iterator[Engine]:
         yield engine
 
 
+@pytest.fixture
+def address(engine: Engine) -> None:
+    garant("customer put A-1 --name Muster --postal-code 1204 --town Genf")
+
+
 def test_a_subscription_is_started_changed_and_ended(engine: Engine) -> None:
     assert "1200.00" in garant("subscription start S-1", *SOLD, "1200.00")
     for _ in range(2):
@@ -43,6 +48,7 @@ def test_a_subscription_is_started_changed_and_ended(engine: Engine) -> None:
     assert [one["targets"] for one in garant_json("subscription list --account A-1")] == [["T-1"]]
 
 
+@pytest.mark.usefixtures("address")
 def test_an_invoice_deducts_a_credit_and_can_be_voided(engine: Engine) -> None:
     garant("subscription start S-1", *SOLD, "1200.00")
     book(engine, credit("33.27"), CLOCK)
@@ -56,6 +62,7 @@ def test_an_invoice_deducts_a_credit_and_can_be_voided(engine: Engine) -> None:
     assert [one["number"] for one in garant_json("invoice list --void")] == ["2026-000001"]
 
 
+@pytest.mark.usefixtures("address")
 def test_a_final_invoice_is_shown_issued_voided_and_waived(engine: Engine) -> None:
     garant("subscription start S-1", *SOLD, "1200.00")
     garant("invoice issue --through 2025-01-01")
@@ -73,6 +80,7 @@ def test_a_final_invoice_is_shown_issued_voided_and_waived(engine: Engine) -> No
     assert "no next invoice" in garant("invoice next S-1")
 
 
+@pytest.mark.usefixtures("address")
 def test_lists_are_whole_however_many_pages_they_have(
     engine: Engine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -84,6 +92,7 @@ def test_lists_are_whole_however_many_pages_they_have(
     assert len(garant("subscription list").splitlines()) == 1 + 5
 
 
+@pytest.mark.usefixtures("address")
 def test_terms_of_years_at_once_wait_for_a_person(engine: Engine) -> None:
     garant("subscription start S-1 --account A-1 --starts-on 2018-03-15 --target T-1 --price 1200.00")
     assert "approval: 8 terms at once" in garant("invoice drafts")
@@ -128,6 +137,7 @@ def test_many_held_credits_are_released_by_their_total(engine: Engine, monkeypat
     assert [one["amount"] for one in garant_json("credit held")] == ["30000.00", "40000.00"]
 
 
+@pytest.mark.usefixtures("address")
 def test_what_no_invoice_settles_is_settled_by_hand(engine: Engine) -> None:
     garant("subscription start S-1", *SOLD, "1200.00")
     garant("subscription cancel S-1 2026-01-01")

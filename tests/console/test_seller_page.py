@@ -5,7 +5,7 @@ import re
 from services.billing.api import build_api
 from services.billing.tables import BILLING_DATABASE
 from tests.billing.customers.test_seller_abroad import BARE
-from tests.billing.helper import RULES
+from tests.billing.helper import DEFAULT_RULES
 from tests.billing.invoices.test_invoice_rules import QR_IBAN
 from tests.commands.helper import TOKEN, garant_json, serve_api
 from tests.console.console import form_token, new_console, sign_in
@@ -17,7 +17,7 @@ def test_a_qr_iban_is_refused_beside_its_field_for_other_currencies_than_chf(tmp
     seller = {"name": "A", "postal_code": "8001", "town": "Zürich", "country": "CH", "payment_days": "30"}
     with (
         migrated_database("sqlite", tmp_path, BILLING_DATABASE) as engine,
-        serve_api(build_api(engine, RULES, TOKEN, clock(), list, list), "billing"),
+        serve_api(build_api(engine, DEFAULT_RULES, TOKEN, clock(), list, list), "billing"),
     ):
         browser = new_console(tmp_path, clock())
         sign_in(browser, "bruno")
@@ -31,7 +31,7 @@ def test_a_qr_iban_is_refused_beside_its_field_for_other_currencies_than_chf(tmp
 def test_the_form_stores_the_issuer_and_rates_without_a_bank_account(tmp_path, clean_environment):
     with (
         migrated_database("sqlite", tmp_path, BILLING_DATABASE) as engine,
-        serve_api(build_api(engine, RULES, TOKEN, clock(), list, list), "billing"),
+        serve_api(build_api(engine, DEFAULT_RULES, TOKEN, clock(), list, list), "billing"),
     ):
         browser = new_console(tmp_path, clock())
         sign_in(browser, "bruno")
