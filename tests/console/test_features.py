@@ -19,7 +19,7 @@ from services.support.settings import SupportSettings
 from shared.database import read_transaction, wall_clock
 from shared.profile.features import list_features
 from shared.terms.drafts.preview import terms_in
-from tests.billing.helper import RULES
+from tests.billing.helper import DEFAULT_RULES, Billing
 from tests.commands.helper import TOKEN, garant
 from tests.console.conftest import signed_in
 from tests.console.test_first_start import databases  # noqa: F401
@@ -84,7 +84,7 @@ def test_what_has_data_is_in_use_whatever_terms_and_setup_say(engines):
 def test_invoices_stay_in_sight_when_another_system_takes_over(engines):
     store_terms(engines[0], UPTIME_ONLY)
     garant(START)
-    garant("invoice issue --subscription S-1")
+    assert Billing(engines[0], wall_clock).issue("2026-01-01")
     assert used() == "invoices invoicing uptime"
     garant("seller issuer other")
     assert used() == "invoices uptime"
@@ -148,6 +148,6 @@ def test_the_menu_follows_a_form_that_changes_the_features(engines, browser, sta
 
 
 def test_billing_names_its_connector_so_that_staff_record_no_deduction_beside_it(engines):
-    api = TestClient(build_api(engines[0], RULES, TOKEN, wall_clock, list, list, Mock()))
+    api = TestClient(build_api(engines[0], DEFAULT_RULES, TOKEN, wall_clock, list, list, Mock()))
     assert "connector" in api.get("/features", headers={"Authorization": f"Bearer {TOKEN}"}).json()
     assert "connector" not in used()

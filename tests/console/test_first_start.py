@@ -22,7 +22,7 @@ from shared.terms.drafts.shapes import shape_terms
 from shared.terms.drafts.terms_file import read_terms_file
 from shared.user_input.numbers import read_amount
 from shared.web.support_client import SupportClient
-from tests.billing.helper import RULES, billing_database
+from tests.billing.helper import DEFAULT_RULES, billing_database
 from tests.commands.helper import TOKEN, garant, garant_json, refusal, run, serve_api
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.console.console import new_console, sign_in
@@ -47,7 +47,7 @@ def databases(tmp_path, clean_environment):
     ):
         copy = partial(BRANDS.copy, billing, SupportClient(SUPPORT.url, lambda: TOKEN, ""))
         with serve_api(
-            build_api(billing, RULES, TOKEN, wall_clock, list, list, copy_profile=copy), "billing"
+            build_api(billing, DEFAULT_RULES, TOKEN, wall_clock, list, list, copy_profile=copy), "billing"
         ):
             yield billing, support
 

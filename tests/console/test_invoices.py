@@ -98,6 +98,7 @@ def test_the_pages_say_until_when_a_quiet_period_lasts(
     with billing_database("sqlite", tmp_path) as engine, others_away() as others:
         billing = Billing(engine, SetClock("2026-01-15T12:00:00.000Z"))
         billing.start(starts_on="2026-01-01")
+        billing.add_addresses()
         billing.book(*granted(close_month(november(lasting("2026-11-10 10:00", 5 * HOUR)))))
         rules = structs.replace(RULES, quiet_minutes=15)
         with serve_api(build_api(engine, rules, TOKEN, billing.clock, list, list), "billing"):
@@ -131,7 +132,7 @@ def test_a_final_invoice_is_issued_voided_and_waived(
             billing.void("2026-000002")
             page.goto("/invoices/next/S-1")
             page.get_by_role("button", name="Issue now").click()
-            page.wait_for_url("**/invoices/2026-000003*")
+            page.wait_for_url("**/invoices/2026-000004*")
             page.locator("#void summary").click()
             page.get_by_label("Reason").fill("the customer objects")
             page.get_by_label("Issue a replacement now").uncheck()

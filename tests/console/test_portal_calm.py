@@ -26,7 +26,7 @@ from services.console.portal.vendor import Vendor
 from services.console.screens.credits.explanation import word_settlements
 from services.sla.figures.account_month import read_account_month
 from shared.figures.late_wording import is_harmless
-from tests.billing.helper import RULES
+from tests.billing.helper import DEFAULT_RULES
 from tests.billing.invoices.test_invoice_documents import text_of
 from tests.console import portal_services
 from tests.console.console import new_console, sign_in
@@ -156,7 +156,7 @@ def test_staff_see_the_same_statements_as_the_customer(portal, services, tmp_pat
     monkeypatch.setenv("GARANT_SLA_URL", os.environ["GARANT_STATUS_URL"])
     monkeypatch.setattr("services.console.screens.customers.customer._read_down", lambda *_: [])
     services.apis["billing"].include_router(
-        statement_routes(services.billing.engine, RULES, None, services.clock)
+        statement_routes(services.billing.engine, DEFAULT_RULES, None, services.clock)
     )
     sign_in(console := new_console(tmp_path, services.clock))
     pages = console.get("/customers/A-1"), portal.get("/statements")

@@ -16,7 +16,7 @@ from services.support.settings import SupportSettings
 from shared.database import wall_clock
 from shared.terms.drafts.shapes import shape_terms
 from shared.web.support_client import SupportClient
-from tests.billing.helper import RULES, Billing, billing_database, credit
+from tests.billing.helper import DEFAULT_RULES, Billing, billing_database, credit
 from tests.commands.helper import TOKEN, garant, garant_json, run, serve_api
 from tests.console.console import new_console, sign_in
 from tests.shared.terms.drafts.status_api import serve_terms
@@ -55,7 +55,7 @@ class Form(HTMLParser):
 @pytest.fixture
 def console(tmp_path, clean_environment, request):
     """The console of a vendor that promises only uptime and invoices elsewhere, unless a test gives rules."""
-    rules = structs.replace(RULES, **getattr(request, "param", {"credits_only": True}))
+    rules = structs.replace(DEFAULT_RULES, **getattr(request, "param", {"credits_only": True}))
     clean_environment.setenv("GARANT_SLA_URL", "http://127.0.0.1:1")
     with (
         billing_database("sqlite", tmp_path) as billing,
