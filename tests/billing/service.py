@@ -16,6 +16,7 @@ from services.billing.app import serve
 from services.billing.settings import BillingSettings
 from shared.clock import Clock, wall_clock
 from shared.settings import KafkaSettings
+from tests.billing.helper import UNTAXED_SELLER
 from tests.waiting import WITHIN_S
 
 TOKEN = "token-of-the-test"  # noqa: S105
@@ -47,7 +48,7 @@ class Service:
 
 
 def make_settings(url: str, **settings: Any) -> BillingSettings:
-    given = {"issue_every_s": 3_600, **settings}
+    given = {"issue_every_s": 3_600, "seller_file": UNTAXED_SELLER, **settings}
     return BillingSettings(database_url=SecretStr(url), port=free_port(), token=SecretStr(TOKEN), **given)
 
 

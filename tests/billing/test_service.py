@@ -42,7 +42,7 @@ from shared.kafka.blocking_reader import Record, read_topic
 from shared.kafka.cloudevents import DEAD_LETTER_REASON
 from shared.settings import KafkaSettings
 from shared.topics import BILLING_CREDITS, CREDITS, DEAD_LETTERS, MONTHS, QUOTA, SUBSCRIPTION_EVENTS, Topic
-from tests.billing.helper import billing_database, book, credit, month_closed, quota_warning, started
+from tests.billing.helper import ADDRESS, billing_database, book, credit, month_closed, quota_warning, started
 from tests.billing.restores import Restorable
 from tests.billing.service import Service, make_settings, run_service, wait_for
 from tests.databases import SetClock, empty_url
@@ -257,6 +257,7 @@ async def test_no_invoice_is_issued_while_that_is_switched_off(
     async with run_service(topics, url, tmp_path, issue_invoices=False, issue_every_s=0.1) as service:
         await wait_for(service.is_ready)
         await service.request("POST", "/subscriptions", SUBSCRIPTION | {"targets": [], "starts_on": NEW_YEAR})
+        await service.request("PUT", "/customers/A-1", {"name": "Muster AG", **ADDRESS})
         many_terms = {"subscription": "S-2", "starts_on": "2015-01-01"}
         await service.request("POST", "/subscriptions", SUBSCRIPTION | many_terms)
 

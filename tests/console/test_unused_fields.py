@@ -97,7 +97,7 @@ def test_with_customers_only_the_seller_page_switches_and_old_invoices_stay(cons
     values = Form(console.get("/today")).values | {"issuer": "other"}
     console.post("/today/region", data=values | REGION)
     assert garant_json("seller show")["invoiced_here"]
-    invoice = console.post("/invoices/next/S-1", data=values).headers["location"]
+    invoice = "/invoices/" + Billing(console.billing, wall_clock).issue("2026-01-01")[0].number
     assert console.post("/system/seller/issuer", data=values).status_code == 303
     for path in ("/invoices", "/customers/A-1"):
         assert f'href="{invoice}"' in console.get(path).text

@@ -65,6 +65,7 @@ async def test_no_invoice_is_issued_after_a_jump_until_a_person_confirms_the_clo
     billing: Billing, topics: KafkaSettings, tmp_path: Path
 ) -> None:
     billing.start(starts_on="2026-02-01")
+    billing.add_addresses()
     url, clock = billing.engine.url.render_as_string(hide_password=False), billing.clock
     assert trusts(billing)
     async with run_service(topics, url, tmp_path, clock, issue_every_s=0.05) as service:

@@ -16,7 +16,7 @@ from shared.database import read_transaction
 from shared.kafka.connection import KafkaConnection
 from shared.terms.follower import TermsFollower, catch_up_with_terms
 from shared.topics import CREDITS, TERMS_EVENTS
-from tests.billing.helper import credit
+from tests.billing.helper import ADDRESS, credit
 from tests.billing.service import Service, make_settings, wait_for
 from tests.billing.test_service import SUBSCRIPTION, publish
 from tests.databases import SetClock, migrated_database
@@ -75,6 +75,7 @@ async def test_the_first_terms_move_the_date_of_invoices_and_hold_credits_withou
     try:
         await wait_for(service.is_ready)
         await service.request("POST", "/subscriptions", SUBSCRIPTION | {"starts_on": "2027-01-01"})
+        await service.request("PUT", "/customers/A-1", {"name": "Muster AG", **ADDRESS})
         assert await service.request("GET", "/drafts") == []
         publish(topics, CREDITS, [replace(credit("10.00", subscription="S-2"), terms=BUILT_IN_VERSION)])
         await wait_for(lambda: service.request("GET", "/credits?status=open"))
