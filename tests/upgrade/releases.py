@@ -38,6 +38,8 @@ BREAKS = {
     "route billing GET /region answer: has lost is_old": "is_old",
     "route status GET /alerts: has lost query:also": "also",
     "route status GET /alerts: has lost query:ibans": "ibans",
+    "setting GARANT_BILLING_REQUIRE_SELLER: is gone": "GARANT_BILLING_REQUIRE_SELLER",
+    "chart schema.billing.settings: has lost GARANT_BILLING_REQUIRE_SELLER": "GARANT_BILLING_REQUIRE_SELLER",
 }
 """What the last release offered and this work tree does not, with the name that the changelog must have."""
 
