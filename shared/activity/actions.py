@@ -95,6 +95,7 @@ _CAUSES = {
     "location.removed": ["DELETE /locations/{}"],
     "signing.replaced": ["POST /signing-keys/replace"],
     "signing.restored": ["POST /signing-keys/restore"],
+    "terms.kept": ["PUT /setup/skipped/terms"],
     "terms.published": ["POST /terms", "TermsPublished", "TermsPublishedV2", "TermsPublishedV3"],
     "ticket.opened": [
         "POST /tickets",

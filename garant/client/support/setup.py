@@ -10,7 +10,7 @@ from garant.client.endpoint import Endpoint
 
 Login = Literal["password", "client-credentials", "refresh-token", "service-account"]
 SkippableStep = Literal[
-    "terms", "seller", "france", "targets", "outages", "mailbox", "incoming", "sign_in", "portal"
+    "built_in", "seller", "france", "targets", "outages", "mailbox", "incoming", "sign_in", "portal"
 ]
 
 
@@ -58,6 +58,11 @@ class SetupResponse(Answer):
     console_url: str = Field(description="The console's URL, for links in staff emails")
     portal_url: str = Field(description="The portal's URL, for links in customer emails")
 
+    @property
+    def keeps_built_in_terms(self) -> bool:
+        """Whether somebody has chosen the built-in terms, which skips the step of publishing terms."""
+        return "terms" in self.skipped
+
 
 class MailDiagnosis(Answer):
     level: Literal["ok", "warning", "error"]
@@ -66,4 +71,5 @@ class MailDiagnosis(Answer):
 
 GET_SETUP = Endpoint("GET", "/setup", SetupResponse)
 SKIP_SETUP_STEP = Endpoint("PUT", "/setup/skipped/{step}", NoneType)
+KEEP_TERMS = Endpoint("PUT", "/setup/skipped/terms", NoneType)
 CHECK_MAIL = Endpoint("POST", "/setup/check", list[MailDiagnosis])

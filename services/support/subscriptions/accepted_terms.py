@@ -11,7 +11,7 @@ from garant.client.support.profile import SeverityTexts
 from garant.terms import BUILT_IN
 from services.support.installation.profile.store import read_profile
 from services.support.settings import SupportSettings
-from services.support.tables import subscriptions, terms_records
+from services.support.tables import skipped_steps, subscriptions, terms_records
 from shared.calendar import local_date
 from shared.terms.store import read_accepted_terms
 from shared.terms.versions import TermsVersions
@@ -20,6 +20,11 @@ from shared.terms.versions import TermsVersions
 def accepted_terms(connection: Connection) -> TermsVersions:
     """Reads the accepted versions of the terms in one small query. Callers must not change the result."""
     return read_accepted_terms(connection, terms_records)
+
+
+def keeps_built_in_terms(connection: Connection) -> bool:
+    """Whether somebody has chosen the built-in terms, which skips the setup step of publishing terms."""
+    return connection.scalar(select(skipped_steps.c.step).filter_by(step="terms")) is not None
 
 
 def read_severity_words(

@@ -9,6 +9,8 @@ from sqlalchemy import Engine, select
 
 from garant.client.support.setup import MailDiagnosis, SetupResponse, SkippableStep
 from garant.email_address import domain_of
+from garant.errors import Conflict
+from garant.terms import BUILT_IN_VERSION
 from services.support.email.sending.sending_limits import TO_CUSTOMERS, TO_SUBSCRIBERS, count_over_budget
 from services.support.help_desks.registry import desks_in_use
 from services.support.inbox.diagnose_mail import diagnose
@@ -59,6 +61,18 @@ def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> API
         """Log in to the configured mailbox or relay, if there is one. No email is sent or marked as read."""
         alone = settings.model_copy(update={"smtp_host" if protocol == "imap" else "imap_host": ""})
         return [MailDiagnosis(level=level, text=text) for level, text in diagnose(alone)]
+
+    @routes.put("/setup/skipped/terms", status_code=204, response_class=Response)
+    def keep_terms() -> None:
+        """Choose the built-in terms. Until then, no credit or quota warning leaves under them. Your first
+        terms can still begin in the past, and still say that the built-in terms never applied."""
+        with write_transaction(engine) as connection:
+            if not accepted_terms(connection).is_promised(BUILT_IN_VERSION):
+                raise Conflict(
+                    "your first terms say that the built-in terms never applied, and that is final; to pay "
+                    "one of their credits anyway, release it"
+                )
+            insert_missing(connection, skipped_steps, [{"step": "terms", "skipped_at": clock()}])
 
     @routes.put("/setup/skipped/{step}", status_code=204, response_class=Response)
     def skip(step: SkippableStep) -> None:
