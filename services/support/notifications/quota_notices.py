@@ -24,10 +24,11 @@ _Notices = list[tuple[Row[Any], events.QuotaWarned]]
 
 
 class QuotaUnsettled(Exception):
-    """A newer quota change is pending. Wait until `until` (ms), as staff may still correct the work log."""
+    """A quota email must wait until `until` (ms). By default the reason is that a newer quota change is
+    pending, so staff may still correct the work log."""
 
-    def __init__(self, until: int) -> None:
-        super().__init__("waits for corrections of the latest work")
+    def __init__(self, until: int, reason: str = "waits for corrections of the latest work") -> None:
+        super().__init__(reason)
         self.until = until
 
 

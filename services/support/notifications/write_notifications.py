@@ -30,7 +30,12 @@ from services.support.notifications.template_values import deadline_values, quot
 from services.support.notifications.terms_notices import PlanAwaited, TermsUnknown, find_notice
 from services.support.notifications.ticket_news import announce_tickets
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import accepted_terms, local_zone, read_severity_words
+from services.support.subscriptions.accepted_terms import (
+    accepted_terms,
+    keeps_built_in_terms,
+    local_zone,
+    read_severity_words,
+)
 from services.support.subscriptions.plans import read_subscription_names, read_terms
 from services.support.tables import PENDING, notifications, quotas, subscriptions, tickets
 from services.support.tickets.apply_events import is_about_resolution
@@ -50,6 +55,7 @@ _YEAR_MONTHS = 12
 _RETRY_RECIPIENT_MS = MINUTE
 _RETRY_FAILED_MS = 10 * MINUTE
 _RETRY_TERMS_MS = 2 * SECOND
+_RETRY_UNCHOSEN_MS = 10 * MINUTE
 
 Values = Callable[[Language], dict[str, Any]]
 IsReleased = Callable[[str], bool]
@@ -195,7 +201,8 @@ def _find_quota(
     connection: Connection, settings: SupportSettings, row: Row[Any], event: events.QuotaWarned, now: Instant
 ) -> tuple[Values, Sequence[Recipient]]:
     """A quota email's current values and recipients. Raises ObsoleteNotification and QuotaUnsettled."""
-    if not accepted_terms(connection).is_promised_on(event.year_starts_on):
+    versions = accepted_terms(connection)
+    if not versions.is_promised_on(event.year_starts_on):
         raise ObsoleteNotification("no quota was promised for that year")
     c = quotas.c
     same_year = (c.subscription == event.subscription) & (c.year_starts_on == event.year_starts_on)
@@ -217,6 +224,9 @@ def _find_quota(
     today = local_date(now, zone)
     if until <= today:
         raise ObsoleteNotification("the subscription year is over")
+    # A warning that an earlier release has sent is taken back even while no terms are chosen.
+    if not (misinformed or versions.on(event.year_starts_on).number or keeps_built_in_terms(connection)):
+        raise QuotaUnsettled(now + _RETRY_UNCHOSEN_MS, "waits until somebody chooses the built-in terms")
     response_times = read_terms(connection, event.subscription, today).support is not None
     if renews and read_terms(connection, event.subscription, year_ends_on).quota is None:
         renews = response_times = False  # other terms follow, of which this email says nothing
