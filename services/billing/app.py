@@ -24,7 +24,7 @@ from services.billing.backlog import Backlog, read_backlog
 from services.billing.consumer import CREDITS_ONLY_TOPICS, TOPICS, subscribe
 from services.billing.credits.api.goodwill import goodwill_routes
 from services.billing.credits.api.limit_preview import limit_preview_routes
-from services.billing.credits.holds.store import review_built_in_credits
+from services.billing.credits.holds.terms_choice import TermsChoice, keep_terms_if_paid
 from services.billing.credits.holds.unconfirmed import OutageCheck
 from services.billing.credits.roll_forward.api import roll_forward_routes
 from services.billing.customers.name_handover import hand_over_names
@@ -129,9 +129,8 @@ async def _run(
     outages = OutageCheck(engine, status, clock)
     heartbeat, connection = Heartbeat("consumer"), KafkaConnection(kafka, "billing")
     topics = CREDITS_ONLY_TOPICS if settings.rules.credits_only else TOPICS
-    terms = TermsFollower(
-        connection, engine, terms_records, settings.set_zone, partial(review_built_in_credits, engine, clock)
-    )
+    choice = TermsChoice(engine, support, clock)
+    terms = TermsFollower(connection, engine, terms_records, settings.set_zone, choice.review)
     gate = StartupGate(kafka, engine)
 
     def current() -> BillingSettings:
@@ -146,6 +145,10 @@ async def _run(
         connection, engine, clock, heartbeat.busy, lambda: current().limits, topics, outages
     )
 
+    def copy_profile() -> None:
+        BRANDS.copy(engine, support)
+        choice.copy()
+
     @lru_cache(maxsize=1)  # routes keep their rules, so they are built again for another zone or issuer
     def api_in(zone: str, _credits_only: bool) -> FastAPI:
         local = settings.in_zone(zone)
@@ -159,7 +162,7 @@ async def _run(
             connector,
             partitions=kafka.partitions(EVENT_OUTBOX.topic),
             on_switch=rules.refresh,
-            copy_profile=partial(BRANDS.copy, engine, support),
+            copy_profile=copy_profile,
             why_unchecked=lambda: outages.problem,
             is_started=gate.is_open,
         )
@@ -176,7 +179,9 @@ async def _run(
 
     def catch_up() -> None:
         terms.catch_up()
+        keep_terms_if_paid(engine, credits_only=rules.credits_only)
         restore_at_start(kafka, engine, current(), clock)
+        choice.start()
         if not rules.credits_only:
             with read_transaction(engine) as database:
                 refuse_open_batches(database, "settle or cancel it with GARANT_BILLING_INVOICED_BY=api first")
@@ -204,6 +209,7 @@ async def _run(
         "consumer": connection.run(start),
         "unconfirmed credits": lift_holds(),
         "terms": terms.run(),
+        "terms choice": choice.follow(partial(heartbeat.beat, "terms choice")),
         "contacts": hand_over_contacts(engine, support, clock, partial(heartbeat.beat, "contacts")),
         "names": hand_over_names(engine, support, partial(heartbeat.beat, "names")),
         "invoices": _issue_invoices(rules, gate, engine, clock, partial(heartbeat.beat, "invoices")),

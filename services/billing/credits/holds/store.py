@@ -15,7 +15,8 @@ from services.billing.credits.balances import compute_balances
 from services.billing.credits.earlier_reviews import keep_reviews
 from services.billing.credits.events import publish_all_approved
 from services.billing.credits.holds.reasons import find_review_reasons
-from services.billing.credits.ledger import lock_bookings, read_entries
+from services.billing.credits.holds.unpromised import as_chosen
+from services.billing.credits.ledger import lock_bookings, read_entries, reverse_write_offs
 from services.billing.credits.search import credit_subscription
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.closed_months import put_closed_months
@@ -53,8 +54,12 @@ def update_reviews(connection: Connection, credits: Collection[str], clock: Cloc
     held = [{"entry": row.sequence, "reason": reason} for row, reason in changed.items() if reason]
     insert_all(connection, credit_reviews, held)
     lifted = {row.credit: row.subscription for row, reason in changed.items() if reason is None}
-    balances = compute_balances(read_entries(connection, *set(lifted.values())))
-    publish_all_approved(connection, [one for one in balances if one.credit in lifted], clock)
+    entries = read_entries(connection, *set(lifted.values()))
+    balances = [one for one in compute_balances(entries) if one.credit in lifted]
+    # A credit that was written off because nobody promised it is owed after all once its terms are chosen.
+    for subscription in {one.subscription for one in balances if one.written_off}:
+        reverse_write_offs(connection, subscription, clock())
+    publish_all_approved(connection, balances, clock)
     log.info("billing.reviews.updated", held=len(held), lifted=len(lifted))
 
 
@@ -81,16 +86,17 @@ def credit_of_period(event: MonthClosed) -> str:
 
 
 def review_built_in_credits(engine: Engine, clock: Clock) -> None:
-    """Puts booked credits on hold if they were granted under the built-in terms, and the vendor has since
-    declared that those terms never applied."""
-    with read_transaction(engine) as connection:
-        if accepted_terms(connection).is_promised(BUILT_IN_VERSION):
-            return
+    """Holds the booked credits that were granted under the built-in terms, unless the vendor has chosen those
+    terms. If the vendor has, lifts these holds. Call this when the terms or the choice have changed."""
     with write_transaction(engine) as connection:
-        lock_bookings(connection)  # waits for any booking that still uses the old terms
+        lock_bookings(connection)  # waits for any booking that still uses the old terms or the old choice
     c = ledger_entries.c
     with read_transaction(engine) as connection:
-        credits = connection.scalars(select(c.credit).where(c.record.contains(BUILT_IN_VERSION))).all()
+        if as_chosen(connection, accepted_terms(connection)).is_promised(BUILT_IN_VERSION):
+            query = select(c.credit).join(credit_reviews).where(credit_reviews.c.reason == "unpromised")
+        else:
+            query = select(c.credit).where(c.record.contains(BUILT_IN_VERSION))
+        credits = connection.scalars(query).all()
     for start in range(0, len(credits), MAX_IN_QUERY):
         with write_transaction(engine) as connection:
             update_reviews(connection, credits[start : start + MAX_IN_QUERY], clock)

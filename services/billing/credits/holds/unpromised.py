@@ -1,36 +1,51 @@
 """Finds the credits that were granted under Garant's built-in terms, if the vendor never promised those terms
-to its customers."""
+to its customers, or has not chosen them yet."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from datetime import date
 
+from msgspec.structs import replace
 from sqlalchemy import Connection, select
 
 from garant.events import Credit
 from garant.events.billing import GOODWILL
 from garant.events.codec import decode_ledger_record
 from garant.terms import BUILT_IN_VERSION
+from services.billing.credits.balances import PRICE
+from services.billing.credits.events import read_approved
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.store import read_subscriptions
-from services.billing.tables import ledger_entries, releases
+from services.billing.tables import counters, ledger_entries, releases
+from shared.database.outbox_restore import read_counter
 from shared.terms.credit_periods import is_credit_promised
 from shared.terms.versions import TermsVersions
 
+KEEPS_BUILT_IN = "built-in terms.kept"
+"""The name of a row in `counters` that exists once the vendor has chosen the built-in terms."""
 _entry = ledger_entries.c
+
+
+def as_chosen(connection: Connection, terms: TermsVersions) -> TermsVersions:
+    """Returns `terms`, in which the built-in terms count as promised only if the vendor has chosen them.
+    First terms that say `built_in_applied` do not prove a choice, because that is their event's default."""
+    if terms.is_promised(BUILT_IN_VERSION) and not read_counter(connection, counters, KEEPS_BUILT_IN):
+        return replace(terms, built_in_applied=False)
+    return terms
 
 
 def rest_on_built_in_terms(
     connection: Connection, credits: Sequence[Credit], terms: TermsVersions
 ) -> list[bool]:
     """Returns for each of `credits` whether it is payable only because of Garant's built-in terms, although
-    the vendor never promised those terms.
+    the vendor never promised those terms, or has not chosen them yet.
 
     Example: a credit is granted under the built-in terms. The vendor then backdates its own terms, which
     require a claim. The ledger would still pay without a claim, because it keeps the better conditions of the
     credit's first revision.
     """
+    terms = as_chosen(connection, terms)
     if terms.is_promised(BUILT_IN_VERSION):
         return [False] * len(credits)
     subscriptions = {one.subscription for one in credits}
@@ -47,9 +62,9 @@ def rest_on_built_in_terms(
 
 
 def find_hidden_credits(connection: Connection, account: str) -> set[str]:
-    """Returns the ids of the account's credits that are hidden from the customer, because the vendor never
+    """Returns the ids of the account's credits that are hidden from the customer, because the vendor has not
     promised them. A credit that staff have released, or that an invoice has deducted, is not hidden."""
-    terms = accepted_terms(connection)
+    terms = as_chosen(connection, accepted_terms(connection))
     if terms.is_promised(BUILT_IN_VERSION):
         return set()
     columns = _entry["subscription", "credit", "period", "invoice", "document"]
@@ -64,6 +79,25 @@ def find_hidden_credits(connection: Connection, account: str) -> set[str]:
         for one in entries
         if not is_credit_promised(terms, one.period, starts.get(one.subscription, date.min))
     } - {*released, *(one.credit for one in entries if one.invoice or one.document)}
+
+
+def has_paid_under_built_in_terms(connection: Connection, *, credits_only: bool) -> bool:
+    """Whether a credit under the built-in terms was deducted or settled. With `credits_only`, an approval
+    counts too, because it hands the credit to the other billing system."""
+    built_in = select(_entry.credit).where(_entry.record.contains(BUILT_IN_VERSION))
+    query = select(*_entry["subscription", "credit", "period", "kind"])
+    entries = connection.execute(
+        query.where(_entry.credit.in_(built_in), _entry.cause.not_in((GOODWILL, PRICE)))
+    ).all()
+    subscriptions = {one.subscription for one in entries}
+    approved = read_approved(connection, subscriptions) if credits_only else {}
+    terms = replace(accepted_terms(connection), built_in_applied=False)
+    starts = _read_starts(connection, subscriptions)
+    return any(
+        (one.kind in ("deduction", "settlement") or approved.get((one.subscription, one.credit)))
+        and not is_credit_promised(terms, one.period, starts.get(one.subscription, date.min))
+        for one in entries
+    )
 
 
 def _read_starts(connection: Connection, subscriptions: Collection[str]) -> dict[str, date]:
