@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from datetime import date, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from cli.terminal.options import json_option, read_option
 from cli.terminal.output import is_interactive, note_encoding, one_line, print_fields, print_json, print_table
 from garant.client import BILLING, STATUS, SUPPORT, RequestRefused, ServiceAway
-from garant.client.status.terms import LIST_TERMS, PUBLISH_TERMS, TermsResponse
+from garant.client.status.terms import CHECK_TERMS, LIST_TERMS, PUBLISH_TERMS, TermsResponse
 from garant.client.tokens import TokenMissing
 from garant.errors import OperatorError
 from shared.profile.reader import KnownProfile
@@ -250,8 +251,8 @@ def _check_warning_names(names: tuple[str, ...]) -> None:
     "--built-in-applied",
     type=click.BOOL,
     metavar="yes|no",
-    help="For your first terms: did the built-in ones apply before? Unless the file says, a terminal asks, "
-    "and a script answers yes.",
+    help="For your first terms: did the built-in ones apply before? Needed only if a subscription "
+    "starts before your terms, and you have not kept the built-in ones. A terminal asks.",
 )
 @click.option(
     "--if-changed",
@@ -272,22 +273,22 @@ def publish_terms(
     from msgspec.structs import replace
 
     from cli.commands.terms_preview import format_preview
-    from shared.terms.drafts.preview import check_terms, preview_terms, request_body
+    from shared.terms.drafts.preview import preview_terms, request_body
     from shared.terms.drafts.terms_file import read_terms_document
 
     try:
         draft, document = read_terms_document(file)
         note_encoding(file)
-        is_in_file = any(key.value == "built_in_applied" for key, _ in document.root.value)
-        if built_in_applied is None and not (is_in_file or dry_run) and is_interactive():
-            built_in_applied = _ask_about_built_in_terms()
-            if built_in_applied is not None:
-                _ask_about_targets(draft.terms)
-        if built_in_applied is not None:
+        if built_in_applied is None and any(
+            key.value == "built_in_applied" for key, _ in document.root.value
+        ):
+            built_in_applied = draft.built_in_applied
+        states_built_in = built_in_applied is not None
+        body = request_body(draft) | {"built_in_applied": built_in_applied}
+        if states_built_in:
             draft = replace(draft, built_in_applied=built_in_applied)
-        states_built_in = is_in_file or built_in_applied is not None
         try:
-            check_terms(draft, STATUS)
+            _check_answered(body, may_ask=is_interactive() and not dry_run)
         except RequestRefused as refusal:
             if if_changed and _report_unchanged(draft, states_built_in):
                 return
@@ -297,6 +298,11 @@ def publish_terms(
             raise
         if if_changed and _report_unchanged(draft, states_built_in):
             return
+        if not states_built_in and not any(one.effective_on for one in STATUS.call(LIST_TERMS)):
+            answer = body["built_in_applied"]
+            draft = replace(draft, built_in_applied=_keeps_built_in_terms() if answer is None else answer)
+            if is_interactive() and not dry_run:
+                _ask_about_targets(draft.terms)
         preview = preview_terms(draft, _today(draft.terms.zone), STATUS, BILLING, SUPPORT)
     except OperatorError as error:
         is_away = isinstance(error, ServiceAway | TokenMissing)
@@ -308,7 +314,7 @@ def publish_terms(
         click.echo("This was a dry run. Nothing was published.")
         return
     try:
-        _print_published(STATUS.call(PUBLISH_TERMS, body=request_body(draft)))
+        _print_published(STATUS.call(PUBLISH_TERMS, body=body))
     except RequestRefused:
         # Unlike the check above, publishing waits until the service has read an earlier run's event.
         if not (if_changed and _report_unchanged(draft, states_built_in)):
@@ -345,12 +351,37 @@ def _print_published(published: TermsResponse) -> None:
         click.echo("They count once the SLA service has accepted them: see `garant terms list`.")
 
 
-def _ask_about_built_in_terms() -> bool | None:
-    """Asks whether customers were promised the built-in terms. Returns None if own terms already exist."""
-    if any(one.effective_on for one in STATUS.call(LIST_TERMS)):
-        return None
-    click.echo("Until your first terms begin, the built-in ones are in force: see `garant terms show`.")
-    return click.confirm("Did you promise those to your customers? The answer is final", default=None)
+def _check_answered(body: dict[str, Any], *, may_ask: bool) -> None:
+    """Lets the status service check the terms in `body`. If it needs to know whether the built-in terms
+    applied, asks the user and adds the answer to `body`. Raises OperatorError if nobody can be asked."""
+    try:
+        STATUS.call(CHECK_TERMS, body=body)
+    except RequestRefused as refusal:
+        if body["built_in_applied"] is not None or "built_in_applied" not in refusal.fields:
+            raise
+        problem = (
+            f"Subscriptions start before {body['effective_on']}, and Garant's built-in terms cover that "
+            "time: see `garant terms show`."
+        )
+        if not may_ask:
+            raise OperatorError(
+                f"{problem}\nAdd `--built-in-applied yes` if you promised those terms to your customers, or "
+                "else `--built-in-applied no`. The answer is final."
+            ) from None
+        click.echo(problem)
+        question = "Did you promise those terms to your customers? The answer is final"
+        body["built_in_applied"] = click.confirm(question, default=None)
+        STATUS.call(CHECK_TERMS, body=body)
+
+
+def _keeps_built_in_terms() -> bool:
+    """Whether somebody has chosen the built-in terms, or False if support cannot be asked. This is only for
+    the preview: the status service asks support itself."""
+    from garant.client.support.setup import GET_SETUP
+
+    with suppress(RequestRefused, TokenMissing):
+        return SUPPORT.call(GET_SETUP).keeps_built_in_terms
+    return False
 
 
 def _ask_about_targets(terms: Terms) -> None:
@@ -359,6 +390,22 @@ def _ask_about_targets(terms: Terms) -> None:
     question = "If a subscription has several targets, do their outages add up in your contract?"
     if terms.uptime and terms.uptime.targets == "together" and not click.confirm(question, default=True):
         raise OperatorError("To judge each alone, write `targets: worst` under `uptime`, and `outage: null`.")
+
+
+@app.command("keep")
+def keep_terms() -> None:
+    """Choose the built-in terms as your promise.
+
+    Until you do, their credits are held and their quota warnings wait. Read them first with `garant terms
+    show`. You can still publish your own terms later, also for the past.
+    """
+    from garant.client.billing.subscriptions import GET_REGION
+    from garant.client.support.setup import KEEP_TERMS
+
+    SUPPORT.call(KEEP_TERMS)
+    with suppress(RequestRefused, TokenMissing):  # billing copies the choice now, or when it starts
+        BILLING.call(GET_REGION)
+    click.echo("You keep the built-in terms. Garant pays their credits and sends their quota warnings.")
 
 
 @app.command("list")

@@ -173,7 +173,7 @@ def _format_effects(draft: TermsPublished, preview: Preview) -> Iterator[str]:
     if preview.is_first:
         yield "Did the built-in terms apply before these? The answer cannot be changed after publishing."
         if draft.built_in_applied:
-            yield "  Yes. If you never promised them, publish with `--built-in-applied no`."
+            yield "  Yes, so their credits are paid. If you never promised them, add `--built-in-applied no`."
         else:
             yield "  No. Their promises are not shown or emailed, and their credits are held for a person."
             yield "  A month or subscription year that began before these has no uptime target or quota,"

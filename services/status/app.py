@@ -210,7 +210,8 @@ async def _run(
         ),
         only_when(consumer.check_caught_up, maintenance_routes(engine, projection, written, events, clock)),
         only_when(
-            partial(consumer.check_caught_up, TERMS_EVENTS), terms_routes(engine, projection, events, clock)
+            partial(consumer.check_caught_up, TERMS_EVENTS),
+            terms_routes(engine, projection, events, support, clock),
         ),
         only_when(consumer.check_caught_up, measuring_routes(projection, views, clock)),
         preview_routes(engine, projection, lambda: writer.site, clock),

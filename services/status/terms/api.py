@@ -9,18 +9,26 @@ from typing import Any
 import msgspec
 from fastapi import APIRouter, Response
 from fastapi.exceptions import RequestValidationError
+from msgspec.structs import replace
 from sqlalchemy import Engine, Row, select
 
 from garant.client.author import current_author
+from garant.client.endpoint import Endpoint
 from garant.client.status.terms import PublishedTermsResponse, State, TermsResponse, TermsWarning
-from garant.errors import Conflict
+from garant.client.support.setup import GET_SETUP, KEEP_TERMS
+from garant.errors import Conflict, Unavailable
 from garant.events import TermsPublished
 from garant.terms import BUILT_IN_VERSION
 from services.status.history.projection import PageProjection
 from services.status.history.verdicts import JudgedTerms, accepted_terms
 from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
 from services.status.tables import published_terms
-from services.status.terms.plans_in_use import SubscriptionsAffected, check_subscriptions
+from services.status.terms.plans_in_use import (
+    KnownSubscriptions,
+    SubscriptionsAffected,
+    check_subscriptions,
+    name_started_before,
+)
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction, upsert, write_transaction
 from shared.requests.status.terms import NewTerms
@@ -29,13 +37,14 @@ from shared.terms.drafts.traps import find_date_traps, find_traps
 from shared.terms.versions import TermsVersion, TermsVersions
 from shared.topics import TERMS_EVENTS
 from shared.web.api import IdempotencyKey
+from shared.web.support_client import SupportAway, SupportClient
 
 _VERDICT_TURNS = 100
 """How many polls (2 s in all) to wait for the journal's verdict. Without the SLA service it never comes."""
 
 
 def terms_routes(
-    engine: Engine, projection: PageProjection, events: EventPublisher, clock: Clock
+    engine: Engine, projection: PageProjection, events: EventPublisher, support: SupportClient, clock: Clock
 ) -> APIRouter:
     """Builds the routes for the terms. They are async, as only the event loop may read the projection."""
     routes = APIRouter(tags=["terms"])
@@ -56,6 +65,40 @@ def terms_routes(
         Rejected versions are included only if `rejected` is true."""
         return [one for _, one in await list_all() if rejected or one.state != "rejected"]
 
+    def has_terms() -> bool:
+        return any(map(_may_count, projection.judged_terms()))
+
+    def known_subscriptions() -> KnownSubscriptions | None:
+        return projection.state.journal.subscriptions if projection.knows_subscriptions else None
+
+    async def ask_support(endpoint: Endpoint[Any]) -> Any:
+        try:
+            return await support.call(endpoint)
+        except SupportAway as error:
+            raise Unavailable(
+                f"Support stores whether you keep the built-in terms, but {error}. Nothing was published."
+            ) from None
+
+    async def read_answered(new: NewTerms) -> TermsPublished:
+        """Like `read_new_terms`, but first terms that omit `built_in_applied` get an answer or are refused.
+        The answer is no unless the built-in terms were kept, as older customers may still be imported."""
+        event = read_new_terms(new)
+        if new.built_in_applied is not None:
+            return event
+        denying = replace(event, built_in_applied=False)
+        if has_terms():
+            return denying if find_same(denying) else event  # a repeated request
+        # A copy of the built-in terms under their own name cannot deny them.
+        if event.version == BUILT_IN_VERSION or (await ask_support(GET_SETUP)).keeps_built_in_terms:
+            return event
+        if earlier := name_started_before(known_subscriptions(), event.effective_on):
+            raise _wrong_field(
+                f"subscriptions start before {event.effective_on} ({earlier}), so say whether you promised "
+                "them the built-in terms: add `built_in_applied: true` or `false` beside `major`",
+                "built_in_applied",
+            )
+        return denying
+
     def check_new(event: TermsPublished, now: int) -> None:
         if taken := find_same(event) or next((one for one in find(event.version) if _may_count(one)), None):
             verdict = ", because ".join(filter(None, (taken.verdict, taken.reason)))
@@ -65,7 +108,6 @@ def terms_routes(
         check_against_subscriptions(event)
 
     def check_against_subscriptions(event: TermsPublished) -> None:
-        known = projection.state.journal.subscriptions if projection.knows_subscriptions else None
         earlier = [one.event for one in projection.judged_terms() if _may_count(one)]
         if earlier and event.terms.zone != (zone := earlier[0].terms.zone):
             raise _wrong_field(
@@ -75,7 +117,7 @@ def terms_routes(
                 "zone",
             )
         try:
-            check_subscriptions(known, earlier, event)
+            check_subscriptions(known_subscriptions(), earlier, event)
         except SubscriptionsAffected as error:
             raise _wrong_field(str(error), "terms", error.field) from None
 
@@ -103,12 +145,12 @@ def terms_routes(
     @routes.post("/terms/check", status_code=204)
     async def check(new: NewTerms) -> None:
         """Runs the checks that publishing these terms would run now, but publishes nothing."""
-        check_new(read_new_terms(new), clock())
+        check_new(await read_answered(new), clock())
 
     @routes.post("/terms/warnings")
     async def warn(new: NewTerms) -> list[TermsWarning]:
         """Like `/terms/check`, and answers with the warnings that publishing would give."""
-        event, now = read_new_terms(new), clock()
+        event, now = await read_answered(new), clock()
         check_new(event, now)
         return find_warnings(event, now)
 
@@ -119,13 +161,15 @@ def terms_routes(
         """Publishes terms, and waits briefly for the journal's verdict. If two versions have the same date,
         the later one counts. Identical terms are published only once: a repeated request gets 200 if it has
         an Idempotency-Key, and 409 otherwise."""
-        event = read_new_terms(new)
         async with events.take_turn(TERMS_EVENTS):
+            event = await read_answered(new)
             same, now = find_same(event), clock()
             if same is not None and key is not None:
                 response.status_code = 200
             else:
                 check_new(event, now)
+                if new.built_in_applied and not has_terms():
+                    await ask_support(KEEP_TERMS)
                 await asyncio.to_thread(_note_publication, engine, event.version, now)
                 await events.publish(event)
                 await confirm_applied(lambda: find_same(event) is not None)
@@ -139,7 +183,9 @@ def terms_routes(
 def read_new_terms(new: NewTerms) -> TermsPublished:
     """Converts a request body to its event. Raises RequestValidationError naming each invalid field."""
     try:
-        return read_draft(new.model_dump(mode="json"))
+        return read_draft(
+            new.model_dump(mode="json") | {"built_in_applied": new.built_in_applied is not False}
+        )
     except DraftInvalid as error:
         raise RequestValidationError(
             [

@@ -124,6 +124,11 @@ def check_subscriptions(
         )
 
 
+def name_started_before(known: KnownSubscriptions | None, day: date) -> str:
+    """Names some subscriptions that start before `day`, or returns "". Raises Unavailable if not `known`."""
+    return _name_some(id for some in _read(known).values() for id, one in some.items() if one.starts_on < day)
+
+
 def _read(known: KnownSubscriptions | None) -> Mapping[int, Mapping[str, KnownSubscription]]:
     if known is None:
         raise Unavailable(

@@ -21,10 +21,11 @@ class NewTerms(BaseModel):
     major: bool = Field(description="Whether every customer is notified by email")
     terms: dict[str, Any]
     form: int = Field(default=0, description="May be given, but the terms decide which form they need")
-    built_in_applied: bool = Field(
-        default=True,
+    built_in_applied: bool | None = Field(
+        default=None,
         description="Whether the built-in terms applied before the first terms, which decide it for good. "
-        "false: nothing is promised for the time before them",
+        "false: nothing is promised for the time before them. The default is true if somebody has kept the "
+        "built-in terms. Otherwise it is false, but the field is required if a subscription starts earlier",
     )
     only_affected: bool = Field(
         default=False, description="With `major`: email only the customers for whom something changes"

@@ -223,7 +223,9 @@ def check_terms(draft: TermsPublished, status: ServiceClient) -> None:
 
 
 def request_body(draft: TermsPublished) -> dict[str, Any]:
-    return {name: value for name, value in msgspec.to_builtins(draft).items() if name not in ("type", "form")}
+    """The request that publishes `draft`. Unlike the event, it states `built_in_applied` even if true."""
+    fields = msgspec.to_builtins(draft) | {"built_in_applied": draft.built_in_applied}
+    return {name: value for name, value in fields.items() if name not in ("type", "form")}
 
 
 def _compare_section(name: str, old: Struct | None, new: Struct | None, plan: str | None) -> Iterator[Row]:
