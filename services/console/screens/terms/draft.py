@@ -12,7 +12,6 @@ import msgspec
 from fastapi.responses import Response
 from msgspec import Struct
 
-from garant.choices import Role
 from garant.client import RequestRefused
 from garant.client.status.terms import LIST_TERMS, PUBLISH_TERMS, TermsResponse
 from garant.events import TermsPublished
@@ -38,7 +37,7 @@ from services.console.screens.terms.own_terms import (
 )
 from services.console.screens.terms.plan_switch import go_to_other_part, show_part, wants_other_part
 from services.console.screens.terms.review import describe_changes, describe_rows, fingerprint
-from services.console.screens.terms.screen import SCREEN
+from services.console.screens.terms.screen import PUBLISHERS, SCREEN
 from services.console.screens.terms.section_fields import SEVERITIES
 from services.console.screens.terms.subscription_checks import is_plan_in_use, is_zone_fixed
 from services.console.screens.terms.terms_fields import (
@@ -67,7 +66,6 @@ from shared.terms.wording.describe import list_added_sentences
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.terms_values import read_day
 
-PUBLISHERS = (Role.OPERATIONS, Role.BILLING)
 _WAIT_S = 1.0
 """How long a request for the result of a comparison waits. The browser asks again."""
 _NAMED_MOST = 200
@@ -130,7 +128,7 @@ def _check_draft(request: RequestContext, then: str) -> Response | None:
     if effective_on is not None and effective_on <= today and not first:
         form.refuse("effective_on", "too_early")
     is_empty = first is not None and first.is_empty
-    if first and not is_empty and not then.startswith("compare"):
+    if first and first.needs_answer(effective_on) and not then.startswith("compare"):
         form.choice("built_in_applied", ("yes", "no"))
     body: dict[str, Any] = {"only_affected": form.values.get("major") == "affected"}
     if effective_on and form.values.get("own_account"):
@@ -139,7 +137,9 @@ def _check_draft(request: RequestContext, then: str) -> Response | None:
         return None
     version = _name_version(every, str(effective_on))
     body |= {"version": version, "effective_on": str(effective_on), "major": bool(form.values.get("major"))}
-    body["built_in_applied"] = (form.values.get("built_in_applied") or ("no" if is_empty else "yes")) != "no"
+    if first:  # nobody has promised the built-in terms to older customers who are imported later
+        answer = form.values.get("built_in_applied")
+        body["built_in_applied"] = answer == "yes" if answer else bool(first.is_kept)
     try:
         terms = read_draft(body | {"terms": typed})
         draft = msgspec.json.encode(request_body(terms)).decode()
@@ -211,9 +211,10 @@ def _render(
     spare = shape_terms("built-in", currency=request.profile.currency)
     fields = request.form.values or write_fields(start, spare=spare)
     plan, plans = find_open_plan(fields), read_plans(fields)
-    day = suggested = _next_quarter(request.today)
+    typed_day, suggested = None, _next_quarter(request.today)
     with suppress(UnreadableValue):
-        day = read_day(fields.get("effective_on", ""))
+        typed_day = read_day(fields.get("effective_on", ""))
+    day = typed_day or suggested
     base = {} if plan is None else read_base(fields)
     followed = read_followed(fields, {"plans": plans})
     response = request.render(
@@ -222,6 +223,8 @@ def _render(
         hidden=list_hidden_fields(fields),
         controls=CONTROLS,
         first=first,
+        asks_built_in=first
+        and (first.is_kept or first.needs_answer(typed_day) or fields.get("built_in_applied")),
         shapes=list(SHAPES) if first else [],
         shape=shape,
         zone=(can_choose_zone and request.profile.zone) or versions[0].zone,

@@ -8,6 +8,7 @@ from importlib.metadata import version
 from msgspec import Struct
 
 from garant.client.status.terms import TermsResponse
+from garant.client.support.setup import GET_SETUP
 from services.console.lookups.service_health import read_metrics
 from services.console.staff.request import RequestContext
 from shared.terms.drafts.findings import Finding
@@ -17,10 +18,16 @@ from shared.terms.drafts.preview import list_subscriptions
 class FirstTerms(Struct, frozen=True):
     """The subscriptions that a vendor's first terms must cover. `is_empty` means that billing reports none,
     so the built-in terms cannot have applied to anybody. `oldest` is the first day of the oldest
-    subscription, if known."""
+    subscription, if known. `is_kept` says whether somebody has chosen the built-in terms, if known."""
 
     is_empty: bool
     oldest: date | None
+    is_kept: bool | None
+
+    def needs_answer(self, effective_on: date | None) -> bool:
+        """Whether staff must say if the built-in terms applied before terms that begin on `effective_on`."""
+        is_covered = self.oldest is not None and (effective_on or self.oldest) <= self.oldest
+        return self.is_kept is None or not (self.is_kept or self.is_empty or is_covered)
 
 
 def read_first_terms(request: RequestContext, versions: list[TermsResponse]) -> FirstTerms | None:
@@ -29,7 +36,12 @@ def read_first_terms(request: RequestContext, versions: list[TermsResponse]) -> 
         return None
     subscriptions = list_subscriptions(request.billing)
     oldest = min((one.starts_on for one in subscriptions or ()), default=None)
-    return FirstTerms(is_empty=subscriptions == [], oldest=oldest)
+    return FirstTerms(subscriptions == [], oldest, read_is_kept(request))
+
+
+def read_is_kept(request: RequestContext) -> bool | None:
+    """Whether somebody has chosen the built-in terms, or None if support is unreachable."""
+    return request.unless_away(lambda: request.support.call(GET_SETUP).keeps_built_in_terms)
 
 
 def drop_upgrade_warning(request: RequestContext, warnings: list[Finding]) -> list[Finding]:

@@ -9,9 +9,11 @@ from fastapi.responses import Response
 from msgspec import Struct
 
 from garant.client.status.terms import LIST_TERMS, TermsResponse
-from garant.terms import BUILT_IN, HolidayHours, Week
+from garant.client.support.setup import KEEP_TERMS
+from garant.terms import BUILT_IN, BUILT_IN_VERSION, HolidayHours, Week
+from services.console.screens.terms.first_terms import read_is_kept
 from services.console.screens.terms.own_terms import list_unmoved
-from services.console.screens.terms.screen import SCREEN
+from services.console.screens.terms.screen import PUBLISHERS, SCREEN
 from services.console.screens.terms.wording import (
     HEADINGS,
     describe_differences,
@@ -52,6 +54,15 @@ def show(request: StaffRequest, version: str, rejected: bool = False) -> Respons
     return _render(request, versions, found) if found else request.redirect("/terms")
 
 
+@SCREEN.post("/keep", *PUBLISHERS)
+def keep(request: StaffRequest) -> Response:
+    """Chooses the built-in terms, so that their credits are paid and their quota warnings are sent."""
+    request.support.call(KEEP_TERMS)
+    request.start(lambda: request.region)()  # makes billing copy the choice now
+    request.announce("terms")
+    return request.redirect("/terms", request.locale.text("built_in_kept"))
+
+
 def _render(request: RequestContext, versions: list[TermsResponse], shown: TermsResponse) -> Response:
     names = ("not judged yet", "coming", "in force", "past", "rejected")
     # The time before the first terms, in which nothing was promised, is not a version to look at.
@@ -61,11 +72,13 @@ def _render(request: RequestContext, versions: list[TermsResponse], shown: Terms
     since = next(one.first_day for one in versions if one.state == "in force")
     recent = [one for one in versions if one.first_day >= since and one.state != "rejected"]
     unmoved = request.unless_away(lambda: [(one, list(list_unmoved(request, one))) for one in recent])
+    is_built_in = shown.effective_on is None and shown.version == BUILT_IN_VERSION
     return request.render(
         "versions.html",
         groups=groups,
         unmoved=[(one, None) for one in recent if one.plan_changes] if unmoved is None else unmoved,
         has_published_none=not any(one.effective_on and one.state != "rejected" for one in versions),
+        is_unchosen=is_built_in and read_is_kept(request) is False,
         shown=shown,
         shown_group=_group_of(shown),
         terms=terms,

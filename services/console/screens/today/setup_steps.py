@@ -11,6 +11,7 @@ from garant.client.billing.overview import Overview
 from garant.client.billing.seller import SellerResponse
 from garant.client.status.terms import TermsResponse
 from garant.client.support.setup import SetupResponse
+from garant.terms import BUILT_IN_VERSION
 from garant.time import DAY, parse_instant
 from services.console.screens.system.connections import find_missing
 from services.console.settings import ConsoleSettings
@@ -46,6 +47,13 @@ def lacks_history(overview: Overview | None, monitored_since: str | None, now: i
     return now - since < _MOVING_IN_MS and overview.first_starts_on < local_date(since, zone)
 
 
+def _starts_under_built_in(terms: Sequence[TermsResponse], overview: Overview) -> bool:
+    """Whether a subscription starts before the first terms, which do not deny the built-in ones."""
+    first_day = min(one.effective_on for one in terms if one.effective_on)
+    is_earlier = overview.first_starts_on is not None and overview.first_starts_on < first_day
+    return is_earlier and any(one.version == BUILT_IN_VERSION and not one.effective_on for one in terms)
+
+
 def list_steps(
     *,
     terms: Sequence[TermsResponse] | None,
@@ -66,11 +74,14 @@ def list_steps(
 
     def find_open() -> Iterator[Step]:
         if lacks_terms := terms is not None and all(one.effective_on is None for one in terms):
-            yield (
-                Step("own_terms", "terms", "/terms/new", False)
-                if abroad
-                else Step("terms", "terms", "/terms")
-            )
+            if abroad:
+                yield Step("own_terms", "terms", "/terms/new", is_optional=False)
+            elif not setup.keeps_built_in_terms:
+                yield Step("terms", "terms", "/terms", is_optional=False)
+        elif (
+            terms and overview and not setup.keeps_built_in_terms and _starts_under_built_in(terms, overview)
+        ):
+            yield Step("built_in", "terms", f"/terms/versions/{BUILT_IN_VERSION}")
         if seller is not None and seller.invoiced_here and seller.source is None:
             yield Step("seller", "invoices", "/system/seller", is_optional=not seller.is_required)
         elif seller is not None and seller.source is None:

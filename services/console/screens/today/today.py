@@ -213,6 +213,8 @@ def save_region(request: StaffRequest) -> Response:
 @SCREEN.post("/steps/{step}/skip", *SKIPPING_ROLES)
 def skip_step(request: StaffRequest, step: str) -> Response:
     """Skips a setup step, which removes it from everybody's Today page."""
+    if step == "terms":  # skipping it chooses the built-in terms, which not every role may do
+        return request.redirect("/terms")
     request.support.call(SKIP_SETUP_STEP, step)
     request.announce("system")
     return request.redirect("/today", request.locale.text("step_skipped"))
