@@ -5,16 +5,18 @@ invoice."""
 from __future__ import annotations
 
 import asyncio
+from http import HTTPStatus
 
 from msgspec.structs import replace
 
 from cli.local.find_broker import find_kafka
 from cli.local.mail_server import CUSTOMER
-from garant.client import BILLING, SUPPORT
+from garant.client import BILLING, SUPPORT, RequestRefused
 from garant.client.billing.customers import PUT_CUSTOMER
 from garant.client.billing.invoices import ISSUE_INVOICES
-from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS, START_SUBSCRIPTION
+from garant.client.billing.subscriptions import GET_REGION, LIST_SUBSCRIPTIONS, START_SUBSCRIPTION
 from garant.client.support.contacts import PUT_CONTACT
+from garant.client.support.setup import KEEP_TERMS
 from garant.events import TermsPublished
 from garant.events.codec import decode_event
 from garant.terms import BUILT_IN, BUILT_IN_OUTAGE
@@ -54,6 +56,7 @@ def set_up_demo(now_ms: int, *, invoice: bool = True) -> str:
     if not are_terms_published(kafka):
         terms = TermsPublished(DEMO_TERMS, today, major=False, terms=EVERY_OUTAGE)
         asyncio.run(publish_events(kafka, [terms], "/garant/demo"))
+    _keep_built_in_terms()
     anna = {"account": ACCOUNT, "addresses": [CUSTOMER], "name": "Anna Keller", "language": "en"}
     SUPPORT.call(PUT_CONTACT, "anna", body={**anna, "subscription": SUBSCRIPTION})
     return (
@@ -61,6 +64,16 @@ def set_up_demo(now_ms: int, *, invoice: bool = True) -> str:
         f"demonstration ({DEMO_TERMS}) every outage earns a credit, not only those over 24 hours. {CUSTOMER} "
         "writes to support."
     )
+
+
+def _keep_built_in_terms() -> None:
+    """Chooses the built-in terms, because the demo's history begins before its own terms."""
+    try:
+        SUPPORT.call(KEEP_TERMS)
+    except RequestRefused as refusal:
+        if refusal.status != HTTPStatus.CONFLICT:  # the user's own terms may deny the built-in ones
+            raise
+    BILLING.call(GET_REGION)  # makes billing copy the choice now
 
 
 def has_subscription() -> bool:
