@@ -183,7 +183,7 @@ class Services:
         of_accounts = account_routes(self.replica, clock), account_budget_routes(self.replica, clock)
         routes = (
             target_routes(projection, views, results, publisher, clock),
-            terms_routes(engine, projection, publisher, clock),
+            terms_routes(engine, projection, publisher, SupportClient(SUPPORT.url, lambda: TOKEN, ""), clock),
             measuring_routes(projection, views, clock),
             report_routes(self.report, clock),
             budget_routes(self.budgets),

@@ -55,6 +55,7 @@ from shared.settings import KafkaSettings
 from tests.billing.helper import credit, month_closed
 from tests.billing.invoice_kinds import SELLER
 from tests.broker import running_broker
+from tests.chosen_terms import keep_terms_in_billing
 from tests.databases import empty_url
 
 _ZONE = "Europe/Zurich"
@@ -99,6 +100,7 @@ def measure(settings: KafkaSettings, invoices: int = 10_000, database: str = "po
         engine = open_engine(url, BILLING_DATABASE)
         try:
             migrate(engine, BILLING_DATABASE)
+            keep_terms_in_billing(url)
             _subscribe(engine, invoices)
             line = _run_day(settings, url, Path(home), invoices)
             deducted = select(func.count()).where(invoice_lines.c.credit.is_not(None))

@@ -16,6 +16,7 @@ from sqlalchemy import Engine, create_engine, event, make_url, text
 
 from garant.time import Instant, parse_instant
 from shared.database import DatabaseConfig, migrate, open_engine
+from tests.chosen_terms import keep_terms_in_billing
 from tests.containers import POSTGRES_IMAGE, choose_image, postgres_container
 from tests.plugins.selection import refuse_in_quick_suite
 from tests.plugins.shared_servers import shared_server, until_the_end
@@ -63,7 +64,8 @@ def empty_url(kind: str, directory: Path) -> Iterator[str]:
 
 @contextmanager
 def migrated_database(kind: str, directory: Path, config: DatabaseConfig) -> Iterator[Engine]:
-    """An engine on a new database with the empty tables of a service, gone afterwards."""
+    """An engine on a new database with the empty tables of a service, gone afterwards. In billing's, the
+    built-in terms are chosen."""
     if kind == "sqlite":
         file = directory / f"{config.name}.db"
         shutil.copyfile(_sqlite_template(config), file)
@@ -168,3 +170,5 @@ def _migrate(url: str, config: DatabaseConfig) -> None:
     engine = open_engine(url, config)
     migrate(engine, config)
     engine.dispose()
+    if config.name == "billing":
+        keep_terms_in_billing(url)

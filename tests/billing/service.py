@@ -16,6 +16,7 @@ from services.billing.app import serve
 from services.billing.settings import BillingSettings
 from shared.clock import Clock, wall_clock
 from shared.settings import KafkaSettings
+from tests.chosen_terms import keep_terms_in_billing
 from tests.waiting import WITHIN_S
 
 TOKEN = "token-of-the-test"  # noqa: S105
@@ -56,6 +57,7 @@ async def run_service(
     kafka: KafkaSettings, url: str, home: Path, clock: Clock = wall_clock, **settings: Any
 ) -> AsyncIterator[Service]:
     """Runs the service in this process until the block ends."""
+    keep_terms_in_billing(url)
     chosen = make_settings(url, **settings)
     task = asyncio.create_task(serve(chosen, kafka, home, clock))
     try:

@@ -23,6 +23,7 @@ from shared.kafka.publish import publish_events
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL
+from tests.chosen_terms import keep_terms_in_billing
 from tests.faults.garant_processes import GarantProcess, foreign_environment, is_ready, process_starter
 from tests.postgres_server import PostgresServer, find_programs
 from tests.waiting import eventually
@@ -45,6 +46,7 @@ class Installation:
         self._admin = create_engine(self._server.url, isolation_level="AUTOCOMMIT")
         for name in DATABASES:
             self._execute(f"CREATE DATABASE {name}")
+        keep_terms_in_billing(self._url("billing"))
         self._start_broker()
         ensure_topics(self.kafka)
 

@@ -13,6 +13,7 @@ from rich.console import Console
 from cli.local.local_kafka import LocalKafka, fetch_kafka, start_local_kafka
 from cli.local.ports import HOST, free_port
 from tests.broker import FEW_PARTITIONS
+from tests.chosen_terms import keep_terms_in_billing
 from tests.faults.broker_proxy import BrokerProxy
 from tests.faults.garant_processes import (
     CLOCK,
@@ -104,6 +105,7 @@ class LocalInstallation:
         self.proxy = BrokerProxy(self._ports["behind_proxy"])
         self.start_broker()
         self.database = PostgresServer()
+        keep_terms_in_billing(self.database.url)
         self.run_garant("platform", "topics", "apply")
         for name in (*SLA, *BILLING):
             (self.home / name).mkdir()

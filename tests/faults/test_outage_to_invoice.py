@@ -23,6 +23,7 @@ from shared.kafka.blocking_reader import read_topic
 from shared.kafka.publish import publish_events
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, MONTHS, QUOTA, UPTIME_CHANGES, Topic
+from tests.chosen_terms import keep_terms_in_billing
 from tests.faults.garant_processes import GarantProcess, is_ready, process_starter
 from tests.faults.service_environment import kafka_environment
 from tests.sla.service import replayed
@@ -51,6 +52,7 @@ class Installation:
         self.kafka, self.home = kafka, home
         self.ports = {name: free_port() for name in ("http", "tcp", "sla", "billing", "probe")}
         self.processes: dict[str, GarantProcess] = {}
+        keep_terms_in_billing(f"sqlite:///{home / 'billing.db'}")
         config = home / "probes.yaml"
         config.write_text(PROBES.format(**self.ports))
         port = {name: str(number) for name, number in self.ports.items()}

@@ -10,6 +10,7 @@ import httpx2 as httpx
 from kafka import KafkaAdminClient
 
 from cli.local.ports import HOST, free_port
+from tests.chosen_terms import keep_terms_in_billing
 from tests.faults.garant_processes import GarantProcess, process_starter
 from tests.platform.secure_kafka import SecureKafka
 
@@ -23,6 +24,7 @@ class Installation:
         self.secure, self.prefix, self.directory = secure, prefix, directory
         self.ports = {name: free_port() for name in ("sla", "billing", "support")}
         self.processes: dict[str, GarantProcess] = {}
+        keep_terms_in_billing(f"sqlite:///{directory / 'billing.db'}")
 
     def start(self, service: str) -> None:
         environment = {

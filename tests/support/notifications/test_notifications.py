@@ -29,6 +29,7 @@ from services.support.tickets.ticket_events import NewTicket, open_ticket, recor
 from shared.database import read_transaction, write_transaction
 from shared.topics import TOPIC_OF
 from tests.broken_steps import break_for
+from tests.chosen_terms import keep_terms_in_support
 from tests.support.helper import SetClock
 
 NOW = "2026-11-24T15:21:00.000Z"
@@ -46,6 +47,7 @@ class Support:
         self.clock = SetClock(NOW)
         self.settings = SupportSettings(**{"staff": "staff@garant.example", "vendor": "Acme SA", **settings})
         self.offset = 0
+        keep_terms_in_support(engine)
         self.add(*contacts)
         self.consume()  # what is recorded before the first start is history
 

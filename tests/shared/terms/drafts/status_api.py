@@ -6,6 +6,7 @@ from contextlib import contextmanager
 
 from fastapi.responses import JSONResponse
 
+from garant.client.support.setup import GET_SETUP, KEEP_TERMS
 from garant.events import Source
 from garant.events.codec import encode, encode_entry
 from services.status.api import build_api
@@ -23,8 +24,20 @@ from tests.status.helper import site
 from tests.status.history.test_verdicts import new_projection
 
 
+class StandInSupport:
+    """Stores the choice of the built-in terms, as support does."""
+
+    def __init__(self):
+        self.skipped = []
+
+    async def call(self, endpoint):
+        if endpoint == KEEP_TERMS:
+            self.skipped = ["terms"]
+        return GET_SETUP.read({"skipped": self.skipped})
+
+
 @contextmanager
-def serve_terms(folder, subscriptions=None):
+def serve_terms(folder, subscriptions=None, support=None):
     """Yields the list of the published events."""
     projection, published = new_projection(), []
     if subscriptions is not None:
@@ -41,7 +54,13 @@ def serve_terms(folder, subscriptions=None):
             projection.accept_terms(projection.judged_terms(1))
 
     with migrated_database("sqlite", folder, DATABASE) as engine:
-        routes = terms_routes(engine, projection, Publisher(KafkaSettings(), wall_clock), wall_clock)
+        routes = terms_routes(
+            engine,
+            projection,
+            Publisher(KafkaSettings(), wall_clock),
+            support or StandInSupport(),
+            wall_clock,
+        )
         previews = preview_routes(engine, projection, site, wall_clock)
         api = build_api(
             engine,
