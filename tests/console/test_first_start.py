@@ -63,7 +63,7 @@ def test_the_country_fills_in_the_first_form(databases, browser, start_console):
         page.get_by_label("Time zone").select_option("America/Chicago")
         page.get_by_role("button", name="Save").click()
         expect(page.locator("main .head")).to_contain_text("America/Chicago")
-        expect(page.locator("#region, #skip-terms")).to_have_count(0)
+        expect(page.locator("#region, #step-terms")).to_have_count(0)
 
 
 def test_the_first_form_keeps_the_language_that_the_reader_reads_or_chose(databases, browser, start_console):

@@ -13,9 +13,11 @@ from fastapi.responses import PlainTextResponse
 from playwright.sync_api import expect
 from prometheus_client import CollectorRegistry, generate_latest
 
-from garant.client import SLA, STATUS, RequestRefused
+from garant.client import SLA, STATUS, SUPPORT, RequestRefused
 from services.billing.api import build_api
 from services.console.screens.terms.first_terms import drop_upgrade_warning
+from services.support.api import build_api as build_support_api
+from services.support.settings import SupportSettings
 from shared.database import wall_clock
 from shared.runtime.metrics import register_process_metrics
 from shared.terms.drafts.findings import Finding
@@ -23,8 +25,10 @@ from shared.terms.drafts.shapes import SHAPES
 from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, garant, serve_api
 from tests.console.conftest import find_accessibility_problems, signed_in
+from tests.console.console import form_token, new_console, sign_in
 from tests.console.test_terms_editor import press
 from tests.shared.terms.drafts.status_api import serve_terms
+from tests.support.helper import support_database
 
 VERSION = version("garant")
 OLDEST = "When did your oldest subscription begin?"
@@ -37,6 +41,8 @@ def published(tmp_path, clean_environment):
     with (
         billing_database("sqlite", tmp_path) as billing,
         serve_api(build_api(billing, RULES, TOKEN, wall_clock, list, list), "billing"),
+        support_database("sqlite", tmp_path) as support,
+        serve_api(build_support_api(support, SupportSettings(), TOKEN, wall_clock, list, list), "support"),
         serve_terms(tmp_path) as published,
     ):
         yield published
@@ -56,7 +62,7 @@ def test_a_new_vendor_answers_one_question_and_sees_its_page(published, browser,
     register_process_metrics(registry := CollectorRegistry(), "sla")
     with serve_sla(generate_latest(registry)), signed_in(browser, start_console(), "Olga") as page:
         page.goto("/terms")
-        expect(page.get_by_text("You haven’t published terms yet")).to_be_visible()
+        expect(page.get_by_text("Nobody has chosen these built-in terms yet")).to_be_visible()
         page.get_by_role("link", name="New terms").click()
         expect(page.get_by_label("If a subscription has several targets")).to_be_visible()
         expect(page.get_by_label(BUILT_IN_APPLIED)).to_have_count(0)
@@ -72,11 +78,42 @@ def test_a_new_vendor_answers_one_question_and_sees_its_page(published, browser,
         assert find_accessibility_problems(page) == []
         press(page, "Publish")
         expect(page.get_by_text("Terms published")).to_be_visible()
-        expect(page.get_by_text("You haven’t published terms yet")).to_have_count(0)
+        expect(page.get_by_text("Nobody has chosen")).to_have_count(0)
         expect(page.get_by_role("heading", name="Past")).to_have_count(0)
     [event] = published
     assert (event.effective_on, event.built_in_applied, event.major) == (date(2024, 3, 15), False, False)
     assert event.terms == SHAPES["simple"]
+
+
+def test_today_leads_to_the_built_in_terms_and_first_terms_remember_that_they_were_kept(
+    published, browser, start_console
+):
+    start_subscription("S-1", "2025-11-17")
+    with signed_in(browser, start_console(), "Olga") as page:
+        page.goto("/today")
+        page.get_by_role("link", name="Choose your terms").click()
+        expect(page.get_by_text("Nobody has chosen")).to_be_visible()
+        assert find_accessibility_problems(page) == []
+        page.get_by_role("button", name="Keep built-in terms").click()
+        expect(page.get_by_text("You haven’t published terms yet")).to_be_visible()
+        page.goto("/today")
+        expect(page.locator("#step-terms")).to_have_count(0)
+        page.goto("/terms/new")
+        expect(page.get_by_label(BUILT_IN_APPLIED)).to_have_value("yes")
+        page.get_by_label(OLDEST).fill("2026-01-01")
+        press(page, "Review changes")
+        press(page, "Publish")
+        expect(page.get_by_text("Terms published")).to_be_visible()
+    assert [one.built_in_applied for one in published] == [True]
+
+
+def test_only_those_who_may_publish_terms_may_keep_the_built_in_ones(published, tmp_path):
+    sign_in(console := new_console(tmp_path, wall_clock), "anna")
+    assert "Keep built-in terms" not in console.get("/terms").text
+    form = {"form": form_token(console.get("/today").text)}
+    assert console.post("/terms/keep", data=form).status_code == 403
+    assert console.post("/today/steps/terms/skip", data=form).headers["location"] == "/terms"
+    assert SUPPORT.get("/setup")["skipped"] == []
 
 
 def test_each_plan_has_a_page(published, browser, start_console):
@@ -106,6 +143,7 @@ def test_subscriptions_bring_back_the_question_even_during_the_review(published,
         page.evaluate("sessionStorage.clear(); localStorage.clear()")
         page.goto("/terms/new")
         expect(page.get_by_label(OLDEST)).to_have_value("2025-11-17")
+        expect(page.get_by_label(BUILT_IN_APPLIED)).to_have_count(0)
     assert published == []
 
 

@@ -12,6 +12,7 @@ from garant.client.billing.overview import GET_OVERVIEW
 from garant.client.billing.seller import GET_SELLER
 from garant.client.status.terms import LIST_TERMS
 from garant.client.support.setup import GET_SETUP
+from garant.terms import BUILT_IN_VERSION
 from garant.time import parse_instant
 from services.console.screens.today.setup_steps import lacks_history, list_steps
 from services.console.screens.today.subscription_tasks import find_unmeasured
@@ -66,6 +67,26 @@ def name_steps(**answers: Any) -> list[str]:
 def test_a_step_is_gone_when_it_is_done_or_does_not_apply(answers: dict[str, Any], gone: set[str]) -> None:
     new = {"terms": [BUILT_IN], "seller": SELLER, "measuring": {}, "overview": {"subscriptions": 0}}
     assert set(name_steps(**{**new, "setup": SETUP, **answers})) == ALL - gone
+
+
+@pytest.mark.parametrize(
+    ("before", "starts_on", "skipped", "names"),
+    [
+        (BUILT_IN_VERSION, "2026-12-31", [], ["built_in"]),
+        (BUILT_IN_VERSION, "2027-01-01", [], []),
+        (BUILT_IN_VERSION, "2026-12-31", ["terms"], []),
+        (BUILT_IN_VERSION, "2026-12-31", ["built_in"], []),
+        ("none", "2026-12-31", [], []),
+    ],
+)
+def test_unchosen_built_in_terms_are_a_step_if_they_cover_a_subscription(
+    before: str, starts_on: str, skipped: list[str], names: list[str]
+) -> None:
+    terms, overview = (
+        [OWN, BUILT_IN | {"version": before}],
+        {"subscriptions": 1, "first_starts_on": starts_on},
+    )
+    assert name_steps(terms=terms, overview=overview, setup=MAILBOX | {"skipped": skipped}) == names
 
 
 @pytest.mark.parametrize(("skipped", "is_told"), [([], True), (["france"], False)])

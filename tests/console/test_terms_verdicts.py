@@ -16,6 +16,7 @@ from shared.settings import KafkaSettings
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.databases import migrated_database
+from tests.shared.terms.drafts.status_api import StandInSupport
 from tests.sla.story import published
 from tests.status.history.test_verdicts import IN_TIME, NOW, TOO_LATE, with_terms
 
@@ -29,7 +30,11 @@ def test_terms_are_listed_by_verdict_and_a_form_says_why_it_was_not_taken(browse
 
     with migrated_database("sqlite", tmp_path, DATABASE) as engine:
         routes = terms_routes(
-            engine, projection, EventPublisher(KafkaSettings(), lambda: NOW, take_turn), lambda: NOW
+            engine,
+            projection,
+            EventPublisher(KafkaSettings(), lambda: NOW, take_turn),
+            StandInSupport(),
+            lambda: NOW,
         )
         api = build_api(
             engine, TOKEN, lambda: NOW, lambda: projection.config, AddressRules(), list, list, [routes]

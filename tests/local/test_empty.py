@@ -112,6 +112,7 @@ def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
         assert find_accessibility_problems(page) == []
         assert "All caught up" not in today(page)
         assert STATUS.get("/targets") == SUPPORT.get("/accounts") == BILLING.get("/subscriptions") == []
+        page.get_by_role("link", name="Choose your terms").click()
         page.get_by_role("button", name="Keep built-in terms").click()
         eventually(lambda: SUPPORT.get("/setup")["skipped"] == ["terms"])
 

@@ -32,7 +32,8 @@ from tests.waiting import WITHIN_S, eventually
 
 def terms(version="2099", effective_on="2099-01-01"):
     document = json.loads(encode(BUILT_IN))
-    return {"version": version, "effective_on": effective_on, "major": False, "terms": document}
+    about = {"version": version, "effective_on": effective_on, "major": False}
+    return about | {"terms": document, "built_in_applied": False}
 
 
 def count(kafka, topic):

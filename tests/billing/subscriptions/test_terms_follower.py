@@ -7,11 +7,15 @@ import pytest
 from msgspec.structs import replace
 from structlog.testing import capture_logs
 
+from garant.client import SUPPORT
 from garant.events.terms import terms_event
 from garant.terms import BUILT_IN, BUILT_IN_VERSION
 from services.billing.app import serve
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import BILLING_DATABASE, terms_records
+from services.support.api import build_api as build_support_api
+from services.support.settings import SupportSettings
+from shared.clock import wall_clock
 from shared.database import read_transaction
 from shared.kafka.connection import KafkaConnection
 from shared.terms.follower import TermsFollower, catch_up_with_terms
@@ -19,8 +23,11 @@ from shared.topics import CREDITS, TERMS_EVENTS
 from tests.billing.helper import credit
 from tests.billing.service import Service, make_settings, wait_for
 from tests.billing.test_service import SUBSCRIPTION, publish
+from tests.chosen_terms import keep_terms_in_billing
+from tests.commands.helper import TOKEN, garant, serve_api
 from tests.databases import SetClock, migrated_database
 from tests.stored_terms import store_terms
+from tests.support.helper import support_database
 
 AUCKLAND = replace(BUILT_IN, zone="Pacific/Auckland")
 FIRST = terms_event("first", date(2020, 1, 1), False, AUCKLAND)
@@ -70,7 +77,8 @@ async def test_a_zone_that_is_set_wins_with_a_warning(kafka_settings, tmp_path, 
 
 async def test_the_first_terms_move_the_date_of_invoices_and_hold_credits_without_a_restart(topics, tmp_path):
     clock = SetClock("2026-12-31T12:00:00.000Z")
-    settings = make_settings(f"sqlite:///{tmp_path}/billing.db", issue_every_s=0.1)
+    keep_terms_in_billing(url := f"sqlite:///{tmp_path}/billing.db")
+    settings = make_settings(url, issue_every_s=0.1)
     running, service = asyncio.create_task(serve(settings, topics, tmp_path, clock)), Service(settings.port)
     try:
         await wait_for(service.is_ready)
@@ -86,3 +94,24 @@ async def test_the_first_terms_move_the_date_of_invoices_and_hold_credits_withou
     finally:
         running.cancel()
         await asyncio.wait([running])
+
+
+async def test_the_command_that_keeps_the_built_in_terms_lifts_their_holds(topics, tmp_path, monkeypatch):
+    with (
+        support_database("sqlite", tmp_path) as support,
+        serve_api(build_support_api(support, SupportSettings(), TOKEN, wall_clock, list, list), "support"),
+    ):
+        url = f"sqlite:///{tmp_path}/billing.db"
+        settings = make_settings(url, support_url=SUPPORT.url, support_token=TOKEN)
+        monkeypatch.setenv("GARANT_BILLING_URL", f"http://127.0.0.1:{settings.port}")
+        monkeypatch.setenv("GARANT_BILLING_TOKEN", settings.token.get_secret_value())
+        running, service = asyncio.create_task(serve(settings, topics, tmp_path)), Service(settings.port)
+        try:
+            await wait_for(service.is_ready)
+            publish(topics, CREDITS, [replace(credit("10.00"), terms=BUILT_IN_VERSION)])
+            await wait_for(lambda: service.request("GET", "/held"))
+            await asyncio.to_thread(garant, "terms keep")
+            await wait_for(lambda: service.request("GET", "/credits?status=open"))
+        finally:
+            running.cancel()
+            await asyncio.wait([running])

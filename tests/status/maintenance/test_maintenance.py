@@ -173,6 +173,9 @@ def test_terms_are_published_with_their_author_and_not_for_today(
     (built_in,) = ask(page, "GET", "/terms").json()
     assert (built_in["state"], built_in["effective_on"]) == ("in force", None)
     new = {"version": "2030", "effective_on": "2030-01-01", "major": False, "terms": built_in["terms"]}
+    away = ask(page, "POST", "/terms", new)  # only support knows whether the built-in terms were kept
+    assert (away.status_code, "Nothing was published" in away.text) == (503, True)
+    new["built_in_applied"] = False
     published = ask(page, "POST", "/terms", new)
     assert published.status_code == 201, published.text
     assert (published.json()["state"], published.json()["author"]) == ("coming", "anna")
@@ -197,4 +200,4 @@ def test_terms_are_published_with_their_author_and_not_for_today(
     file.write_text(json.dumps(new | {"version": "2031", "effective_on": "2031-01-01"}))
     assert "state: coming" in garant("terms publish", str(file))
     listed = [one["version"] for one in ask(page, "GET", "/terms").json()]
-    assert listed == ["2031", "2030", built_in["version"]]
+    assert listed == ["2031", "2030", "none"]

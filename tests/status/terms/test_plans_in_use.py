@@ -122,7 +122,7 @@ def test_the_api_names_the_plan_and_some_of_its_subscriptions(engine, path):
     projection.state.journal.subscriptions = journal_of(
         *(replace(GOLD, subscription=f"S-{number}") for number in range(5))
     )
-    api.include_router(terms_routes(engine, projection, None, lambda: NOW))
+    api.include_router(terms_routes(engine, projection, None, None, lambda: NOW))
     body = {"version": "2", "effective_on": "2027-03-01", "major": False}
     (problem,) = (
         TestClient(api).post(path, json=body | {"terms": msgspec.to_builtins(BUILT_IN)}).json()["detail"]

@@ -10,10 +10,12 @@ from sqlalchemy import update
 
 from garant import events
 from garant.terms import BUILT_IN, BUILT_IN_VERSION
-from garant.time import DAY, parse_instant
+from garant.time import DAY, HOUR, parse_instant
+from services.support.notifications.pending_notifications import list_pending
 from services.support.tables import outbox, outgoing_emails
 from services.support.tickets.without_support import drop_built_in_deadlines
-from shared.database import write_transaction
+from shared.database import read_transaction, write_transaction
+from tests.chosen_terms import forget_choice, keep_terms_in_support
 from tests.stored_terms import store_terms
 from tests.support.helper import Inbox, email
 from tests.support.notifications.test_notifications import DUE, NOW, YEAR, Support, at, notice
@@ -77,6 +79,26 @@ def test_a_quota_is_listed_and_warned_of_only_if_it_was_promised(support, applie
     support.consume(events.QuotaWarned("A-1", "S-1", YEAR, 75, 700, 900, at(0)))
     publish(support, applied, effective_on)
     assert (len(worklist(support).quotas), len(support.write())) == (expected, expected)
+
+
+@pytest.mark.parametrize(
+    ("then", "sent", "waiting"),
+    [("keep", 1, 0), ("correct and keep", 0, 0), ("deny", 0, 0), ("cover", 1, 0), ("default", 0, 1)],
+)
+def test_a_quota_warning_waits_until_terms_are_chosen(support, then, sent, waiting):
+    forget_choice(support.engine)
+    support.consume(events.QuotaWarned("A-1", "S-1", YEAR, 75, 700, 900, at(0)))
+    assert support.write() == []
+    if "correct" in then:
+        support.consume(events.QuotaRestored("A-1", "S-1", YEAR, 75, 600, 900, at(1)))
+    if "keep" in then:
+        keep_terms_in_support(support.engine)
+    else:
+        publish(support, then == "default", YEAR if then == "cover" else date(2026, 6, 1))
+    support.clock.now += HOUR
+    assert len(support.write()) == sent
+    with read_transaction(support.engine) as connection:
+        assert len(list_pending(connection, 10)) == waiting
 
 
 @both_answers

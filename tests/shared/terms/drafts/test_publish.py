@@ -52,7 +52,7 @@ def changes(text):
 
 def test_first_terms_begin_in_the_past_and_a_dry_run_shows_what_is_published(published, write):
     file = write("--effective-on 2025-01-01 --holidays CH --years 2025", "99.5", "99,9 %")
-    shown = garant("terms publish --dry-run", file)
+    shown = garant("terms publish --dry-run --built-in-applied yes", file)
     assert changes(shown)[:2] == [
         ["uptime.target_percent", "99.5", "99.9"],
         ["support.holidays.2025-01-01", "no", "holiday", "closed"],
@@ -62,7 +62,7 @@ def test_first_terms_begin_in_the_past_and_a_dry_run_shows_what_is_published(pub
     assert "Nobody is emailed" in shown
     assert published == []
 
-    result = run("terms publish", file)
+    result = run("terms publish --built-in-applied yes", file)
     assert shown.startswith(result.stderr)
     assert changes(result.stderr) == changes(shown)
     assert (
@@ -125,16 +125,16 @@ def test_the_api_refuses_unknown_keys_but_the_log_is_read_as_before(published):
 
 
 def test_terms_with_plans_are_published_fetched_and_published_again(published, write, tmp_path):
-    shown = run("terms publish", write("plans --zone Pacific/Auckland --effective-on 2025-01-01")).stderr
+    file = write("plans --zone Pacific/Auckland --effective-on 2025-01-01")
+    shown = run("terms publish --built-in-applied yes", file).stderr
     assert ["outage", "promised", "no", "promise"] in changes(shown)
     assert ["plans.enterprise.support.always_open", "none", "down,", "serious"] in changes(shown)
     assert "fix the time zone for good: Pacific/Auckland" in shown
     assert "warning" not in shown
     assert type(published[0]) is TermsPublishedV3
     assert garant("terms show 2025-01-01") == garant("terms template plans --yaml --effective-on 2025-01-01")
-    assert json.loads(garant("terms show 2025-01-01 --json")) == json.loads(
-        json.dumps(request_body(published[0]))
-    )
+    fetched = json.loads(garant("terms show 2025-01-01 --json")) | {"built_in_applied": True}
+    assert fetched == json.loads(json.dumps(request_body(published[0])))
     assert "zone: Pacific/Auckland" in garant("terms show 2023-02-02")
     assert "`garant terms list`" in refusal("terms show other")
 
@@ -168,7 +168,7 @@ def test_traps_are_warned_of_and_do_not_stop_publishing(published, write):
         ("longer_outage_pays_less", ["terms", "outage"]),
         ("built_in_terms_apply_before", ["effective_on"]),
     ]
-    shown = garant("terms publish --dry-run", file)
+    shown = garant("terms publish --dry-run --built-in-applied yes", file)
     assert f"warning: {file}:2: effective_on: {warnings[1]['message']}" in shown
     assert "24 h 0 min earns 750.00, and one that lasts a minute more only 100.07" in shown
     assert STATUS.post("/terms", body)["warnings"] == warnings
@@ -226,7 +226,7 @@ def test_a_plan_with_a_part_of_a_section_is_told_that_it_needs_the_whole(write):
 
 def test_first_terms_can_say_that_the_built_in_ones_never_applied(published, write):
     file = write("tiers --effective-on 2099-01-01")
-    assert "publish with `--built-in-applied no`" in garant("terms publish --dry-run", file)
+    assert "add `--built-in-applied no`" in garant("terms publish --dry-run --built-in-applied yes", file)
     shown = run("terms publish --built-in-applied no", file).stderr
     assert "nothing is promised before 2099-01-01" in shown
     assert "99.5" not in shown
@@ -238,12 +238,11 @@ def test_first_terms_can_say_that_the_built_in_ones_never_applied(published, wri
     assert "quota: null" in garant("terms show")
 
 
-def test_a_terminal_asks_about_the_built_in_terms_once(published, write, monkeypatch):
+def test_a_terminal_asks_whether_the_outages_of_targets_add_up(published, write, monkeypatch):
     monkeypatch.setattr("cli.commands.terms.is_interactive", lambda: True)
-    assert "write `targets: worst`" in str(run("terms publish", write(""), typed="no\nno\n").exception)
-    garant("terms publish", write("--effective-on 2099-01-01"), typed="\nno\nyes\n")
-    assert "Did you promise" not in garant("terms publish", write("--effective-on 2099-02-01"))
-    assert [one.built_in_applied for one in published] == [False, True]
+    assert "write `targets: worst`" in str(run("terms publish", write(""), typed="no\n").exception)
+    garant("terms publish", write("--effective-on 2099-01-01"), typed="yes\n")
+    assert "add up in your contract" not in garant("terms publish", write("--effective-on 2099-02-01"))
 
 
 def test_an_answer_about_the_built_in_terms_is_never_passed_over(published, write):
@@ -253,7 +252,7 @@ def test_an_answer_about_the_built_in_terms_is_never_passed_over(published, writ
     assert "built_in_applied" in refusal("terms publish", answering("perhaps"))
     same_name = write("--effective-on 2023-02-02")
     assert "name of the built-in terms" in refusal("terms publish --built-in-applied no", same_name)
-    garant("terms publish", write("--effective-on 2099-01-01"))
+    garant("terms publish --built-in-applied yes", write("--effective-on 2099-01-01"))
     assert "only the first terms (2099-01-01)" in refusal("terms publish", answering("no"))
     assert [b"built_in" in encode(one) for one in published] == [False]
 
