@@ -49,8 +49,8 @@ _REVIEWS = {
     "shows the gaps; correct them with `garant target correct` or `garant subscription change`.",
     "unconfirmed": "the credit would be smaller without outages that only another monitor has reported. "
     "Confirm them on the credit's page in the console, or with `garant target correct TARGET down`.",
-    "unpromised": "the credit follows from the built-in terms, which never applied to your customers. "
-    "`garant credit decline` writes it off.",
+    "unpromised": "the credit follows from the built-in terms, which you have not chosen. If you promised "
+    "them, `garant terms keep` approves it. Otherwise `garant credit decline` writes it off.",
     "declined": "the credit has risen since it was declined, or is for the same time or tickets as a "
     "declined credit. A release pays only the held amount; what was declined stays declined.",
     "restated": "new rules lead to other revisions. `garant credit quarantine` shows the new total.",
