@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import pytest
+from fastapi import FastAPI
+from fastapi.testclient import TestClient
 
 from garant.client import SUPPORT
 from garant.client.support.setup import GET_SETUP, KEEP_TERMS
+from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.holds.decisions import decline_credits
 from services.billing.credits.holds.terms_choice import TermsChoice, keep_terms_if_paid
 from services.billing.credits.holds.unpromised import find_hidden_credits
@@ -14,7 +17,7 @@ from services.support.settings import SupportSettings
 from shared.web.support_client import SupportClient
 from tests.billing.credits.test_built_in_terms import NOVEMBER, answer, miss_november
 from tests.billing.credits.test_unmeasured_credits import CREDIT
-from tests.billing.helper import ON_BOTH, lines
+from tests.billing.helper import DEFAULT_LIMITS, ON_BOTH, lines
 from tests.billing.transfers.test_credits_only import approved
 from tests.chosen_terms import forget_choice
 from tests.commands.helper import TOKEN, serve_api
@@ -118,3 +121,13 @@ def test_paying_one_released_credit_chooses_nothing(billing, choice):
     assert (CREDIT, "-3.29") in lines(billing.issue("2025-12-01")[0])
     start(billing, choice)
     assert not SUPPORT.call(GET_SETUP).keeps_built_in_terms
+
+
+def test_a_preview_says_that_a_credit_would_be_held_until_the_choice(billing, choice):
+    api = FastAPI(routes=limit_preview_routes(billing.engine, DEFAULT_LIMITS, billing.clock).routes)
+    body = {"revisions": [["A-1", CREDIT, "CHF", "3.29"]]}
+    forget_choice(billing.engine)
+    start(billing, choice)
+    assert TestClient(api).post("/credit-limits/preview", json=body).json()["held"] == [CREDIT]
+    keep(choice)
+    assert TestClient(api).post("/credit-limits/preview", json=body).json()["held"] == []

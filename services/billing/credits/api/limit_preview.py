@@ -13,6 +13,7 @@ from sqlalchemy import Connection, Engine, func, select
 from garant.client.billing.credits import LimitPreviewResponse
 from garant.money import Amount, format_amount, parse_amount
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
+from services.billing.credits.holds.unpromised import find_unpromised
 from services.billing.credits.ledger import CHECK_OF_ENTRY, IS_HELD, read_entries
 from services.billing.credits.limits import CreditLimits, GrantedToday, check_limits
 from services.billing.credits.search import credit_subscription
@@ -38,6 +39,7 @@ def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> 
             balances = compute_balances([one for one in entries if one.credit in lowered])
             declined = {after.credit for _, after in revised if after.decline_reason and after.open > 0}
             raised = {credit for _, credit, _, amount in body.revisions if parse_amount(amount) > 0}
+            held += find_unpromised(connection, raised)
             return LimitPreviewResponse(
                 deducted={one.credit: format_amount(one.used + one.settled) for one in balances},
                 held=sorted({*held, *(declined & raised)}),

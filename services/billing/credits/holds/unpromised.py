@@ -19,7 +19,7 @@ from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import counters, ledger_entries, releases
 from shared.database.outbox_restore import read_counter
-from shared.terms.credit_periods import is_credit_promised
+from shared.terms.credit_periods import is_credit_promised, split_credit_id
 from shared.terms.versions import TermsVersions
 
 KEEPS_BUILT_IN = "built-in terms.kept"
@@ -79,6 +79,21 @@ def find_hidden_credits(connection: Connection, account: str) -> set[str]:
         for one in entries
         if not is_credit_promised(terms, one.period, starts.get(one.subscription, date.min))
     } - {*released, *(one.credit for one in entries if one.invoice or one.document)}
+
+
+def find_unpromised(connection: Connection, credits: Collection[str]) -> set[str]:
+    """Returns those of the credit ids whose period falls under built-in terms that the vendor has not chosen.
+    The credits need not be booked yet."""
+    terms = as_chosen(connection, accepted_terms(connection))
+    if terms.is_promised(BUILT_IN_VERSION):
+        return set()
+    parts = {one: split_credit_id(one) for one in credits}
+    starts = _read_starts(connection, {subscription for subscription, _, _ in parts.values()})
+    return {
+        one
+        for one, (subscription, _, period) in parts.items()
+        if not is_credit_promised(terms, period, starts.get(subscription, date.min))
+    }
 
 
 def has_paid_under_built_in_terms(connection: Connection, *, credits_only: bool) -> bool:
