@@ -200,4 +200,4 @@ def test_terms_are_published_with_their_author_and_not_for_today(
     file.write_text(json.dumps(new | {"version": "2031", "effective_on": "2031-01-01"}))
     assert "state: coming" in garant("terms publish", str(file))
     listed = [one["version"] for one in ask(page, "GET", "/terms").json()]
-    assert listed == ["2031", "2030", "none"]
+    assert listed == ["2031", "2030", built_in["version"]]
