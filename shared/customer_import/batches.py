@@ -9,7 +9,7 @@ from typing import Any
 from msgspec import Struct
 
 from shared.customer_import.columns import ADDRESS_COLUMNS
-from shared.customer_import.findings import finding
+from shared.customer_import.findings import Finding, finding
 from shared.customer_import.report import Change, PlannedEmail, RowResult
 from shared.customer_import.sheet import SheetRow
 from shared.user_input.addresses import NamedAddress
@@ -28,6 +28,8 @@ class ImportRow(Struct):
     contacts: list[NamedAddress]
     contact_changes: list[Change] = []
     emails: list[PlannedEmail] = []
+    problems_if_changed: dict[str, list[Finding]] = {}
+    """For some columns, the problems that refuse the row only if billing would apply that column's cell."""
 
     @property
     def is_wanted(self) -> bool:
@@ -48,7 +50,11 @@ def prepare_row(row: SheetRow) -> ImportRow:
     result.warnings += row.warnings
     if row.repeats is not None and not row.warnings:
         result.warnings.append(finding("repeated_row", line=row.repeats))
-    return ImportRow(row, result, body, contacts)
+    prepared = ImportRow(row, result, body, contacts)
+    if row.successor:
+        ended = finding("price_of_ended", "price", subscription=row.subscription, successor=row.successor)
+        prepared.problems_if_changed["price"] = [ended]
+    return prepared
 
 
 def refuse_disagreeing(rows: Sequence[ImportRow]) -> None:

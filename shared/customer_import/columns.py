@@ -175,7 +175,7 @@ FIELDS = (
 CHOICE_COLUMNS = ("plan", "term", "deployment", "targets")
 """The columns whose cell values the user can map to other values."""
 
-Confirmation = Literal["new-customers", "quota", "no-targets"]
+Confirmation = Literal["new-customers", "new-subscriptions", "quota", "no-targets"]
 """The questions of an import that a person can answer with "yes, that is right"."""
 
 INVOICED_COLUMNS = (*PRICE_COLUMNS, "currency", "term", "starts_on", "ends_on", "invoice_from")

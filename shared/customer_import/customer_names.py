@@ -22,7 +22,8 @@ from shared.user_input.words import fold_text, plain_text
 
 _UMLAUTS = str.maketrans({"ä": "ae", "ö": "oe", "ü": "ue", "'": None, ".": None})
 _LEGAL_FORM = re.compile(r"(-(inc|corp|co|p?llc|llp|ltd|plc|gmbh|ag|kg|ug|se|sas?|sa?rl|spa))+$")
-_MAX_CANDIDATES = 5
+_GENERATED = re.compile("c-[a-z2-7]{10}")
+_MAX_CANDIDATES, _MAX_NAMED = 100, 5
 
 
 class Customers(NamedTuple):
@@ -62,28 +63,44 @@ def generate_id(name: str, id_key: str) -> str:
     return f"c-{b32encode(digest)[:10].decode().lower()}"
 
 
-def drop_new_accounts(rows: list[SheetRow], customers: Customers) -> list[SheetRow]:
+def drop_new_accounts(rows: list[SheetRow], customers: Customers, answers: NameAnswers) -> list[SheetRow]:
     """Avoids duplicate customers if a sheet has gained a column of account IDs since its first import.
 
-    Removes a row's unknown account ID if the row's name belongs to an account that the sheet does not list,
-    and either that account has the row's start date or the column of IDs is only a guess.
+    Removes a row's unknown account ID, so that the row is matched by its name, if it may mean a customer whom
+    the sheet does not list. That customer has the row's start date, and either the row's name or an ID that
+    Garant chose. If the column of IDs is only a guess, the name is enough.
     """
+    with_both = (row for row in rows if {"account", "name"} <= row.values.keys())
+    new = {row.line for row in with_both if row.values["account"] not in customers.names}
     listed = {row.values.get("account") or _normalize_name(row.values.get("name", "")) for row in rows}
-    others = {
-        slugify(name or account): account
-        for account, name in customers.names.items()
-        if listed.isdisjoint((account, _normalize_name(name or account)))
+    unlisted = {
+        id: slugify(name or id)
+        for id, name in (customers.names.items() if new else ())
+        if listed.isdisjoint((id, _normalize_name(name or id)))
     }
+    by_name = {name: id for id, name in unlisted.items()}
+    chosen = {id for id, name in unlisted.items() if id == name or _GENERATED.fullmatch(id)}
+    days = {day for day, ids in customers.starts.items() if not chosen.isdisjoint(ids)}
 
-    def drop(row: SheetRow) -> SheetRow:
-        is_unknown = "account" in row.values and row.values["account"] not in customers.names
-        if not (other := is_unknown and others.get(slugify(row.values.get("name", "")))):
-            return row
-        if "account" in row.guessed or other in customers.starts.get(row.values.get("starts_on", ""), ()):
-            return structs.replace(row, values={k: one for k, one in row.values.items() if k != "account"})
-        return row
+    def is_known(row: SheetRow) -> bool:
+        name, day = row.values["name"], row.values.get("starts_on", "")
+        same = {
+            by_name.get(slugify(name)),
+            generate_id(name, customers.id_key),
+            slugify(name),
+        } & unlisted.keys()
+        if name in answers.renamed or (same and "account" in row.guessed):
+            return True
+        return not same.isdisjoint(customers.starts.get(day, ())) or (
+            day in days and not answers.others_are_new
+        )
 
-    return [drop(row) for row in rows]
+    return [
+        structs.replace(row, values={field: one for field, one in row.values.items() if field != "account"})
+        if row.line in new and is_known(row)
+        else row
+        for row in rows
+    ]
 
 
 def find_accounts(
@@ -108,15 +125,19 @@ def find_accounts(
 
     def place(row: SheetRow) -> SheetRow:
         name, warnings = row.values["name"], row.warnings
-        same = found[key := _normalize_name(name)]
+        same, day = found[key := _normalize_name(name)], row.values.get("starts_on", "")
+        # Earlier releases made IDs of names, so such an ID finds a customer whom staff have renamed.
+        if not same and slugify(name) in unlisted and slugify(name) in customers.starts.get(day, ()):
+            same = [slugify(name)]
         rivals = same or [other for other in spellings[slugify(name)] if other != typed[key]]
         if len(same) > 1 or (rivals and not same):
             problem = finding("which_customer", "name", name=name, others=", ".join(rivals))
             return structs.replace(row, problems=(*row.problems, problem))
-        alike = by_stem[_stem(name)] + by_start.get(row.values.get("starts_on", ""), [])[:_MAX_CANDIDATES]
+        alike = by_stem[_stem(name)] + by_start.get(day, [])[:_MAX_CANDIDATES]
         if alike and not same and not answers.others_are_new:
             ids = list(dict.fromkeys(alike))[:_MAX_CANDIDATES]
-            others = ", ".join(f"{names[id]} ({id})" if names[id] else id for id in ids)
+            others = ", ".join(f"{names[id]} ({id})" if names[id] else id for id in ids[:_MAX_NAMED])
+            others += ", …" * (len(ids) > _MAX_NAMED)
             question = finding("renamed_or_new", "name", name=name, others=others, ids=" ".join(ids))
             return structs.replace(row, problems=(*row.problems, question))
         if same and key not in renamed and _normalize_name(names[same[0]]) != key:

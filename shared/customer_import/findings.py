@@ -26,6 +26,11 @@ QUESTIONS = {
         "{name!r} may be a new name of a customer who is not in the file: {others}. If so, give --renamed "
         "'{name}=ID'. If all such names are new customers, give --confirm new-customers"
     ),
+    "same_subscription": (
+        "{subscription} would start beside {existing}, which has the same customer and start, and is not in "
+        "the file. If they are the same, write Garant's IDs into the file, or ignore its column of "
+        "subscription IDs with --column. Otherwise give --confirm new-subscriptions"
+    ),
     "quota_currency": (
         "{currency} {annual_price} a year would include {hours} support hours, because the terms give one "
         "for each {per_hour} in any currency. Publish terms with an amount for each currency (`per_hour`), "
@@ -69,6 +74,10 @@ MESSAGES = QUESTIONS | {
     "price_period": (
         "the column {header!r} is not for this row's billing period, which would cost {price}, not {amount}; "
         "give --column '{header}={column}', or rename the column if {amount} is right"
+    ),
+    "price_of_ended": (
+        "the row has the start of {subscription}, which is followed by {successor}; to change the price "
+        "of {successor}, give the row its start and billing period"
     ),
     "amounts_disagree": "is it {monthly} a month or {yearly} a year? Empty or ignore the other one",
     "other_period": "a billing period of {months} months is not supported, only one of 1, 3, 6 or 12",

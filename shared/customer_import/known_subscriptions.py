@@ -85,7 +85,7 @@ def _match_names(
         starts[str(one.starts_on)].add(one.account)
     customers = Customers({one.account: "" for one in known.values()} | names, starts, id_key)
     listed = {known[row.subscription].account: "" for row in rows if row.subscription in known}
-    rows = drop_new_accounts(rows, customers)
+    rows = drop_new_accounts(rows, customers, answers)
     listed |= {row.values["account"]: row.values.get("name", "") for row in rows if "account" in row.values}
     named = [row for row in rows if _has_only_name(row) and row.subscription not in known]
     placed = {row.line: row for row in find_accounts(named, customers, listed, answers)} if named else {}
@@ -136,7 +136,11 @@ def _find_id(row: SheetRow, own: list[SubscriptionResponse], is_taken: bool) -> 
         ids = ", ".join(one.subscription for one in meant) or account
         return structs.replace(row, problems=(finding("which_subscription", account=account, ids=ids),))
     id = meant[0].subscription if meant else account
-    return structs.replace(row, subscription=id, values=row.values | {"subscription": id})
+    end = meant[0].ends_on if meant else None
+    successor = next((one.subscription for one in own if end and one.starts_on >= end), "")
+    return structs.replace(
+        row, subscription=id, values=row.values | {"subscription": id}, successor=successor
+    )
 
 
 def _convert_price(row: SheetRow, known: SubscriptionResponse | None) -> SheetRow:

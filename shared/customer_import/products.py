@@ -21,6 +21,12 @@ def match_products(
     row. `own` are the account's subscriptions. Newly generated IDs are added to `taken`."""
     account, listed = rows[0].values["account"], Counter(map(fold_product, rows))
     meant = {key: [one for one in own if key and fold_text(one.product) == key] for key in listed}
+    # A generated ID still finds a subscription whose product staff have renamed.
+    renamed = {one.subscription: one for one in own if one.product and fold_text(one.product) not in listed}
+    for row in rows:
+        if not meant[fold_product(row)] and (one := renamed.get(_generate_id(row))):
+            meant[fold_product(row)].append(one)
+    own = [one for one in own if one.subscription not in renamed or [one] not in meant.values()]
     unmatched = [row for row in rows if not meant[fold_product(row)]]
     unlisted = []
     for one in (one for one in own if not meant.get(fold_text(one.product)) or not one.product):
@@ -41,13 +47,19 @@ def match_products(
         elif rivals:
             yield "", finding("which_product", "product", **about)
         else:
-            stem = "-".join([account, *re.findall("[a-z0-9]+", slugify(product))])[:90]
+            stem = _generate_id(row)
             taken.add(
                 id := next(
                     one for one in chain([stem], (f"{stem}-{n}" for n in count(2))) if one not in taken
                 )
             )
             yield id, finding("product_added", "product", **about) if unlisted else None
+
+
+def _generate_id(row: SheetRow) -> str:
+    """The ID for a new subscription to the row's product, unless it is taken."""
+    words = re.findall("[a-z0-9]+", slugify(row.values.get("product", "")))
+    return "-".join([row.values["account"], *words])[:90]
 
 
 def fold_product(row: SheetRow) -> str:

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from functools import cache, partial
+from functools import cache, cached_property, partial
 from typing import NamedTuple, cast
 
 from msgspec import convert
 
-from garant.client import RequestRefused, ServiceAway, ServiceClient
+from garant.client import ServiceAway, ServiceClient
 from garant.client.billing.imports import (
     APPLY_IMPORT,
     CHECK_IMPORT,
@@ -30,8 +30,6 @@ from garant.client.support.contacts import IMPORT_CONTACTS
 from garant.errors import OperatorError
 from garant.events import SubscriptionEvent
 from garant.events.codec import decode_event
-from garant.time import format_instant
-from shared.clock import wall_clock
 from shared.customer_import.batches import ImportRow, prepare_row, refuse_disagreeing, split_into_batches
 from shared.customer_import.columns import PRICE_COLUMNS
 from shared.customer_import.customer_names import NameAnswers
@@ -50,7 +48,7 @@ from shared.customer_import.sheet import Sheet, SheetRow
 from shared.customer_import.targets import find_targets
 from shared.targets.default_target import choose_default_target
 from shared.targets.names import TargetNames
-from shared.terms.plan_names import fetch_plans, promises_uptime
+from shared.terms.plan_names import fetch_plans
 from shared.user_input.words import fold_text
 
 Progress = Callable[[int, int], None]
@@ -160,7 +158,8 @@ class _Import:
         for row in self._rows:
             answer = choices.on_conflict.get(row.result.subscription, choices.on_conflict.get(""))
             row.body |= for_billing | {"on_conflict": answer}
-        self._find_targets(choices)
+        self._fetch_targets = cache(partial(services.status.read_all, LIST_TARGETS))
+        self._find_targets(choices.allow_unknown_targets)
         self._read_standard_plans()
         self._find_accounts()
         has_only_emails = any(row.source.values.get("email") and not row.contacts for row in self._rows)
@@ -172,41 +171,35 @@ class _Import:
         self._answers: dict[int, RowResult] = {}
         self._done, self._total = 0, passes * sum(map(len, self._batches))
 
-    def _find_targets(self, choices: ImportChoices) -> None:
-        """Resolves the targets that the rows name. A row without any gets the target that its product names,
-        or else the chosen targets, or else the vendor's only public one."""
+    def _find_targets(self, allows_unknown: bool) -> None:
+        """Resolves the targets that the rows name. Without a column of targets, a product may name one."""
         rows = [row for row in self._rows if "targets" in row.source.values]
-        bare = [row for row in self._rows if "targets" not in row.source.values and row.is_wanted]
-        bare = [row for row in bare if row.body.keys() & {"starts_on", "product", "targets"}]
-        if not rows and not bare:
+        products = [row for row in self._rows if "product" in row.body and "targets" not in row.body]
+        if not rows and not products:
             return
         try:
-            listed = self._services.status.read_all(LIST_TARGETS)
-            known = TargetNames.of_monitored(listed, self._services.status.call(GET_MEASURING))
+            listed, measuring = self._fetch_targets(), self._services.status.call(GET_MEASURING)
         except OperatorError:
-            if rows and not choices.allow_unknown_targets:
+            if rows and not allows_unknown:
                 raise
-            listed, known = [], TargetNames({})  # billing asks about the rows that are left without targets
-        find = cache(partial(find_targets, known=known))
-        for row in rows:
-            row.body["targets"], unknown, problems = find(row.source.values["targets"])
-            is_allowed = choices.allow_unknown_targets and "targets" not in row.source.guessed
-            row.result.problems += problems if is_allowed else problems + unknown
-        is_answered = choices.default_targets or "no-targets" in choices.confirmed
-        only = None if is_answered else choose_default_target(listed)
-        is_promised = cache(self._promises_uptime)
-        for row in bare:
-            product = "" if rows or "targets" in row.body else row.body.get("product", "")
-            ids, unknown, problems = find(product.rstrip("."))
+            listed, measuring = [], {}
+        find = cache(partial(find_targets, known=TargetNames.of_monitored(listed, measuring)))
+        find_former = cache(
+            partial(find_targets, known=TargetNames({one.target: one.name for one in listed}))
+        )
+        for row in () if rows else products:
+            ids, unknown, problems = find(row.body["product"].rstrip("."))
             if ids and not unknown and not problems:
                 row.body["default_targets"] = ids
-            elif only and is_promised(row.body.get("plan") or None):
-                row.body["default_targets"] = [only]
-
-    def _promises_uptime(self, plan: str | None) -> bool:
-        with suppress(RequestRefused):  # billing names an unknown plan when it checks the row
-            return promises_uptime(self._services.billing, plan, format_instant(wall_clock())[:10])
-        return True
+        for row in rows:
+            row.body["targets"], unknown, problems = find(text := row.source.values["targets"])
+            if allows_unknown and "targets" not in row.source.guessed:
+                unknown = []
+            if (unknown or problems) and not ((former := find_former(text)).unknown or former.problems):
+                # A sheet may go on naming a target that staff have since removed or replaced.
+                row.body["targets"], row.problems_if_changed["targets"] = former.ids, problems + unknown
+            else:
+                row.result.problems += problems + unknown
 
     def _read_standard_plans(self) -> None:
         """In an auto-detected plan column, reads "Standard" as no plan, unless a plan name has that word."""
@@ -231,9 +224,9 @@ class _Import:
         for batch in self._batches:
             self._check_contacts([row for row in batch if row.contacts and row.result.account])
             if not with_documents:
-                self._send(CHECK_IMPORT, batch)
+                self._check_batch(CHECK_IMPORT, batch)
                 continue
-            answer = self._send(PREVIEW_IMPORT, batch)
+            answer = self._check_batch(PREVIEW_IMPORT, batch)
             invoices |= dict.fromkeys(convert(answer.invoices, list[PlannedInvoice]))
             decoded = (decode_event(text.encode()) for text in answer.events)
             events += [event for event in decoded if isinstance(event, SubscriptionEvent)]
@@ -250,6 +243,33 @@ class _Import:
             )
             report.emails += dict.fromkeys(email for row in applied for email in row.emails)
         return report
+
+    def _check_batch[Checked: CheckedResponse](
+        self, endpoint: Endpoint[Checked], batch: Sequence[ImportRow]
+    ) -> Checked:
+        """Lets billing check a batch. If its answer changes any row, billing checks the batch again."""
+        answer = self._send(endpoint, batch)
+        if [row for row in batch if row.is_wanted and self._revise(row, self._answers[row.result.line])]:
+            self._done -= len(batch)
+            return self._send(endpoint, batch)
+        return answer
+
+    def _revise(self, row: ImportRow, answer: RowResult) -> bool:
+        """Refuses a row that would make a change that it must not make, and gives the vendor's only public
+        target to a row that needs one. Returns whether the row has changed."""
+        changed = {one.column for one in answer.changes}
+        for column, problems in row.problems_if_changed.items():
+            row.result.problems += problems if answer.is_new or column in changed else []
+        if any(one.code == "which_targets" for one in answer.problems) and (only := self._default_target):
+            row.body["default_targets"] = [only]
+            return True
+        return not row.is_wanted
+
+    @cached_property
+    def _default_target(self) -> str | None:
+        with suppress(OperatorError):  # without the status service, the person is asked
+            return choose_default_target(self._fetch_targets())
+        return None
 
     def _check_contacts(self, rows: Sequence[ImportRow]) -> None:
         """Checks the rows' contacts with support, and adds the new or changed ones to each row's body."""

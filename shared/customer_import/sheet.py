@@ -68,6 +68,8 @@ class SheetRow(Struct, frozen=True):
     price_basis: PriceBasis | None = None
     """Whether the price is per month or per year, until it is converted to the billing period's price. The
     conversion has to wait, because the billing period may be known only to billing."""
+    successor: str = ""
+    """The account's running subscription, if this row has no ID and matches one that staff have ended."""
     guessed: dict[str, str] = {}
     """The header of each field that is read from a vague header, such as MRR, which nobody has confirmed."""
 
@@ -279,6 +281,8 @@ def _choose_amount(row: SheetRow, headers: dict[str, str], price_per: dict[str, 
     values, problems, seats = dict(row.values), row.problems, row.details.get("quantity", 1)
     totals = {name: {"price": values.pop(name), "quantity": seats} for name in headers if name in values}
     problems += tuple(one for name in totals for one in derive_price(totals[name], price_per[name]))
+    if "quantity" in row.empty and all(price_per[name] == "seat" for name in totals):
+        problems += (finding("empty_cell", "quantity"),)
     if len(totals) == 2 and not problems:
         monthly, yearly = (one["price"] for one in totals.values())
         # The monthly amount may be rounded to whole cents or whole dollars, and that for each seat.
@@ -302,6 +306,8 @@ def _apply_details(row: SheetRow, price_per: str) -> SheetRow:
         *derive_term(values),
         *derive_end(values),
     ]
+    if price_per == "seat" and "quantity" in empty and "price" in values:
+        found.append(finding("empty_cell", "quantity"))
     details = {name: values.pop(name) for name in DETAIL_COLUMNS if name in values}
     doubts = [one for one in found if one.code in ("period_from_dates", "period_unchecked")]
     if "ends_on" in values or details.get("status") == "not started":

@@ -43,10 +43,10 @@ def test_a_person_answers_for_one_row_and_for_all_others(vendor, browser, start_
 
 def test_an_answer_is_saved_although_nothing_changes_and_counts_only_for_its_file(vendor, bruno):  # noqa: F811
     change_in_garant(vendor)
-    file = re.search('name="conflicts_of" value="([^"]+)"', send(bruno, sheet(600)).text)[1]
-    answer = {"conflicts_of": file, "conflict-": "garant"}
+    file = re.search('name="answers_of" value="([^"]+)"', send(bruno, sheet(600)).text)[1]
+    answer = {"answers_of": file, "conflict-": "garant"}
     assert "but 700.00 in the sheet" in send(bruno, sheet(700), **answer).text
     seen = re.search('name="seen" value="([^"]+)">Save', send(bruno, sheet(600), **answer).text)[1]
     send(bruno, sheet(600), seen=seen, **answer)
-    assert "conflicts_of" not in send(bruno, sheet(600)).text
+    assert "The sheet and Garant disagree" not in send(bruno, sheet(600)).text
     assert prices() == ["800.00", "800.00"]

@@ -335,6 +335,16 @@ def test_guesses_about_money_are_answered_before_the_preview(vendor, browser, st
     page.close()
 
 
+def test_a_confirmation_does_not_cover_another_file(bruno):
+    sheet, confirmed = f"{SOLD}\nS-1,A-1,100,year,2025-04-01", {"confirm-no-targets": "yes"}
+    preview = send(bruno, sheet, **confirmed).text
+    assert 'name="seen"' in preview
+    answers_of = re.search('name="answers_of" value="([^"]+)"', preview)[1]
+    assert (
+        'name="seen"' not in send(bruno, sheet.replace("-1", "-2"), answers_of=answers_of, **confirmed).text
+    )
+
+
 def test_a_sheet_that_would_remove_all_targets_asks_for_them(vendor, bruno):
     vendor.apply(f"{SOLD},targets", "S-1,A-1,100,year,2025-04-01,shop")
     preview = send(bruno, "subscription,targets\nS-1,").text

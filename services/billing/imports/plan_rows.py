@@ -21,6 +21,7 @@ from services.billing.imports.cells import Stored, list_cells, list_values
 from services.billing.imports.last_imports import LastImports, read_stored
 from services.billing.imports.quota_check import check_quota
 from services.billing.imports.three_way import compare_row, note_changes
+from services.billing.imports.twins import find_twins
 from services.billing.invoices.documents.printable import PRINTED_AS, find_transliterated
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.first_targets import TargetsDateNeeded, date_targets
@@ -78,6 +79,7 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
     results = [RowResult(0, row.subscription, row.account or "") for row in rows]
     by_account = defaultdict[str, list[RowPlan]](list)
     erased = ERASURES.find(connection, {row.customer.get("email", "") for row in rows})
+    twins = find_twins(connection, [row for row in rows if not stored[row.subscription].subscription], stored)
     for row, result in zip(rows, results, strict=True):
         before = stored[row.subscription]
         if is_erased := row.customer.get("email") in erased:
@@ -85,6 +87,8 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
             row = row.model_copy(update={"customer": kept})
         cells = list_cells(row, before, values[row.subscription], plan_names)
         row, result.problems, result.warnings, remembered[row.subscription] = compare_row(row, cells, last)
+        if twin := twins.get(row.subscription):
+            result.problems.append(finding("same_subscription", subscription=row.subscription, existing=twin))
         current = before.subscription
         row = _fill_targets(row, current, today)
         plan = (
@@ -281,7 +285,8 @@ def _describe_result(plan: RowPlan, today: date, versions: TermsVersions) -> Non
         (one.column, one.values.get("kind")) == ("targets", "kept") for one in plan.result.warnings
     )
     if is_unmeasured and not is_chosen and versions.on(day).for_plan(after.plan_on(day)).terms.uptime:
-        is_entered = plan.result.is_new or any(one.column == "targets" for one in plan.result.changes)
+        changed = {one.column for one in plan.result.changes}
+        is_entered = plan.result.is_new or not changed.isdisjoint(("targets", "deployment", "plan"))
         if is_entered and "no-targets" not in plan.row.confirmed:
             plan.result.problems.append(finding("which_targets", "targets"))
         _warn_of(plan, "targets", "no_targets")
@@ -397,7 +402,9 @@ def _check_country(plan: RowPlan) -> None:
 def _plan_customer(plans: list[RowPlan], stored: dict[str, str], home: str) -> Customer | None:
     """Merges the billing details in an account's rows into the `stored` details. Returns the merged details,
     or None if they are unchanged, invalid or without a name. `home` is the vendor's country."""
-    given = {name: value for plan in plans for name, value in plan.row.customer.items() if value}
+    cells = [(name, value) for plan in plans for name, value in plan.row.customer.items() if value]
+    # A row that leaves a value alone repeats it, which must not override another row's change.
+    given = dict(cells) | {name: value for name, value in cells if value != stored.get(name)}
     with_address = [plan for plan in plans if any(plan.row.customer.values())]
     assumed = {} if stored or "country" in given or home in ("", "CH") else {"country": home}
     if "postal_code" in given and (found := _check_postal_code(with_address[0], given, assumed | stored)):

@@ -64,7 +64,8 @@ class ImportRow(RequestBody):
     confirmed: list[Confirmation] = Field(
         default=[],
         description="Accepts what would otherwise stop the row: a `quota` whose amount seems meant for "
-        "another currency, or `no-targets` under a promise of uptime",
+        "another currency, `no-targets` under a promise of uptime, or `new-subscriptions` that have the "
+        "account and start of one whose ID Garant chose",
     )
     default_targets: Targets = Field(default=[], description="For a cloud subscription that would have none")
     targets_from_start: bool = Field(

@@ -13,6 +13,7 @@ from shared.customer_import.customer_names import generate_id
 from tests.billing.customer_imports import SOLD, codes, id_of, open_vendor
 from tests.billing.helper import Billing, billing_database
 from tests.billing.imports.test_import_mapping import read, stored
+from tests.commands.helper import garant
 from tests.databases import SetClock
 
 HEADER = "Company,Price,Currency,Billing period,Start date,Targets"
@@ -154,14 +155,73 @@ def test_a_customer_whom_staff_renamed_is_found_by_the_old_name(vendor):
     assert (row.subscription, row.is_new, row.problems) == (id_of("Zeta AG"), False, [])
 
 
-def test_a_sheet_without_ids_finds_the_customers_of_an_earlier_release(vendor):
+@pytest.mark.parametrize("name", ["Zeta AG", "Omega Group"])
+def test_a_sheet_without_ids_finds_the_customers_of_an_earlier_release(vendor, name):
     vendor.apply(f"{SOLD},name,targets", "zeta-ag,zeta-ag,70,month,2025-09-01,Zeta AG,shop")
+    BILLING.put("/customers/zeta-ag", {"name": name})
     assert vendor.run_unanswered(f"{HEADER}\n{PLAIN}").stdout == "zeta-ag: unchanged\n"
 
 
 def test_a_sheet_that_gains_customer_ids_doubles_nobody(vendor):
     vendor.run_unanswered(f"{HEADER}\n{PLAIN}")
-    assert vendor.preview(f"Customer ID,{HEADER}", f"K-7,{PLAIN}").counts == {"unchanged": 1}
+    sheet = f"Customer ID,{HEADER}", f"K-7,{PLAIN}"
+    assert vendor.apply(*sheet).counts == {"unchanged": 1}
+    BILLING.put(f"/customers/{id_of('Zeta AG')}", {"name": "Omega AG"})
+    assert vendor.apply(*sheet).counts == {"unchanged": 1}
+    answer(vendor, "\n".join(sheet).replace("Zeta", "Beta"), "--confirm new-customers")
+    assert set(stored()) == {id_of("Zeta AG"), "K-7"}
+
+
+def test_a_sheet_that_gains_subscription_ids_doubles_nothing_unasked(vendor):
+    vendor.run_unanswered(f"{HEADER}\n{PLAIN}")
+    sheet = f"Contract no,{HEADER}\nV-1,{PLAIN}"
+    assert vendor.run_unanswered(sheet, "--column", "Contract no=").stdout.endswith(": unchanged\n")
+    answer(vendor, sheet, "--confirm new-subscriptions")
+
+
+@pytest.mark.parametrize("price", ["Price", "Monthly price"])
+def test_a_price_per_seat_needs_its_number_of_seats(price):
+    (row,) = read(f"account,{price},Seats\nA,70,", price_per="seat").rows
+    assert [(one.code, one.column) for one in row.problems] == [("empty_cell", "quantity")]
+
+
+def test_a_renamed_product_is_found_by_its_old_name(vendor):
+    sheet = f"{HEADER},Product", f"{PLAIN},Basic"
+    (row,) = vendor.apply(*sheet).rows
+    garant("subscription product", row.subscription, "Starter")
+    assert vendor.apply(*sheet).counts == {"unchanged": 1}
+
+
+def test_a_new_price_does_not_go_to_a_subscription_that_has_a_successor(vendor):
+    vendor.apply(HEADER, PLAIN)
+    garant("subscription cancel", id := id_of("Zeta AG"), "2026-01-01")
+    garant(f"subscription start next --account {id} --price 800 --starts-on 2026-01-01 --target shop")
+    assert vendor.apply(HEADER, PLAIN).counts == {"unchanged": 1}
+    assert codes(vendor.apply(HEADER, PLAIN.replace("70", "90")))[0][0] == "price_of_ended"
+    assert stored("price") == {id: ("70.00",), "next": ("800.00",)}
+
+
+def test_a_sheet_may_go_on_naming_a_target_that_staff_have_replaced(vendor):
+    sheet = f"{HEADER}\n{PLAIN.replace('shop', 'legacy')}"
+    vendor.run_unanswered(sheet, "--allow-unknown-targets")
+    garant("subscription change", id_of("Zeta AG"), "2026-01-15", "--target", "api")
+    assert vendor.run_unanswered(sheet.replace("70", "90")).exit_code == 0
+    assert list(stored("price", "targets").values()) == [("90.00", ["api"])]
+
+
+def test_a_move_to_the_cloud_needs_a_target(vendor):
+    sheet = f"{SOLD},deployment\nS-1,A,€5,month,2025-04-01,"
+    vendor.run_unanswered(f"{sheet}on-prem")
+    answer(vendor, f"{sheet}cloud", "--confirm no-targets")
+
+
+def test_one_rows_answer_for_the_sheet_changes_the_accounts_details(vendor):
+    rows = (f"S-{n},A,€5,month,2025-04-01,shop,Acme,old@acme.example" for n in (1, 2))
+    sheet = "\n".join((f"{SOLD},targets,name,email", *rows))
+    vendor.run_unanswered(sheet)
+    BILLING.put("/customers/A", {"name": "Acme", "email": "staff@acme.example"})
+    vendor.run(sheet.replace("old@", "new@"), "--on-conflict", "S-1=sheet", "--on-conflict", "garant")
+    assert BILLING.get("/customers/A")["email"] == "new@acme.example"
 
 
 def test_no_event_contains_the_name_of_a_new_customer(vendor):
@@ -189,8 +249,10 @@ def test_a_sheet_cannot_take_the_last_target_away_unasked(vendor):
 def test_a_subscription_without_a_target_gets_the_only_public_one(vendor, monkeypatch):
     monkeypatch.setattr("tests.billing.customer_imports.TARGETS", {"api": "API"})
     sheet = f"{SOLD},deployment\nS-1,A,€5,month,2025-04-01,\nS-2,A,€5,month,2025-04-01,on-prem"
-    assert vendor.run_unanswered(sheet).exit_code == 0
-    assert stored("targets") == {"S-1": (["api"],), "S-2": ([],)}
+    vendor.run_unanswered(sheet.replace("S-", "T-").replace(",A,", ",B,"), "--confirm", "no-targets")
+    for again in (sheet, sheet, sheet.replace("S-", "T-").replace(",A,", ",B,")):
+        assert vendor.run_unanswered(again).exit_code == 0
+    assert stored("targets") == {"S-1": (["api"],), "S-2": ([],), "T-1": ([],), "T-2": ([],)}
 
 
 @pytest.mark.parametrize(

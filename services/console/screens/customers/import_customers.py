@@ -22,11 +22,12 @@ from garant.client.billing.imports import PUT_COLUMN_MAPPING
 from garant.client.billing.seller import GET_CURRENCIES
 from garant.errors import OperatorError
 from services.console.pages.progress_response import Progress, respond_with_progress
-from services.console.screens.customers.import_conflicts import describe_conflicts, read_answers
+from services.console.screens.customers.import_conflicts import describe_conflicts
 from services.console.screens.customers.import_options import (
     ask_about_names,
     ask_about_values,
     choose_options,
+    drop_answers_of_other_file,
     encode_guesses,
     read_choices,
 )
@@ -117,11 +118,13 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
     said = {name: one for name, one in structs.asdict(options).items() if one and name not in _REGION}
     is_remembered = options == remembered and bool(said)
     picker = TargetPicker(request)
-    choices = read_choices(request, picker)._replace(on_conflict=read_answers(request, data))
+    drop_answers_of_other_file(request, answers_of := sha256(data).hexdigest())
+    choices = read_choices(request, picker)
     render = partial(
         _render,
         request,
         mapped=mapped,
+        answers_of=answers_of,
         encode_guesses=partial(encode_guesses, columns, options),
         samples=columns.samples,
         is_remembered=is_remembered,
@@ -174,7 +177,7 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
         asked=asked,
         asked_columns={one.values["header"]: one for one in report.questions if one.code in _ABOUT_COLUMNS},
         asked_names=ask_about_names(report, choices),
-        **describe_conflicts(report, choices.on_conflict, data),
+        **describe_conflicts(report, choices.on_conflict),
         seen=f"{file_digest} {report.digest}",
         is_outdated=bool(seen_file),
         cells=cells,

@@ -25,6 +25,7 @@ from shared.user_input.sheets.amounts import Separator
 
 DATE_ORDERS: tuple[DateOrder, ...] = ("month-first", "day-first")
 _SEPARATORS: tuple[Separator, ...] = ("thousands", "decimal")
+_OF_ONE_FILE = ("confirm-", "conflict-", "renamed-", "targets_from", "price_from_start")
 _MOST_VALUES = 100
 """The most values to ask about at once, because a form may have only 1,000 fields."""
 
@@ -93,6 +94,13 @@ def choose_options(request: RequestContext, columns: SheetColumns, remembered: S
     )
 
 
+def drop_answers_of_other_file(request: RequestContext, digest: str) -> None:
+    """Removes the answers that a person gave for another file than the one with this `digest`. The form stays
+    on the page when a new file is chosen, and "yes, these are new customers" must not cover that file too."""
+    if (sent := request.form.values).get("answers_of", digest) != digest:
+        request.form.values = {name: one for name, one in sent.items() if not name.startswith(_OF_ONE_FILE)}
+
+
 def read_choices(request: RequestContext, picker: TargetPicker) -> ImportChoices:
     """Reads the form's answers that apply to all rows."""
     form, sent = request.form, request.form.values
@@ -110,6 +118,11 @@ def read_choices(request: RequestContext, picker: TargetPicker) -> ImportChoices
         targets_from=str(request.today.replace(day=1)) if first_targets == "month" else None,
         confirmed=[one for one in get_args(Confirmation) if f"confirm-{one}" in sent],
         renamed={name: account for name, account in answers if account},
+        on_conflict={
+            name.removeprefix("conflict-"): answer
+            for name, answer in sent.items()
+            if name.startswith("conflict-") and answer in ("sheet", "garant")
+        },
     )
 
 
