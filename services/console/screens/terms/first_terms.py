@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from datetime import date
 from importlib.metadata import version
 
@@ -9,6 +10,7 @@ from msgspec import Struct
 
 from garant.client.status.terms import TermsResponse
 from garant.client.support.setup import GET_SETUP
+from garant.errors import OperatorError
 from services.console.lookups.service_health import read_metrics
 from services.console.staff.request import RequestContext
 from shared.terms.drafts.findings import Finding
@@ -40,8 +42,10 @@ def read_first_terms(request: RequestContext, versions: list[TermsResponse]) -> 
 
 
 def read_is_kept(request: RequestContext) -> bool | None:
-    """Whether somebody has chosen the built-in terms, or None if support is unreachable."""
-    return request.unless_away(lambda: request.support.call(GET_SETUP).keeps_built_in_terms)
+    """Whether somebody has chosen the built-in terms, or None if support cannot be asked."""
+    with suppress(OperatorError):
+        return request.support.call(GET_SETUP).keeps_built_in_terms
+    return None
 
 
 def drop_upgrade_warning(request: RequestContext, warnings: list[Finding]) -> list[Finding]:
