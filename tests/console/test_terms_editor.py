@@ -206,7 +206,7 @@ def test_subscriptions_keep_their_zone_and_plan_and_the_form_needs_no_script(
     ):
         page.goto("/terms/new")
         expect(page.get_by_text("Time zone: Europe/Zurich")).to_be_visible()
-        first = {"version": "1", "effective_on": "2024-01-01", "major": False}
+        first = {"version": "1", "effective_on": "2024-01-01", "major": False, "built_in_applied": True}
         STATUS.post("/terms", first | {"terms": msgspec.to_builtins(with_plans("gold", "silver"))})
         page.goto("/terms/new?like=2023-02-02")
         press(page, "Review changes")
