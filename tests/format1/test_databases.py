@@ -53,6 +53,7 @@ from services.support.notifications.write_notifications import write_due_notific
 from shared.database import SENDING, DatabaseUnusable, migrate, open_engine, read_transaction, try_lock
 from shared.topics import CREDITS, DEADLINES, NOTICES, QUOTA, TERMS_EVENTS, UPTIME_CHANGES, Topic
 from tests.billing.helper import book_credit
+from tests.chosen_terms import keep_terms_in_support
 from tests.databases import KINDS, SetClock, empty_url
 from tests.format1.old_installation import old_databases, recorded_answers, unpack_backup
 from tests.status.projected_page import ProjectedPage, page_config
@@ -321,6 +322,7 @@ def test_a_warning_goes_out_once_whichever_old_service_was_behind(upgrade: Upgra
     sql(upgrade.old[behind], "DELETE FROM positions")
     sql(upgrade.old[behind], "DELETE FROM quotas")
     upgrade.convert()
+    keep_terms_in_support(upgrade.engines["support"])  # billing does that, because it has paid credits
     due = upgrade.run_support()
     # The service that was behind had not read that another customer's time was corrected after a warning.
     [written] = {one for one in due - waiting if not one.startswith("quota/mueller-cloud/")}
