@@ -20,6 +20,7 @@ def serve_targets(targets: list[dict]) -> Iterator[None]:
     """Serves `targets`, and the measured target "own", whose states another system publishes."""
     status = FastAPI()
     status.get("/measuring")(lambda: {"own": "measured"})
+    status.get("/removed-targets")(lambda: {})
 
     @status.get("/targets")
     def list_targets(target: Annotated[list[str] | None, Query()] = None):

@@ -17,6 +17,7 @@ from cli.terminal.typed_values import CURRENCY, DATE
 from garant.client import BILLING, STATUS, SUPPORT
 from garant.client.billing.imports import GET_WAITING_SUMMARY
 from shared.customer_import.columns import Confirmation
+from shared.user_input.sheets.hidden_rows import HiddenRows
 
 
 @click.command("import")
@@ -105,7 +106,7 @@ def import_subscriptions(
     renamed: tuple[str, ...] = (),
     confirmed: tuple[str, ...] = (),
     separator: Literal["thousands", "decimal"] | None = None,
-    hidden_rows: Literal["skip", "import"] | None = None,
+    hidden_rows: HiddenRows | None = None,
     on_conflict: tuple[str, ...] = (),
 ) -> None:
     """Import subscriptions, addresses and contacts from CSV or xlsx.

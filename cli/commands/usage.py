@@ -17,6 +17,7 @@ from garant.client.billing.usage import (
     USAGE_NOTE,
     USAGE_PROBLEMS,
 )
+from shared.user_input.sheets.hidden_rows import HiddenRows
 
 app = click.Group(help=f"Enter and list usage fees.\n\n{USAGE_NOTE}.")
 
@@ -50,7 +51,7 @@ def import_usage(
     dry_run: bool,
     amount_separator: Literal["thousands", "decimal"] | None,
     columns: dict[str, str],
-    hidden_rows: Literal["skip", "import"] | None,
+    hidden_rows: HiddenRows | None,
     as_json: bool,
 ) -> None:
     """Import usage fees from CSV or xlsx.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, BinaryIO, Literal
+from typing import Any, BinaryIO
 
 import click
 
@@ -12,6 +12,7 @@ from cli.terminal.options import hidden_rows_option
 from cli.terminal.output import note_encoding
 from garant.client import STATUS
 from garant.errors import OperatorError
+from shared.user_input.sheets.hidden_rows import HiddenRows
 
 app = click.Group(help="Import history from a former monitor.")
 app.add_command(import_prometheus)
@@ -41,7 +42,7 @@ def import_outages(
     zone: str,
     pages: tuple[BinaryIO, ...] = (),
     count_partial: bool | None = None,
-    hidden_rows: Literal["skip", "import"] | None = None,
+    hidden_rows: HiddenRows | None = None,
     **how: Any,
 ) -> None:
     """Import a table of outages, and show the credits first.

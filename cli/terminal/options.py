@@ -68,7 +68,7 @@ column_option = click.option(
 )
 hidden_rows_option = click.option(
     "--hidden-rows",
-    type=click.Choice(["skip", "import"]),
+    type=click.Choice(["skip", "skip-struck", "import"]),
     help="What to do with a workbook's hidden and struck-through rows. Required if it has any.",
 )
 account_option = click.option("--account", help="Filter by account.")

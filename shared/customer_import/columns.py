@@ -172,7 +172,7 @@ FIELDS = (
 )
 """All fields that a file's column can be mapped to."""
 
-CHOICE_COLUMNS = ("plan", "term", "deployment", "targets")
+CHOICE_COLUMNS = ("plan", "term", "deployment", "targets", "status")
 """The columns whose cell values the user can map to other values."""
 
 Confirmation = Literal["new-customers", "new-subscriptions", "quota", "no-targets"]

@@ -7,7 +7,8 @@ from msgspec import Struct
 QUESTIONS = {
     "unread_figures": (
         "the column {header!r} has figures such as {typed!r}, and is not read. Ignore it with --column "
-        "'{header}=', or name its field, as in --column '{header}=price' or --column '{header}=quantity'"
+        "'{header}=', or name its field, as in --column '{header}=price' or --column '{header}=quantity'. "
+        "Garant deducts no discounts, so the price must be what the customer pays"
     ),
     "guessed_change": (
         "the column {header!r} is guessed to be {column}, and would change {subscription} from {before} to "
@@ -85,7 +86,10 @@ MESSAGES = QUESTIONS | {
         "the current period, {start} to {end}, is longer than the billing period; correct it, or add a "
         "column 'interval count'"
     ),
-    "end_unknown": "the subscription is cancelled, but the row does not say when it ends; add its end date",
+    "end_unknown": (
+        "the subscription is cancelled, but the row does not say when it ends; add its end date, or map the "
+        "column that has it to ends_on"
+    ),
     "unreadable": "{reason} (column {column})",
     "ambiguous": "{typed!r} can mean {first} or {second}; write the one that you mean (column {column})",
     "invalid": "{column}: {reason}",

@@ -25,7 +25,7 @@ from garant.client.billing.imports import (
 from garant.client.billing.seller import GET_SELLER
 from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS
 from garant.client.endpoint import Endpoint
-from garant.client.status.targets import GET_MEASURING, LIST_TARGETS
+from garant.client.status.targets import GET_MEASURING, GET_REMOVED_TARGETS, LIST_TARGETS
 from garant.client.support.contacts import IMPORT_CONTACTS
 from garant.errors import OperatorError
 from garant.events import SubscriptionEvent
@@ -184,9 +184,13 @@ class _Import:
                 raise
             listed, measuring = [], {}
         find = cache(partial(find_targets, known=TargetNames.of_monitored(listed, measuring)))
-        find_former = cache(
-            partial(find_targets, known=TargetNames({one.target: one.name for one in listed}))
-        )
+
+        @cache
+        def known_before() -> TargetNames:
+            removed = self._services.status.call(GET_REMOVED_TARGETS)
+            return TargetNames(removed | {one.target: one.name for one in listed})
+
+        find_former = cache(lambda text: find_targets(text, known_before()))
         for row in () if rows else products:
             ids, unknown, problems = find(row.body["product"].rstrip("."))
             if ids and not unknown and not problems:
@@ -195,7 +199,11 @@ class _Import:
             row.body["targets"], unknown, problems = find(text := row.source.values["targets"])
             if allows_unknown and "targets" not in row.source.guessed:
                 unknown = []
-            if (unknown or problems) and not ((former := find_former(text)).unknown or former.problems):
+            if (
+                (unknown or problems)
+                and listed
+                and not ((former := find_former(text)).unknown or former.problems)
+            ):
                 # A sheet may go on naming a target that staff have since removed or replaced.
                 row.body["targets"], row.problems_if_changed["targets"] = former.ids, problems + unknown
             else:

@@ -30,7 +30,6 @@ from tests.commands.helper import TOKEN, run, serve_api
 from tests.support.helper import support_database
 
 SERVICES = Services(BILLING, SUPPORT, STATUS)
-REMOVED = {"target": "legacy", "name": "legacy", "source": None}
 TARGETS = {"shop": "Online store", "api": "API", "db-1": "Database", "db-2": "Database"}
 SOLD = "subscription,account,price,term,starts_on"
 ADDRESS = "name,postal_code,town,email"
@@ -77,10 +76,10 @@ class Vendor:
 @contextmanager
 def open_vendor(billing: Billing, kind: str, folder: Path) -> Iterator[Vendor]:
     rules, status = rules_with_seller(folder), FastAPI()
+    status.get("/removed-targets")(lambda: {"legacy": "Old server"})
     status.get("/measuring")(lambda: dict.fromkeys(TARGETS, "measured"))
     status.get("/targets")(
         lambda: [
-            REMOVED,
             *(
                 {"target": id, "name": name, "source": "console", "components": [id]}
                 for id, name in TARGETS.items()

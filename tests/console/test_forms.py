@@ -45,7 +45,7 @@ def test_each_field_has_a_message_in_the_person_s_language() -> None:
         "text": "Bitte ausfüllen.",
         "long": "Bitte höchstens 1 Zeichen.",
         "minutes": "Bitte eine ganze Zahl von 1 bis 600.",
-        "day": "Bitte ein Datum wie 2026-11-30.",
+        "day": "Geben Sie ein Datum wie 2026-11-30 ein.",
         "kind": "Bitte wählen.",
     }
 

@@ -12,6 +12,7 @@ import pytest
 from aiokafka.errors import KafkaConnectionError
 
 from cli.outages import review
+from garant.client import STATUS
 from garant.errors import OperatorError
 from garant.events import SubscriptionStarted, TargetObserved, TargetStateChanged
 from garant.events.codec import decode_credit, decode_event
@@ -21,6 +22,7 @@ from services.billing.api import build_api
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.limits import CreditLimits
 from services.sla.audit.credit_preview import preview_credits
+from services.sla.audit.outage_import.targets import read_known_targets
 from services.sla.runtime.journal import has_reached_rules
 from services.sla.runtime.journal_entries import RULES as RULES_HEADER
 from shared.kafka.blocking_reader import Record, partition_offsets, read_topic
@@ -32,7 +34,7 @@ from tests.commands.helper import garant, garant_json, refusal, run, serve_api
 from tests.databases import SetClock
 from tests.outages.test_statuspage import MIXED, incident, update
 from tests.sla.service import SlaProcess, credits_by_name, values
-from tests.status.targets.test_targets import publish
+from tests.status.targets.test_targets import SHOP, publish
 from tests.status.test_service import TOKEN, StatusPage
 from tests.waiting import eventually
 
@@ -183,6 +185,13 @@ def test_pages_from_statuspage_are_imported_only_with_an_answer_on_partial_outag
     assert [len(one["incidents"]) for one in done["noted_incidents"]] == [1, 1]
     second.write_text(TABLE)
     assert "one at a time" in run(*command).stderr
+
+
+def test_a_file_may_name_a_target_that_was_removed_since(billing):
+    for name in ("API server", "App server"):
+        STATUS.post("/targets", SHOP | {"name": name, "target": None})
+    STATUS.request("DELETE", "/targets/api-server?force=true")
+    assert read_known_targets(STATUS).find("API server") == "api-server"
 
 
 def test_a_failure_while_the_snapshot_is_read_does_not_stand_in_the_way_of_a_correction(topics, monkeypatch):

@@ -55,6 +55,7 @@ def test_the_rows_are_counted_and_named_and_then_left_out_or_imported():
     assert [(row.line, row.cells["id"]) for row in read_table(data, COLUMNS, hidden_rows="skip").rows] == [
         (3, "S-2")
     ]
+    assert read(data, "skip-struck") == ["S-1", "S-2"]
     assert read(data, "import") == ["S-1", "S-2", "S-3", "S-4"]
 
 

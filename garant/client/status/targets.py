@@ -238,6 +238,7 @@ WITHDRAW_EXCLUSION = Endpoint(
 IMPORT_CORRECTIONS = Endpoint("POST", "/imported-corrections", NoneType)
 GET_PROBING = Endpoint("GET", "/probing", ProbingResponse)
 GET_MEASURING = Endpoint("GET", "/measuring", dict[str, Measuring])
+GET_REMOVED_TARGETS = Endpoint("GET", "/removed-targets", dict[str, str])
 GET_MEASURING_PROBLEMS = Endpoint("GET", "/measuring-problems", MeasuringProblems)
 BEGIN_TRIAL = Endpoint("POST", "/trials", TrialResponse)
 GET_TRIAL = Endpoint("GET", "/trials/{trial}", TrialResponse)

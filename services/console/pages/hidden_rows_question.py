@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from hashlib import sha256
+from typing import get_args
 
 from shared.user_input.sheets.hidden_rows import HiddenRows, format_lines
 
-_ANSWERS: dict[str, HiddenRows] = {"skip": "skip", "import": "import"}
+_ANSWERS: dict[str, HiddenRows] = {one: one for one in get_args(HiddenRows)}
 
 
 class HiddenRowsQuestion:

@@ -38,6 +38,12 @@ def measuring_routes(projection: PageProjection, views: TargetViews, clock: Cloc
             return judge(target, now)
         return {**dict.fromkeys(views.surely_measured(now), "measured"), **judge_doubtful(now)}
 
+    @routes.get("/removed-targets")
+    async def removed_targets() -> dict[str, str]:
+        """Shows the last name of each removed target, by id."""
+        state = projection.state
+        return {id: state.former_names.get(id) or id for id in state.removed if id not in state.configured}
+
     @routes.get("/measuring-problems")
     async def measuring_problems(reported_version: Text = "") -> MeasuringProblems:
         """A compact form of `/measuring` for frequent polling. Send the `reported_version` of the last

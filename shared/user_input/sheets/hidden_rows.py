@@ -9,7 +9,7 @@ from typing import Literal
 
 from garant.errors import OperatorError
 
-HiddenRows = Literal["skip", "import"]
+HiddenRows = Literal["skip", "skip-struck", "import"]
 _MAX_RANGES = 100
 
 
@@ -19,8 +19,8 @@ class HiddenRowsUndecided(OperatorError):
     def __init__(self, lines: Sequence[int]) -> None:
         super().__init__(
             f"Nothing was imported. The workbook has rows that are hidden or have struck-through text "
-            f"({len(lines)} in all): {format_lines(lines)}. Add --hidden-rows skip to leave them out, or "
-            "--hidden-rows import to import them."
+            f"({len(lines)} in all): {format_lines(lines)}. Add --hidden-rows skip to leave them out, "
+            "--hidden-rows skip-struck to leave out only the struck ones, or --hidden-rows import."
         )
         self.lines = list(lines)
 

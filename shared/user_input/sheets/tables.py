@@ -77,7 +77,7 @@ class Grid:
     """A table whose columns are not identified yet. The header is on `line`, and `rows()` gives (line, cells)
     for each row below it. `delimiter` is None for a workbook. `labels` are the columns' `names`, with a
     number such as "column 3" added where a name is missing or repeated. `hidden` has the lines of a
-    workbook's rows that are hidden or struck through."""
+    workbook's rows that are hidden or struck through, each with whether it is struck."""
 
     def __init__(
         self,
@@ -85,9 +85,9 @@ class Grid:
         rows: Callable[[], Iterable[tuple[int, Sequence[str]]]],
         delimiter: str | None = None,
         line: int = 1,
-        hidden: Collection[int] = (),
+        hidden: Mapping[int, bool] | None = None,
     ) -> None:
-        self.line, self.hidden = line, hidden
+        self.line, self.hidden = line, hidden or {}
         self.header, self.rows, self.delimiter = [_clean_cell(cell) for cell in header], rows, delimiter
         self.names = [" ".join(name.split()) for name in (self.header + [""] * MAX_COLUMNS)[:MAX_COLUMNS]]
         self.labels: list[str] = []
@@ -168,7 +168,8 @@ def decide_hidden_rows(grid: Grid, answer: HiddenRows | None) -> Grid:
         return grid
     if answer is None and (lines := [one.line for one in _read_rows(grid, {})[0] if one.line in grid.hidden]):
         raise HiddenRowsUndecided(lines)
-    shown = [(line, cells) for line, cells in grid.rows() if line not in grid.hidden]
+    skipped = {line for line, is_struck in grid.hidden.items() if is_struck or answer != "skip-struck"}
+    shown = [(line, cells) for line, cells in grid.rows() if line not in skipped]
     return Grid(grid.header, shown.copy, grid.delimiter, grid.line)
 
 

@@ -39,10 +39,10 @@ _MIN_HEIGHT = 2
 
 class Worksheet(NamedTuple):
     """`rows` has the number and the cells of each row that is not empty. `hidden` has the numbers of those
-    that are hidden or have a struck-through cell."""
+    that are hidden or have a struck-through cell, each with whether it is struck."""
 
     rows: list[tuple[int, list[str]]]
-    hidden: set[int]
+    hidden: dict[int, bool]
 
 
 def read_sheets(
@@ -122,7 +122,7 @@ class _SheetReader:
         self._workbook, self._max_rows, self._max_columns = workbook, max_rows, max_columns
         self._rows: list[tuple[int, list[str]]] = []
         self._cells: list[str] = []
-        self._hidden: set[int] = set()
+        self._hidden: dict[int, bool] = {}
         self._struck: dict[int, int] = {}
         """The struck-through cells of each row that has any, as one bit for each column."""
         self._number = self._column = self._struck_columns = 0
@@ -184,15 +184,11 @@ class _SheetReader:
             self._rows.append((self._number, self._cells))
             if self._struck_columns:
                 self._struck[self._number] = self._struck_columns
-            if self._struck_columns or self._is_hidden(row):
-                self._hidden.add(self._number)
+            # LibreOffice gives a row's style to the cells that have none.
+            is_styled = self._has_plain_cell and int(row.get("s", -1)) in self._workbook.struck_styles
+            if (is_struck := is_styled or bool(self._struck_columns)) or _is_hidden(row):
+                self._hidden[self._number] = is_struck
             self._cells, self._struck_columns, self._has_plain_cell = [], 0, False
-
-    def _is_hidden(self, row: Attributes) -> bool:
-        """Whether the row's own attributes hide it, as filters and collapsed groups do too, or strike it
-        through. LibreOffice gives a row's style to the cells that have none."""
-        is_struck = self._has_plain_cell and "s" in row and int(row["s"]) in self._workbook.struck_styles
-        return is_struck or row.get("hidden") in _TRUE or float(row.get("ht") or _MIN_HEIGHT) < _MIN_HEIGHT
 
     def _fill_down(self, _parent: str, merged: Attributes, _text: str) -> None:
         """Copies a merged cell's value into the other rows that it spans. Only the first row stores it."""
@@ -207,7 +203,12 @@ class _SheetReader:
             for _, cells in rows[first:last]:
                 _put_cell(cells, column, text)
             if self._struck.get(top, 0) >> column & 1:
-                self._hidden.update(number for number, _ in rows[first:last])
+                self._hidden.update((number, True) for number, _ in rows[first:last])
+
+
+def _is_hidden(row: Attributes) -> bool:
+    """Whether the row's own attributes hide it, as filters and collapsed groups do too."""
+    return row.get("hidden") in _TRUE or float(row.get("ht") or _MIN_HEIGHT) < _MIN_HEIGHT
 
 
 def _put_cell(cells: list[str], column: int, text: str) -> None:

@@ -101,6 +101,11 @@ def test_the_items_of_a_subscription_are_added_up(price_per, total):
     assert (first.values["price"], first.problems, second.repeats) == (total, (), 2)
 
 
+def test_an_unknown_status_can_be_mapped():
+    (row,) = read("account,Status,End\nA,Left,2026-08-31", values={"status": {"Left": "cancelled"}}).rows
+    assert (row.details["status"], row.problems) == ("cancelled", ())
+
+
 def test_a_trial_cannot_show_whether_a_month_is_a_quarter():
     (row,) = read(export(PERIOD | {"Plan": "price_1", "Status": "trialing"})).rows
     assert (row.values["term"], [one.code for one in row.warnings]) == ("month", ["period_unchecked"])

@@ -205,7 +205,7 @@ def test_a_sheet_may_go_on_naming_a_target_that_staff_have_replaced(vendor):
     sheet = f"{HEADER}\n{PLAIN.replace('shop', 'legacy')}"
     vendor.run_unanswered(sheet, "--allow-unknown-targets")
     garant("subscription change", id_of("Zeta AG"), "2026-01-15", "--target", "api")
-    assert vendor.run_unanswered(sheet.replace("70", "90")).exit_code == 0
+    assert vendor.run_unanswered(sheet.replace("70", "90").replace("legacy", "Old server")).exit_code == 0
     assert list(stored("price", "targets").values()) == [("90.00", ["api"])]
 
 

@@ -167,6 +167,9 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
             report.warnings = [one for one in report.warnings if one.code != "credits_may_follow"]
             return _render(request, **describe_report(request, report), cells=cells)
     report = preview_import(sheet, services, progress=progress, choices=choices)
+    for row in report.rows:  # billing has no names yet for new customers, and their IDs say nothing
+        for change in (one for one in row.changes if one.column == "name" and not one.before):
+            request.customers.note_name(row.account, change.after)
     asked = {one.code: one for one in report.questions}
     if set(report.counts) == {"unchanged"} and not asked:  # there is nothing to confirm
         remember()

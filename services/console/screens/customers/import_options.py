@@ -154,6 +154,7 @@ def ask_about_values(
         "plan": [("", text("plan_none")), *((one, one) for one in fetch_plans(request.billing))],
         "term": name_choices(request.locale, "term", tuple(TERM_MONTHS)),
         "deployment": name_deployments(request),
+        "status": name_choices(request.locale, "import_status", ("active", "cancelled", "draft")),
         "targets": list(picker.probed.items()),
     }
     return [

@@ -19,6 +19,12 @@ from shared.locales.locale import Locale
 from shared.locales.mistakes import word_mistake
 
 _STATES = ("due", "waiting", "approval", "blocked", "later")
+_UNREADABLE = {
+    "id": "form_id",
+    "count": "form_whole",
+    "currency": "form_currency_code",
+    "text": "form_invalid",
+}
 _LABELS = {
     "name": "company",
     "state": "state_or_province",
@@ -79,6 +85,8 @@ def explain_finding(locale: Locale, finding: Finding) -> str:
     values = dict(finding.values)
     if values.get("kind") in ("conflict", "kept"):
         values |= {side: values[side] or locale.text("import_no_value") for side in ("garant", "sheet")}
+    if finding.code == "unreadable" and (sentence := _UNREADABLE.get(values.get("kind", ""))):
+        values["reason"] = locale.text(sentence)
     if "mistake" in values:
         values["reason"] = values["why"] = word_mistake(locale, json.loads(values["mistake"]))
     return locale.text(key, column=column, **values) if key else finding.message
