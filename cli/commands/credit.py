@@ -246,7 +246,7 @@ def release_credit(credit: str, key: str, reason: str, author: str, amount: str 
 def release_all_credits(
     key: str, reason: str, author: str, match: str, currency: str | None, imported: bool, amount: str | None
 ) -> None:
-    """Release many held credits at once, such as those of one outage or of an import.
+    """Release many held credits, such as those of an outage or import.
 
     Nothing is released unless --amount is exactly their total. Claims that await approval are left out.
     """
@@ -383,7 +383,7 @@ def settle_credit(
 @click.option("--amount", multiple=True, metavar="CHF=120.00", help="The total in each currency.")
 @author_option
 def mark_paid_before(day: str | None, kept: tuple[str, ...], amount: tuple[str, ...], author: str) -> None:
-    """Mark the credits from imported history as already paid outside Garant.
+    """Mark imported credits as already paid outside Garant.
 
     With DAY, mark all unpaid credits from before that day instead. Unless --amount is exactly their total,
     the credits are only listed.

@@ -232,7 +232,7 @@ def test_an_erased_persons_email_that_is_read_again_is_not_stored_but_a_later_on
 def test_only_a_person_brings_an_erased_address_back(engines):  # noqa: F811
     garant("contact erase C-1")
     row = SUBSCRIPTION | {"targets": [], "deployment": "on-premises"}
-    row |= {"customer": {"name": "Firm 1", "email": ADDRESS.upper()}}
+    row |= {"customer": {"name": "Firm 1", "email": ADDRESS.upper()}, "currency": "CHF"}
     contacts = {"contacts": [{"account": "A-1", "address": ADDRESS}]}
     history = History("sub_1", "A-1", "CHF", 1, {}, customer={"name": ADDRESS, "email": ADDRESS})
 

@@ -184,7 +184,7 @@ def test_a_longer_period_has_the_verdict_and_its_months_only_their_figures(billi
 def test_support_hours_that_come_from_another_currency_need_a_confirmation(billing, console):
     new = {"account": "A-1", "subscription": "S-1", "currency": "JPY", "term": "year", "language": "en"}
     new |= {"price": "1234567", "picked": "", "starts_on": "2026-01-01"}
-    assert "includes 1234 support hours" in send(console, NEW, **new).text
+    assert "would include 1234 support hours" in send(console, NEW, **new).text
     assert BILLING.get("/subscriptions") == []
     send(console, NEW, **new, quota_confirmed="1234")
     change = {"price": "2000000", "picked": "", "effective_on": "2026-01-10"}

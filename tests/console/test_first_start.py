@@ -135,7 +135,8 @@ def test_commands_and_imports_follow_the_settings_and_leave_known_customers_alon
     garant("contact put eva --account A-1")
     assert garant_json("contact list")[0]["language"] == "de"
     garant(START)
-    assert "taken to be in yours: 1" in run(f"subscription import {sheet}").output
+    answers = "--currency EUR --confirm no-targets --on-conflict sheet"
+    assert "taken to be in yours: 1" in run(f"subscription import {sheet} {answers}").output
     garant("customer put A-1 --name Spree --vat-number DE136695976")
     garant("customer put OLD --name Muster --town Bern")
     assert {(one["currency"], one["language"]) for one in garant_json("subscription list")} == {("EUR", "de")}

@@ -14,6 +14,7 @@ from fastapi.testclient import TestClient
 from garant.client import BILLING
 from services.billing.api import build_api
 from services.console.staff.picker import Picker
+from tests.billing.customer_imports import id_of
 from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.console import form_token, new_console, sign_in
@@ -119,18 +120,18 @@ def test_nobody_invents_an_id_and_no_form_starts_two_subscriptions(console: Test
     def list_ids(account: str) -> list[str]:
         return [one["subscription"] for one in BILLING.get("/subscriptions", account=account)]
 
-    assert "field-name-error" in send(key="0")
-    assert send(key="1", name="Café Zürich") == send(key="1", name="Café Zürich") == ""
-    assert BILLING.get("/customers/cafe-zuerich")["name"] == "Café Zürich"
-    assert "Café Zürich is a customer already" in send(key="2", name="café zürich", price="5")
-    assert list_ids("cafe-zuerich") == ["cafe-zuerich"]
+    assert "field-name-error" in send(key="form-0")
+    assert send(key="form-1", name="Café Zürich") == send(key="form-1", name="Café Zürich") == ""
+    assert BILLING.get(f"/customers/{(cafe := id_of('Café Zürich'))}")["name"] == "Café Zürich"
+    assert "Café Zürich is a customer already" in send(key="form-2", name="café zürich", price="5")
+    assert list_ids(cafe) == [cafe]
 
-    page = send(key="3", name="ACME")
+    page = send(key="form-3", name="ACME")
     assert 'name="proposed" value="b-2"' in page
     for _ in range(2):
-        assert send(key="3", name="ACME", join="b", proposed="b-2") == ""
+        assert send(key="form-3", name="ACME", join="b", proposed="b-2") == ""
     assert list_ids("b") == ["S-2", "S-3", "b-2"]
-    assert send(key="4", name="ACME", account="other") == ""
+    assert send(key="form-4", name="ACME", account="other") == ""
     assert list_ids("other") == ["other"]
 
 

@@ -24,6 +24,7 @@ from tests.stored_terms import store_terms
 from tests.support.helper import support_database
 
 NEW = "/customers/subscriptions/new"
+ANSWERS = "--currency EUR --confirm no-targets"
 START = "subscription start S-1 --account A-1 --price 100 --starts-on 2026-01-01 --target shop"
 START += " --allow-unknown-targets"
 REGION = {"company": "Acme", "country": "GB", "currency": "GBP", "zone": "Europe/London", "language": "en"}
@@ -155,7 +156,7 @@ def test_a_seller_who_invoices_elsewhere_saves_at_once_and_keeps_what_is_stored(
 
 def test_nobody_is_warned_of_addresses_or_earlier_releases(console, tmp_path):
     (sheet := tmp_path / "customers.csv").write_text("name,price,term,starts_on\nSpree,9,quarter,2026-01-01")
-    said = run(f"subscription import {sheet}").output + run(START, "--term", "quarter").output
+    said = run(f"subscription import {sheet} {ANSWERS}").output + run(START, "--term", "quarter").output
     assert len(garant_json("subscription list")) == 2
     assert not re.search("complete address|upgrading", said + console.get(NEW).text)
 
@@ -176,7 +177,7 @@ def test_no_invoice_goes_out_before_the_seller_was_asked_about_vat(console):
 def test_an_import_says_once_that_a_billing_email_gets_no_statement(console, tmp_path, header, warnings):
     rows = "".join(f"{name},9,month,2026-01-01,it@{name}.example\n" for name in ("spree", "havel"))
     (sheet := tmp_path / "customers.csv").write_text(f"name,price,term,starts_on,{header}\n{rows}")
-    said = run(f"subscription import {sheet} --dry-run")
+    said = run(f"subscription import {sheet} {ANSWERS} --dry-run")
     assert (said.exit_code, said.output.count("statements go only to contacts")) == (0, warnings)
 
 
