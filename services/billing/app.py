@@ -179,8 +179,8 @@ async def _run(
 
     def catch_up() -> None:
         terms.catch_up()
-        keep_terms_if_paid(engine, credits_only=rules.credits_only)
         restore_at_start(kafka, engine, current(), clock)
+        keep_terms_if_paid(engine, credits_only=rules.credits_only)  # a restore can bring payments back
         choice.start()
         if not rules.credits_only:
             with read_transaction(engine) as database:

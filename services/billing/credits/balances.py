@@ -34,7 +34,8 @@ ReviewReason = Literal["unmeasured", "unconfirmed", "unpromised", "imported", "r
 
 - unmeasured: the credit would be smaller if the unmeasured time in its period counted as uptime.
 - unconfirmed: the credit would be smaller without the outages that only an external monitor has reported.
-- unpromised: the credit was granted under Garant's built-in terms, which the vendor never promised.
+- unpromised: the credit was granted under Garant's built-in terms, which the vendor never promised, or has
+  not chosen yet.
 - imported: the credit would be smaller without imported downtime, so the vendor may have paid it already.
 - restated: the rules have changed and now give different revisions. The new total waits in quarantine.
 - declined: the credit has risen since staff declined it, or may replace a credit that they declined.

@@ -6,17 +6,22 @@ Support stores the choice. Billing has a copy, so that it goes on paying while s
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 
-from sqlalchemy import Connection, Engine
+from sqlalchemy import Connection, Engine, select
 
 from garant.client.support.setup import GET_SETUP, KEEP_TERMS
 from garant.terms import BUILT_IN_VERSION
+from services.billing.credits.balances import compute_balances
+from services.billing.credits.events import read_approved
+from services.billing.credits.holds.imported import list_paid_before
 from services.billing.credits.holds.store import review_built_in_credits
-from services.billing.credits.holds.unpromised import KEEPS_BUILT_IN, has_paid_under_built_in_terms
+from services.billing.credits.holds.unpromised import KEEPS_BUILT_IN, find_unpromised
+from services.billing.credits.ledger import read_entries
 from services.billing.subscriptions.accepted_terms import accepted_terms
-from services.billing.tables import counters
+from services.billing.tables import counters, ledger_entries
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.outbox_restore import advance_counter, read_counter
 from shared.profile.reader import ASK_EVERY_S
@@ -32,8 +37,24 @@ def keep_terms_if_paid(engine: Engine, *, credits_only: bool) -> None:
     with write_transaction(engine) as connection:
         if not read_counter(connection, counters, _PAYMENTS_CHECKED):
             advance_counter(connection, counters, _PAYMENTS_CHECKED, [1])
-            if has_paid_under_built_in_terms(connection, credits_only=credits_only):
+            if _has_paid_under_built_in_terms(connection, credits_only=credits_only):
                 _keep(connection)
+
+
+def _has_paid_under_built_in_terms(connection: Connection, *, credits_only: bool) -> bool:
+    """Whether a credit under the built-in terms is deducted or paid out. A mark as paid before Garant does
+    not count. With `credits_only`, an approval counts, because it hands the credit to the other system."""
+    c = ledger_entries.c
+    query = select(c.credit, c.subscription).where(c.record.contains(BUILT_IN_VERSION))
+    built_in = dict(connection.execute(query).all())
+    subscriptions = set(built_in.values())
+    entries = read_entries(connection, *subscriptions)
+    paid = Counter({one.credit: one.used + one.settled for one in compute_balances(entries)})
+    for mark in list_paid_before(entries):
+        paid[mark.credit] += mark.amount
+    for (_, credit), events in (read_approved(connection, subscriptions) if credits_only else {}).items():
+        paid[credit] += sum(one.amount for one in events)
+    return bool(find_unpromised(connection, [credit for credit in built_in if paid[credit] > 0]))
 
 
 def _keep(connection: Connection) -> None:

@@ -13,8 +13,6 @@ from garant.events import Credit
 from garant.events.billing import GOODWILL
 from garant.events.codec import decode_ledger_record
 from garant.terms import BUILT_IN_VERSION
-from services.billing.credits.balances import PRICE
-from services.billing.credits.events import read_approved
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import counters, ledger_entries, releases
@@ -94,25 +92,6 @@ def find_unpromised(connection: Connection, credits: Collection[str]) -> set[str
         for one, (subscription, _, period) in parts.items()
         if not is_credit_promised(terms, period, starts.get(subscription, date.min))
     }
-
-
-def has_paid_under_built_in_terms(connection: Connection, *, credits_only: bool) -> bool:
-    """Whether a credit under the built-in terms was deducted or settled. With `credits_only`, an approval
-    counts too, because it hands the credit to the other billing system."""
-    built_in = select(_entry.credit).where(_entry.record.contains(BUILT_IN_VERSION))
-    query = select(*_entry["subscription", "credit", "period", "kind"])
-    entries = connection.execute(
-        query.where(_entry.credit.in_(built_in), _entry.cause.not_in((GOODWILL, PRICE)))
-    ).all()
-    subscriptions = {one.subscription for one in entries}
-    approved = read_approved(connection, subscriptions) if credits_only else {}
-    terms = replace(accepted_terms(connection), built_in_applied=False)
-    starts = _read_starts(connection, subscriptions)
-    return any(
-        (one.kind in ("deduction", "settlement") or approved.get((one.subscription, one.credit)))
-        and not is_credit_promised(terms, one.period, starts.get(one.subscription, date.min))
-        for one in entries
-    )
 
 
 def _read_starts(connection: Connection, subscriptions: Collection[str]) -> dict[str, date]:
