@@ -50,7 +50,7 @@ _REVIEWS = {
     "unconfirmed": "the credit would be smaller without outages that only another monitor has reported. "
     "Confirm them on the credit's page in the console, or with `garant target correct TARGET down`.",
     "unpromised": "the credit follows from the built-in terms, which you have not chosen. If you promised "
-    "them, `garant terms keep` approves it. Otherwise `garant credit decline` writes it off.",
+    "them, `garant terms keep` ends this hold. Otherwise `garant credit decline` writes it off.",
     "imported": "the credit comes from imported history. If you have paid it, run `garant credit "
     "paid-before`; if you owe it, `garant credit release-all --imported`.",
     "declined": "the credit has risen since it was declined, or is for the same time or tickets as a "
@@ -221,6 +221,13 @@ def _explain_reviews(held: Sequence[HeldCreditResponse | UnpaidCredit]) -> None:
             click.echo(f"warning: {count} held as {reason}: {advice}", err=True)
 
 
+def _explain_holds_left(released: set[str]) -> None:
+    """The release of an imported credit leaves its other holds in force."""
+    if released and (held := [row for row in BILLING.read_all(LIST_HELD_CREDITS) if row.credit in released]):
+        click.echo(f"still on hold: {len(held)}; see `garant credit held`")
+        _explain_reviews(held)
+
+
 @app.command("release")
 @click.argument("credit")
 @required_key_option
@@ -231,8 +238,9 @@ def release_credit(credit: str, key: str, reason: str, author: str, amount: str 
     """Release a held credit for deduction from the next invoice."""
     body = {"release": key, "credit": credit, "author": author, "reason": reason, "amount": amount}
     credits = BILLING.call(RELEASE_CREDIT, _subscription_of(credit), body=body)
-    left = next(row.open for row in credits if row.credit == credit)
-    click.echo(f"released: {credit} (open: {left})")
+    left = next(row for row in credits if row.credit == credit)
+    click.echo(f"released: {credit} (open: {left.open})")
+    _explain_holds_left({credit} if left.status == "held" else set())
 
 
 @app.command("release-all")
@@ -257,11 +265,11 @@ def release_all_credits(
         )
         if match in row.credit and (currency is None or currency.upper() == row.currency)
     ]
-    _explain_reviews([row for row in rows if not (imported and row.review == "imported")])
+    _explain_reviews([] if imported else rows)
     held = [
         (row, row.unpaid if isinstance(row, UnpaidCredit) else row.amount)
         for row in rows
-        if (row.review == "imported" if imported else row.review != "claim")
+        if row.review != "claim"
     ]
     if not held:
         click.echo("nothing to release; see `garant credit held`")
@@ -281,6 +289,7 @@ def release_all_credits(
         body = {"release": key, "credits": credits, "author": author, "reason": reason}
         released += len(BILLING.call(RELEASE_CREDITS, body=body).credits)
     click.echo(f"released: {released} of {len(held)}")
+    _explain_holds_left({row.credit for row, _ in held if row.review == "imported"})
     if released < len(held):
         raise OperatorError(
             "the others have changed meanwhile, have a waiting claim, or this key released them before; "

@@ -2816,9 +2816,10 @@ components:
         decision:
           title: CreditDecision
           description: What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
-            `kind` is `decline`, `goodwill`, `claim`, `settlement` or `batch`, and later releases may add kinds.
+            `kind` is `decline`, `goodwill`, `claim`, `owed`, `settlement` or `batch`. Later releases may add kinds.
             `amount` is the part of the credit that the decision covers from now on, or 0 if the decision was undone.
             The kind `claim` is a customer's claim that awaits approval. Its `at` is the start of the claim's day.
+            The kind `owed` says that a credit from imported history was not paid before Garant. It approves nothing.
           type:
           - object
           - 'null'
@@ -2862,9 +2863,10 @@ components:
     CreditDecision:
       title: CreditDecision
       description: What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
-        `kind` is `decline`, `goodwill`, `claim`, `settlement` or `batch`, and later releases may add kinds. `amount`
-        is the part of the credit that the decision covers from now on, or 0 if the decision was undone. The kind
-        `claim` is a customer's claim that awaits approval. Its `at` is the start of the claim's day.
+        `kind` is `decline`, `goodwill`, `claim`, `owed`, `settlement` or `batch`. Later releases may add kinds.
+        `amount` is the part of the credit that the decision covers from now on, or 0 if the decision was undone.
+        The kind `claim` is a customer's claim that awaits approval. Its `at` is the start of the claim's day. The
+        kind `owed` says that a credit from imported history was not paid before Garant. It approves nothing.
       type: object
       properties:
         kind:
@@ -3018,9 +3020,10 @@ components:
         decision:
           title: CreditDecision
           description: What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
-            `kind` is `decline`, `goodwill`, `claim`, `settlement` or `batch`, and later releases may add kinds.
+            `kind` is `decline`, `goodwill`, `claim`, `owed`, `settlement` or `batch`. Later releases may add kinds.
             `amount` is the part of the credit that the decision covers from now on, or 0 if the decision was undone.
             The kind `claim` is a customer's claim that awaits approval. Its `at` is the start of the claim's day.
+            The kind `owed` says that a credit from imported history was not paid before Garant. It approves nothing.
           type:
           - object
           - 'null'

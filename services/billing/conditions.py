@@ -13,7 +13,7 @@ from garant.client.conditions import ConditionCase
 from garant.money import format_amount
 from garant.time import DAY, HOUR
 from services.billing.credits.balances import compute_balances, is_deductible
-from services.billing.credits.sums import HELD_CREDITS, read_ledgers
+from services.billing.credits.sums import HELD_CREDITS, UNANSWERED_IMPORTS, UNCLAIMED_CREDITS, read_ledgers
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.write_offs import list_wrongly_lapsed
 from services.billing.restore.invoices import is_restore_unconfirmed
@@ -33,6 +33,7 @@ from shared.database import Clock, read_transaction
 
 _MAX_BATCH_OPEN_MS = 3 * DAY
 _CLAIMS = select(HELD_CREDITS.c.entry).filter_by(review="claim")
+_UNCLAIMED_IMPORTS = UNANSWERED_IMPORTS.where(ledger_entries.c.credit.in_(select(UNCLAIMED_CREDITS.c.credit)))
 _OWED_WITH_USAGE = (
     select(ledger_entries.c.subscription)
     .where(ledger_entries.c.subscription.in_(select(usage_fees.c.subscription)))
@@ -92,6 +93,8 @@ def find_conditions(
 def _find_ledger_cases(connection: Connection, rules: InvoicingRules, today: date) -> Iterator[Finding]:
     if claims := connection.scalars(_CLAIMS).all():
         yield "claims_waiting", ConditionCase(value=len(claims), stage=max(claims))
+    if imports := [row.entry for row in connection.execute(_UNCLAIMED_IMPORTS)]:  # no list of holds has them
+        yield "imported_credits", ConditionCase(value=len(imports), stage=max(imports))
     if missing := list_missing_usage(connection, today):  # each later month notifies staff again
         latest = max(one.month for one in missing)
         yield "usage_missing", ConditionCase(value=len(missing), stage=int(latest.replace("-", "")))

@@ -121,7 +121,7 @@ class _Consumer:
 
     def _mark_imported(self, credits: list[str]) -> None:
         with write_transaction(self._engine) as connection:
-            mark_imported(connection, credits)
+            mark_imported(connection, set(credits), self._clock())
 
     async def handle_credits(self, records: list[KafkaRecord]) -> None:
         """Books credits in the ledger, in one transaction."""

@@ -589,9 +589,13 @@ imported_credits = Table(
     "imported_credits",
     metadata,
     Column("credit", String(500), primary_key=True),
+    Column("imported_on", Date, nullable=False),
+    Column("owed", _AMOUNT),
+    Column("release_key", String(200)),
     info=PARTLY_REBUILT,
 )
-"""The credits that rest on imported history, as a header of their Kafka records has said."""
+"""The credits that rest on imported history, as a header of their Kafka records has said. `owed` is the total
+that staff confirmed with the request `release_key`, if the credit had to wait for something else as well."""
 
 releases = Table(
     "releases",

@@ -3,6 +3,7 @@
 from playwright.sync_api import expect
 
 from services.billing.credits.holds.imported import mark_imported
+from services.billing.credits.holds.store import update_reviews
 from services.billing.tables import unconfirmed_credits
 from shared.database import write_transaction
 from tests.billing.helper import credit
@@ -66,7 +67,7 @@ def test_staff_answer_for_each_imported_credit(browser, start_console, tmp_path,
             credit(amounts[one], period=one, subscription=subscription, rule="none") for one in amounts
         ]
         with write_transaction(billing.engine) as connection:
-            mark_imported(connection, [one.credit for one in credits])
+            mark_imported(connection, [one.credit for one in credits], billing.clock())
             connection.execute(unconfirmed_credits.insert().values(credit=credits[2].credit, revision=1))
         for one in credits:
             billing.book(one)
@@ -76,10 +77,17 @@ def test_staff_answer_for_each_imported_credit(browser, start_console, tmp_path,
         assert find_accessibility_problems(page) == []
         page.get_by_label("CHF 11.00").uncheck()
         page.get_by_role("button", name="Still owed").click()
-        expect(page.get_by_text("1 credit released.")).to_be_visible()
-        expect(page.locator("output")).to_have_text("2 · CHF 24.00")
+        expect(page.get_by_text("2 credits released. Still on hold for another reason: 1.")).to_be_visible()
+        expect(page.locator("output")).to_have_text("1 · CHF 11.00")
         page.get_by_role("button", name="Already paid").click()
         expect(page.get_by_text("No imported credit is waiting for an answer")).to_be_visible()
         left = billing.open_amounts(subscription)
-        assert [left[one.credit] for one in credits] == ["0.00", "12.00", "0.00"]
+        assert [left[one.credit] for one in credits] == ["0.00", "12.00", "13.00"]
+        with write_transaction(billing.engine) as connection:
+            mark_imported(connection, [CLAIMABLE], billing.clock())
+            update_reviews(connection, [CLAIMABLE], billing.clock)
+        page.goto("/")
+        page.wait_for_timeout(1500)
+        page.get_by_role("link", name="Unclaimed credits from imported history").click()
+        expect(page.locator("output")).to_contain_text("1 · ")
         page.close()

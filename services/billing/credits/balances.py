@@ -43,6 +43,8 @@ ReviewReason = Literal["unmeasured", "unconfirmed", "unpromised", "imported", "r
 """
 DECLINE = "decline"
 """The `kind` of a `CreditDecision` that declines a credit, or withdraws a decline."""
+OWED = "owed"
+"""The `kind` of a `CreditDecision` that a credit from imported history was not paid before Garant."""
 PRICE = "price"
 """The `cause` of ledger entries that settle a price change, not an SLA credit (see price_settlement.py)."""
 UNDONE = "undone/"

@@ -12,6 +12,7 @@ from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
+from msgspec.structs import replace
 from sqlalchemy import Connection, insert, select
 
 from garant.client.author import CONTACT_PREFIX, current_author
@@ -20,7 +21,7 @@ from garant.events.billing import SettledBy
 from garant.events.codec import decode_billing_event
 from garant.money import Amount
 from garant.time import Instant
-from services.billing.credits.balances import CreditBalance, LedgerEntry, UnsettledCredit
+from services.billing.credits.balances import OWED, CreditBalance, LedgerEntry, UnsettledCredit
 from services.billing.credits.email_queue import queue_credits
 from services.billing.credits.purposes import RESTORED
 from services.billing.tables import CREDIT_OUTBOX, credit_events, ledger_entries
@@ -77,6 +78,8 @@ def publish_all_approved(
             is_unreleased = balance.has_claim_hold or (is_decided and balance.needs_release)
             is_waiting = balance.is_unclaimed or balance.held or is_unreleased
             total = min(before, balance.payable - balance.claimable) if is_waiting else balance.payable
+        if decision and decision.kind == OWED:  # one answer covers many credits, each in full
+            decision = replace(decision, amount=balance.granted)
         if total != before or decision:
             event = CreditApproved(
                 account=balance.account,

@@ -268,7 +268,7 @@ def book_credits(
     with write_transaction(engine) as connection:
         lock_bookings(connection, [one.credit.subscription for one in received])
         now, ids = clock(), [one.credit.credit for one in received]
-        mark_imported(connection, (one.credit.credit for one in received if one.is_imported))
+        mark_imported(connection, {one.credit.credit for one in received if one.is_imported}, now)
         declined = select(ledger_entries.c.credit).where(ledger_entries.c.credit.in_(ids), IS_DECLINE)
         restated = {one.credit.credit for one in received if is_restatement(one.credit)}
         restated.update(find_restated(connection, [one.credit for one in received]))
@@ -286,7 +286,7 @@ def book_credits(
                 publish_all_approved(connection, balances, lambda: now)
                 claimed = apply_claims(connection, balances, now, limits.review_claims)
                 publish_claimed(connection, claimed, now)
-                _lower_paid_before(connection, [one for one in balances if one.settled > one.payable], now)
+                _lower_paid_before(connection, balances, now)
                 results += outcomes
         if revised := {one.credit.subscription for one in received if one.credit.revision > 1}:
             for subscription in find_written_off(connection, revised):
@@ -296,8 +296,9 @@ def book_credits(
     return results
 
 
-def _lower_paid_before(connection: Connection, overpaid: Sequence[CreditBalance], now: Instant) -> None:
-    """Applies `lower_paid_before` to the `overpaid` credits that rest on imported history."""
+def _lower_paid_before(connection: Connection, balances: Sequence[CreditBalance], now: Instant) -> None:
+    """Applies `lower_paid_before` to the overpaid credits that rest on imported history."""
+    overpaid = [one for one in balances if one.settled > one.payable]
     if overpaid and (imported := find_imported(connection, {one.credit for one in overpaid})):
         entries = _read_entries_by_credit(connection, [one for one in overpaid if one.credit in imported])
         for of_credit in entries.values():
@@ -368,10 +369,10 @@ def book_restored(
 
 
 def publish_restored(connection: Connection, subscription: str, credit: str, now: Instant) -> None:
-    """Like `publish_credit`, but does nothing while the credit has unbooked events that a restore has
-    recovered. Until those events are booked, the credit's balance is out of date."""
+    """Publishes the credit like `publish_credit`, and applies `lower_paid_before`. Does nothing while the
+    credit has unbooked events that a restore has recovered, because its balance is then out of date."""
     if not connection.scalar(_RESTORED, {"credits": [credit]}):
-        publish_credit(connection, subscription, credit, lambda: now)
+        _lower_paid_before(connection, [publish_credit(connection, subscription, credit, lambda: now)], now)
 
 
 def _book(
@@ -411,7 +412,9 @@ def _book(
             before = next(iter(compute_balances(of_credit)), None)
             was_declined = credit.credit in replacements or (before and before.decline_reason)
             if (was_declined and credit.amount > 0) or (before and before.review == "declined"):
-                review = review if review == "unpromised" else "declined"
+                # The answer for an import decides on the rise, but must not pay what replaces a decline.
+                is_asked = review == "imported" and credit.credit not in replacements
+                review = review if review == "unpromised" or is_asked else "declined"
             of_credit.append(LedgerEntry(sequence=0, held=is_held, review=review, **values))
             balances += compute_balances(of_credit)
             new.append((one, check, conditions, review))
@@ -423,11 +426,12 @@ def _book(
 
 def publish_credit(
     connection: Connection, subscription: str, credit: str, clock: Clock, author: str | None = None
-) -> None:
-    """Publishes the amount of a credit that is now available for invoices (see `publish_approved`)."""
+) -> CreditBalance:
+    """Publishes what invoices may now deduct of a credit (see `publish_approved`). Returns its balance."""
     entries = [one for one in read_entries(connection, subscription) if one.credit == credit]
     (balance,) = compute_balances(entries)
     publish_approved(connection, balance, clock, author=author)
+    return balance
 
 
 def reverse_write_offs(connection: Connection, subscription: str, now: Instant) -> None:

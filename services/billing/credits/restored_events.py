@@ -18,11 +18,12 @@ from garant.events import CreditApproved, CreditDecision, CreditSettled
 from garant.events.billing import SettledBy
 from garant.events.codec import decode_billing_event
 from garant.time import Instant
-from services.billing.credits.balances import DECLINE, PRICE
+from services.billing.credits.balances import DECLINE, OWED, PRICE
 from services.billing.credits.claims.coverage import hold_revision
+from services.billing.credits.holds.owed import OwedCredit, mark_owed
 from services.billing.credits.purposes import CREDIT_NOTE, OFFSET_NOTE, RESTORED, Purpose
 from services.billing.credits.restated import is_restated
-from services.billing.credits.write_offs.declines import book_decline, end_increase_hold
+from services.billing.credits.write_offs.declines import book_decline, end_increase_hold, end_review
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import (
     claim_holds,
@@ -94,6 +95,8 @@ def book_restored_events(
             if event.decision and event.decision.kind == "claim":
                 hold_revision(connection, credit, event.revision)
                 _claim(connection, event, row.recorded_at, event.decision.author, event.decision)
+            elif event.decision and event.decision.kind == OWED:
+                _confirm_owed(connection, event, event.decision)
             elif event.amount:  # otherwise the event only records a decision
                 _claim(connection, event, row.recorded_at, author)
         else:
@@ -166,6 +169,13 @@ def _release(
                 released_at=at,
             )
         )
+
+
+def _confirm_owed(connection: Connection, event: CreditApproved, answer: CreditDecision) -> None:
+    unclaimed = _find_unclaimed(connection, event, is_waiting=True)
+    until = unclaimed.claim_until if unclaimed else None
+    mark_owed(connection, [OwedCredit(event.subscription, event.credit, answer.amount, until)], answer)
+    end_review(connection, event.credit, "imported", answer.at)
 
 
 def _find_unclaimed(

@@ -37,6 +37,7 @@ from services.billing.tables import (
     claim_holds,
     credit_conditions,
     credit_reviews,
+    imported_credits,
     is_among,
     ledger_entries,
     limit_checks,
@@ -128,6 +129,18 @@ UNDER_REVIEW = (
     .where(NEEDS_REVIEW, ~_later_revision.exists())
 )
 """The query for the last revision of each credit that needs a review, including unclaimed credits."""
+_unclaimed, _imported = UNCLAIMED_CREDITS.c, imported_credits.c
+UNANSWERED_IMPORTS = UNDER_REVIEW.where(
+    credit_reviews.c.reason == "imported",
+    sum_open(_entry.subscription, _entry.credit) > 0,
+    _entry.credit.not_in(
+        select(_unclaimed.credit)
+        .join(imported_credits, _imported.credit == _unclaimed.credit)
+        .where(_unclaimed.until < _imported.imported_on)
+    ),
+)
+"""The query for the credits of which staff have yet to say whether they were paid before Garant. It leaves
+out those that had expired at their import."""
 _waiting_claims = (  # "claim" sorts before the other reasons, so they take precedence below
     select(_entry.subscription, _entry.credit, claim_holds.c.entry, literal("claim"))
     .join_from(claim_holds, ledger_entries)

@@ -39,8 +39,9 @@ def list_credits(
             if one.revision is not None
         ]
         is_of_month = is_for_month(balance.period, month, zone)
-        if not is_of_month and balance.review == "imported" and is_under_review(balance):
-            continue  # the vendor may have paid this old credit long ago
+        is_withdrawn = not balance.granted and {one.review for one in its if one.total} == {"imported"}
+        if is_withdrawn or (balance.review == "imported" and not is_of_month):
+            continue  # staff have never said that this old credit is owed
         if is_of_month or any(month_of(one.booked_on) == month for one in revisions):
             credits.append(
                 StatementCredit(

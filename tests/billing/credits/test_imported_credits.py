@@ -198,7 +198,7 @@ def test_what_was_paid_before_falls_with_its_credit_and_leaves_no_debt(vendor, h
 def test_a_credit_that_an_earlier_release_approved_is_held_only_if_it_rises(billing):
     billing.book(credit("50.00"))
     with write_transaction(billing.engine) as connection:
-        mark_imported(connection, ["S-1/uptime/2025-11"])
+        mark_imported(connection, ["S-1/uptime/2025-11"], billing.clock())
     assert billing.book(credit("-10.00", total="40.00", revision=2)) == "booked"
     assert billing.held() == []
     assert billing.book(credit("5.00", total="45.00", revision=3)) == "held"
@@ -225,10 +225,10 @@ def test_a_claim_is_paid_only_with_an_answer(billing, http, program, is_released
     vendor.record(*history(SHORT))
     if is_released:
         garant("credit release-all --imported --key R-1 --reason unpaid --amount 100.00")
-    assert vendor.published() == []
+    assert not any(vendor.state()[2])
     vendor.claim(MONTH)
     held, _, approved = vendor.state()
-    assert (held, approved) == (({}, [10_000]) if is_released else ({MONTH: "100.00"}, []))
+    assert (held, approved) == (({}, [0, 10_000]) if is_released else ({MONTH: "100.00"}, []))
 
 
 async def test_the_customer_is_invited_to_claim_only_after_the_answer(post, billing, http):

@@ -9,9 +9,12 @@ from fastapi.testclient import TestClient
 from garant.client import SUPPORT
 from garant.client.support.setup import GET_SETUP, KEEP_TERMS
 from services.billing.credits.api.limit_preview import limit_preview_routes
-from services.billing.credits.holds.decisions import decline_credits
+from services.billing.credits.holds.decisions import decide_declines, decline_credits
+from services.billing.credits.holds.imported import paid_before_key
 from services.billing.credits.holds.terms_choice import TermsChoice, keep_terms_if_paid
 from services.billing.credits.holds.unpromised import find_hidden_credits
+from services.billing.credits.ledger import read_entries
+from services.billing.invoices.settlements import settle_credit, undo_settlement
 from services.support.api import build_api
 from services.support.settings import SupportSettings
 from shared.web.support_client import SupportClient
@@ -113,6 +116,33 @@ def test_an_upgraded_installation_has_chosen_if_it_has_paid(billing, choice, sta
     start(billing, choice, credits_only=state == "handed over")
     has_paid = state != "only approved"
     assert (SUPPORT.call(GET_SETUP).keeps_built_in_terms, not billing.held()) == (has_paid, has_paid)
+
+
+@pytest.mark.parametrize("credits_only", [False, True])
+@pytest.mark.parametrize("state", ["declined", "written off"])
+def test_an_upgraded_installation_that_refused_to_pay_has_not_chosen(billing, choice, state, credits_only):
+    if state == "written off":
+        forget_choice(billing.engine)
+    miss_november(billing)
+    assert decline_credits(billing.engine, [CREDIT], "anna", billing.clock) or decide_declines(
+        billing.engine, {CREDIT: None}, "anna", "We never promised this", billing.clock
+    )
+    forget_choice(billing.engine)
+    start(billing, choice, credits_only)
+    assert not SUPPORT.call(GET_SETUP).keeps_built_in_terms
+
+
+@pytest.mark.parametrize("state", ["paid out", "undone", "paid before Garant"])
+def test_an_upgrade_counts_only_a_payout_that_stands(billing, choice, state):
+    miss_november(billing)
+    key = paid_before_key("K-1", CREDIT) if state == "paid before Garant" else "K-1"
+    settle_credit(billing.engine, "S-1", CREDIT, 329, key, "by bank", billing.clock)
+    if state == "undone":
+        entry = billing.read(read_entries, "S-1")[-1].sequence
+        undo_settlement(billing.engine, CREDIT, entry, "anna", "a mistake", billing.clock)
+    forget_choice(billing.engine)
+    start(billing, choice)
+    assert SUPPORT.call(GET_SETUP).keeps_built_in_terms == (state == "paid out")
 
 
 def test_paying_one_released_credit_chooses_nothing(billing, choice):

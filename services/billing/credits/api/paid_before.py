@@ -7,7 +7,7 @@ from datetime import date, timedelta
 from typing import Any
 
 from fastapi import APIRouter
-from sqlalchemy import Engine, select
+from sqlalchemy import Engine
 
 from garant.client.billing.paid_before import MarkedAsPaid, UnpaidCredits
 from garant.errors import InvalidRequest, NotFound
@@ -18,9 +18,8 @@ from services.billing.credits.describe import credit_fields
 from services.billing.credits.holds.imported import PAID_BEFORE_NOTE, paid_before_key
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import credit_subscription
-from services.billing.credits.sums import UNDER_REVIEW, list_open_credits, sum_open
+from services.billing.credits.sums import UNANSWERED_IMPORTS, list_open_credits
 from services.billing.invoices.settlements import settle_credit
-from services.billing.tables import imported_credits, ledger_entries
 from services.billing.transfers.connectors.connector import Connector
 from services.billing.transfers.jobs import ask_before_payout
 from shared.calendar import local_date
@@ -29,11 +28,6 @@ from shared.requests.billing.credits import MarkAsPaid
 from shared.requests.billing.fields import Day
 from shared.terms.credit_periods import credit_day, period_dates
 
-_UNANSWERED = UNDER_REVIEW.where(
-    ledger_entries.c.credit.in_(select(imported_credits.c.credit)),
-    sum_open(ledger_entries.c.subscription, ledger_entries.c.credit) > 0,
-)
-
 
 def paid_before_routes(engine: Engine, clock: Clock, connector: Connector | None, zone: str) -> APIRouter:
     routes = APIRouter(tags=["credits"])
@@ -41,18 +35,15 @@ def paid_before_routes(engine: Engine, clock: Clock, connector: Connector | None
     @routes.get("/paid-before", response_model=UnpaidCredits)
     def preview(day: Day | None = None) -> dict[str, Any]:
         """Lists the credits that were earned before `day` and are open, held, unclaimed or expired. Without
-        `day`, lists the credits from imported history that are not marked as paid, released or expired."""
+        `day`, lists the credits from imported history that wait for an answer."""
         with read_transaction(engine) as connection:
-            rows = list_open_credits(connection) if day else connection.execute(_UNANSWERED).all()
+            rows = list_open_credits(connection) if day else connection.execute(UNANSWERED_IMPORTS).all()
             entries = read_entries(connection, *{row.subscription for row in rows})
         unanswered = set() if day else {row.credit for row in rows}
         credits, totals, today = [], Counter[str](), local_date(clock(), zone)
         for balance in sorted(compute_balances(entries), key=lambda one: (one.account, one.period)):
             unpaid = balance.open + balance.claimable
-            if day:
-                is_listed = _last_day(balance.period, zone) < day
-            else:
-                is_listed = balance.credit in unanswered and balance.status_on(today) != "expired"
+            is_listed = _last_day(balance.period, zone) < day if day else balance.credit in unanswered
             if unpaid > 0 and balance.cause != GOODWILL and is_listed:
                 credits.append(credit_fields(balance, today) | {"unpaid": unpaid})
                 totals[balance.currency] += unpaid

@@ -8,6 +8,8 @@ from datetime import date
 from sqlalchemy import Connection, select
 
 from garant.client.billing.credits import CreditReviews
+from garant.events.codec import decode_credit
+from services.billing.credits.holds.reasons import find_review_reasons
 from services.billing.credits.sums import UNCLAIMED_CREDITS, UNDER_REVIEW, is_expired, sum_open
 from services.billing.tables import ledger_entries, releases, subscriptions, unconfirmed_credits
 
@@ -21,8 +23,13 @@ def read_credit_reviews(connection: Connection, account: str, today: date) -> Cr
     are left out, because they cast no doubt on the measured uptime."""
     entry, mark = ledger_entries.c, unconfirmed_credits.c
     own = select(subscriptions.c.subscription).filter_by(account=account)
-    reviews = connection.execute(UNDER_REVIEW.where(entry.subscription.in_(own)).order_by(entry.sequence))
-    held = [review.credit for review in reviews if review.reason in ("unconfirmed", "unmeasured")]
+    of_account = UNDER_REVIEW.add_columns(entry.record).where(entry.subscription.in_(own))
+    reviews = connection.execute(of_account.order_by(entry.sequence)).all()
+    reasons = {review.credit: review.reason for review in reviews}
+    if imported := [decode_credit(one.record.encode()) for one in reviews if one.reason == "imported"]:
+        behind = find_review_reasons(connection, imported, are_owed=True)
+        reasons.update(zip((one.credit for one in imported), behind, strict=True))
+    held = [credit for credit, reason in reasons.items() if reason in ("unconfirmed", "unmeasured")]
     if held:  # nobody can release a declined, settled or expired credit, so its review would never end
         unclaimed = UNCLAIMED_CREDITS.c.credit
         expired = set(connection.scalars(select(unclaimed).where(unclaimed.in_(held), is_expired(today))))

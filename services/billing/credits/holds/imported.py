@@ -4,7 +4,7 @@ used Garant. The SLA service marks such a credit with a header on its Kafka reco
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Sequence
 from hashlib import sha256
 
 from sqlalchemy import Connection, select
@@ -15,25 +15,31 @@ from garant.money import Amount
 from garant.time import Instant
 from services.billing.credits.balances import UNDONE, LedgerEntry, compute_balances, without_undone
 from services.billing.credits.events import record_use
+from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import credit_events, imported_credits, unbooked_events
+from shared.calendar import local_date
 from shared.database import insert_missing
 
 PAID_BEFORE_NOTE = "paid before Garant"
 _KEY_PREFIX = "paid-before/"
+_mark = imported_credits.c
 
 
-def mark_imported(connection: Connection, credits: Iterable[str]) -> None:
-    insert_missing(connection, imported_credits, [{"credit": one} for one in set(credits)])
+def mark_imported(connection: Connection, credits: Collection[str], now: Instant) -> None:
+    if credits:
+        day = local_date(now, accepted_terms(connection).zone)
+        insert_missing(connection, imported_credits, [{"credit": one, "imported_on": day} for one in credits])
 
 
 def find_imported(connection: Connection, credits: Collection[str]) -> set[str]:
-    return set(connection.scalars(select(imported_credits).where(imported_credits.c.credit.in_(credits))))
+    return set(connection.scalars(select(_mark.credit).where(_mark.credit.in_(credits))))
 
 
 def rest_on_imports(connection: Connection, credits: Sequence[Credit]) -> list[bool]:
-    """Returns for each revision whether it rests on imported history and exceeds the credit's approved total.
-    A credit that an earlier release approved is therefore held only if it rises."""
-    if not (imported := find_imported(connection, {one.credit for one in credits})):
+    """Returns for each revision whether it rests on imported history and exceeds the total that is
+    approved or confirmed as owed. A credit that an earlier release approved is held only if it rises."""
+    query = select(_mark.credit, _mark.owed).where(_mark.credit.in_({one.credit for one in credits}))
+    if not (imported := dict(connection.execute(query).all())):
         return [False] * len(credits)
     c, approved = credit_events.c, Counter[str]()
     own = c.subscription.in_({one.subscription for one in credits if one.credit in imported})
@@ -42,7 +48,10 @@ def rest_on_imports(connection: Connection, credits: Sequence[Credit]) -> list[b
     for text in connection.scalars(select(c.event).where(own, is_booked)):
         if isinstance(event := decode_billing_event(text.encode()), CreditApproved):
             approved[event.credit] += event.amount
-    return [one.credit in imported and one.total > approved[one.credit] for one in credits]
+    return [
+        one.credit in imported and one.total > max(approved[one.credit], imported[one.credit] or 0)
+        for one in credits
+    ]
 
 
 def paid_before_key(request: str, credit: str) -> str:

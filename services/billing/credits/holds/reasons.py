@@ -19,20 +19,24 @@ from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import ledger_entries, releases, unconfirmed_credits
 
 
-def find_review_reasons(connection: Connection, credits: Sequence[Credit]) -> list[ReviewReason | None]:
+def find_review_reasons(
+    connection: Connection, credits: Sequence[Credit], *, are_owed: bool = False
+) -> list[ReviewReason | None]:
     """Returns why each revision needs a review, or None for a revision that needs no review. Once staff have
-    released a credit, a later revision needs no review unless its total exceeds the released total."""
+    released a credit, a later revision needs no review unless its total exceeds the released total.
+    With `are_owed`, returns the reason that would remain after the release of an imported credit."""
     terms = accepted_terms(connection)
     query = select(unconfirmed_credits).where(
         unconfirmed_credits.c.credit.in_({one.credit for one in credits})
     )
     marked = set(map(tuple, connection.execute(query)))
     found: dict[ReviewReason, list[bool]] = {
+        # First, because nothing else matters for a credit that was paid already. Its release ends only this
+        # hold, and the next reason then applies.
+        "imported": [False] * len(credits) if are_owed else rest_on_imports(connection, credits),
         "unpromised": rest_on_built_in_terms(connection, credits, terms),
         "unconfirmed": [(one.credit, one.revision) in marked for one in credits],
         "unmeasured": rest_on_gaps(connection, credits, terms),
-        # Last, because the other reasons can end by themselves, and this one then takes their place.
-        "imported": rest_on_imports(connection, credits),
     }
     reasons = [next((why for why in found if found[why][n]), None) for n in range(len(credits))]
     released = _read_released_totals(connection, credits) if any(reasons) else {}

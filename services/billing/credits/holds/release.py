@@ -2,23 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import date
 from hashlib import sha256
 
-from msgspec import Struct
+from msgspec import Struct, json
 from msgspec.structs import replace
-from sqlalchemy import Connection, Engine, case, cast, delete, func, insert, select
+from sqlalchemy import Connection, Engine, case, cast, func, insert, select
 
 from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.events import CreditDecision
+from garant.events.codec import decode_credit
 from garant.money import Amount, format_amount
 from garant.time import Instant, format_instant
-from services.billing.credits.balances import ReviewReason, compute_balances
+from services.billing.credits.balances import OWED, CreditBalance, ReviewReason, compute_balances
+from services.billing.credits.email_queue import queue_credits
 from services.billing.credits.events import publish_all_approved
+from services.billing.credits.holds.owed import OwedCredit, mark_owed
+from services.billing.credits.holds.reasons import find_review_reasons
 from services.billing.credits.holds.store import update_reviews
 from services.billing.credits.ledger import CHECK_OF_ENTRY, publish_credit, read_entries
 from services.billing.credits.limits import HoldReason
-from services.billing.credits.search import credit_subscription
+from services.billing.credits.search import credit_subscription, read_last_revisions
 from services.billing.credits.sums import HELD_CREDITS
 from services.billing.tables import Among, imported_credits, is_among, ledger_entries, limit_checks, releases
 from shared.database import Clock, insert_all, lock_name, lock_names, write_transaction
@@ -91,6 +96,7 @@ def release_credit(
 
     `amount` is the amount that `author` expects to release, and None accepts any amount. A released credit
     does not count towards the daily limits. Its later revisions are checked against the limits again.
+    The release of an imported credit leaves any other review in force (see `_confirm_owed`).
 
     `key` is an idempotency key: the function returns False if the credit was already released with it. Raises
     NotFound for an unknown credit, and Conflict if the key was used for a different request. Raises
@@ -102,6 +108,8 @@ def release_credit(
         earlier = connection.execute(
             select(c.credit, c.amount).where(c.subscription == subscription, c.release_key == key)
         ).one_or_none()
+        if connection.scalar(select(imported_credits.c.credit).filter_by(credit=credit, release_key=key)):
+            return False
         if earlier is not None:
             if earlier.credit != credit or amount not in (None, earlier.amount):
                 raise Conflict(f"release {key!r} was already used for a different request; choose a new ID")
@@ -118,6 +126,8 @@ def release_credit(
             raise InvalidRequest(
                 f"{format_amount(balance.open)} of {credit} is now on hold; review and release that"
             )
+        if _confirm_owed(connection, [balance], {credit: key}, author, clock):
+            return True
         connection.execute(
             insert(releases).values(
                 subscription=subscription,
@@ -143,7 +153,7 @@ def release_credits(
     is unknown, is not held, is held with a different amount, or was already released with the same `key`. A
     claim that awaits approval is skipped too, so that staff do not approve it unnoticed in a bulk release.
 
-    An unclaimed credit can be released from the review of imported history. It still needs its claim.
+    An imported credit can be released while it is unclaimed or awaits approval (see `_confirm_owed`).
     """
     subscriptions = list({credit_subscription(one) for one in amounts})
     # Release keys must be unique within a subscription, which may have several of these credits.
@@ -154,14 +164,16 @@ def release_credits(
         used = set(connection.scalars(select(c.release_key).where(c.subscription.in_(subscriptions))))
         entries = [one for one in read_entries(connection, *subscriptions) if one.credit in amounts]
         last_held = {one.credit: one.sequence for one in entries if one.held or one.review}
-        balances = compute_balances(entries)
-        released = [
+        answered = select(imported_credits.c.release_key).where(imported_credits.c.credit.in_(amounts))
+        used.update(connection.scalars(answered))
+        balances = [
             one
-            for one in balances
-            if one.held
-            and one.open == amounts[one.credit]
-            and keys[one.credit] not in used
-            and not one.awaits_approval
+            for one in compute_balances(entries)
+            if 0 < one.open + one.claimable == amounts[one.credit] and keys[one.credit] not in used
+        ]
+        owed = _confirm_owed(connection, balances, keys, author, clock)
+        released = [
+            one for one in balances if one.held and not one.awaits_approval and one.credit not in owed
         ]
         rows = [
             {
@@ -179,15 +191,35 @@ def release_credits(
         insert_all(connection, releases, rows)
         approved = [replace(one, held_amount=Amount(0), review=None) for one in released]
         publish_all_approved(connection, approved, clock, author=author)
-        # A row in `releases` would also approve the claim that is still to come.
-        unclaimed = [
-            one.credit
-            for one in balances
-            if one.review == "imported" and 0 < one.claimable == amounts[one.credit]
-        ]
-        connection.execute(delete(imported_credits).where(imported_credits.c.credit.in_(unclaimed)))
-        update_reviews(connection, unclaimed, clock)
-    return [*(one.credit for one in released), *unclaimed]
+    return [*(one.credit for one in released), *sorted(owed)]
+
+
+def _confirm_owed(
+    connection: Connection,
+    balances: Sequence[CreditBalance],
+    keys: Mapping[str, str],
+    author: str,
+    clock: Clock,
+) -> set[str]:
+    """Ends only the hold for imported history, for those credits that also wait for another review, a claim
+    or its approval. Returns their ids. A row in `releases` would end all of these at once."""
+    if not (imported := {one.credit: one for one in balances if one.review == "imported"}):
+        return set()
+    last = [decode_credit(json.encode(one)) for one in read_last_revisions(connection, imported).values()]
+    reasons = find_review_reasons(connection, last, are_owed=True)
+    doubtful = {one.credit for one, reason in zip(last, reasons, strict=True) if reason}
+    owed = [one for one in imported.values() if one.credit in doubtful or one.claimable or one.has_claim_hold]
+    answer = CreditDecision(OWED, Amount(0), "not paid before Garant", author, clock())
+    publish_all_approved(connection, owed, clock, answer)  # so that a restore finds the answer
+    until = {one.credit: one.claim_until for one in owed if one.claimable}
+    rows = [
+        OwedCredit(one.subscription, one.credit, one.granted, until.get(one.credit), keys[one.credit])
+        for one in owed
+    ]
+    mark_owed(connection, rows, answer)
+    queue_credits(connection, (), [one for one in owed if one.claimable], clock)
+    update_reviews(connection, ids := {one.credit for one in owed}, clock)
+    return ids
 
 
 def _why_not_held(connection: Connection, subscription: str, credit: str) -> str:

@@ -53,13 +53,14 @@ def update_reviews(connection: Connection, credits: Collection[str], clock: Cloc
     )
     held = [{"entry": row.sequence, "reason": reason} for row, reason in changed.items() if reason]
     insert_all(connection, credit_reviews, held)
-    lifted = {row.credit: row.subscription for row, reason in changed.items() if reason is None}
-    entries = read_entries(connection, *set(lifted.values()))
-    balances = [one for one in compute_balances(entries) if one.credit in lifted]
-    # A credit that was written off because nobody promised it is owed after all once its terms are chosen.
+    entries = read_entries(connection, *{row.subscription for row in changed})
+    reviews = {row.credit: reason for row, reason in changed.items()}
+    balances = [one for one in compute_balances(entries) if one.credit in reviews]
+    # A credit that was written off because nobody promised it is open again once that reason has ended.
     for subscription in {one.subscription for one in balances if one.written_off}:
         reverse_write_offs(connection, subscription, clock())
-    publish_all_approved(connection, balances, clock)
+    lifted = [one for one in balances if reviews[one.credit] is None]
+    publish_all_approved(connection, lifted, clock)
     log.info("billing.reviews.updated", held=len(held), lifted=len(lifted))
 
 

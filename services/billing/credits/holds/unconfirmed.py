@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Sequence
 
 from msgspec import json, structs
-from sqlalchemy import Connection, Engine, delete, tuple_
+from sqlalchemy import Connection, Engine, delete, select, tuple_
 
 from garant.client.status.locations import CHECK_CREDITS
 from garant.events import Credit, MonthClosed
@@ -133,8 +133,11 @@ class OutageCheck:
 
     def _read_held(self) -> list[Credit]:
         query = UNDER_REVIEW.with_only_columns(ledger_entries.c.record)
+        reason = credit_reviews.c.reason
+        is_marked = tuple_(*ledger_entries.c["credit", "revision"]).in_(select(unconfirmed_credits))
+        is_held = (reason == "unconfirmed") | ((reason == "imported") & is_marked)
         with read_transaction(self._engine) as connection:
-            records = connection.scalars(query.where(credit_reviews.c.reason == "unconfirmed"))
+            records = connection.scalars(query.where(is_held))
             return [decode_credit(record.encode()) for record in records]
 
     def _lift(self, credits: Sequence[Credit]) -> None:

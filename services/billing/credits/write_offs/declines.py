@@ -17,7 +17,13 @@ from garant.events.billing import GOODWILL
 from garant.events.codec import decode_billing_event, decode_credit
 from garant.money import Amount
 from garant.time import Instant, format_instant
-from services.billing.credits.balances import DECLINE, CreditBalance, LedgerEntry, compute_balances
+from services.billing.credits.balances import (
+    DECLINE,
+    CreditBalance,
+    LedgerEntry,
+    ReviewReason,
+    compute_balances,
+)
 from services.billing.credits.earlier_reviews import keep_reviews
 from services.billing.credits.events import publish_approved
 from services.billing.credits.holds.reasons import find_review_reasons
@@ -114,10 +120,15 @@ def end_increase_hold(connection: Connection, credit: str) -> None:
     decided = (
         select(_entry.booked_at).where(_entry.credit == credit).order_by(_entry.sequence.desc()).limit(1)
     )
+    end_review(connection, credit, "declined", connection.execute(decided).scalar_one())
+
+
+def end_review(connection: Connection, credit: str, reason: ReviewReason, at: Instant) -> None:
+    """Decides again on the credit's revisions that are held for `reason`, and publishes nothing."""
     held = select(_entry.sequence, _entry.record).join_from(ledger_entries, credit_reviews)
-    held = held.where(_entry.credit == credit, credit_reviews.c.reason == "declined")
+    held = held.where(_entry.credit == credit, credit_reviews.c.reason == reason)
     for entry, record in connection.execute(held).all():
-        keep_reviews(connection, [credit], connection.execute(decided).scalar_one())
+        keep_reviews(connection, [credit], at)
         connection.execute(delete(credit_reviews).filter_by(entry=entry))
         reasons = find_review_reasons(connection, [decode_credit(record.encode())])
         insert_all(connection, credit_reviews, [{"entry": entry, "reason": why} for why in reasons if why])

@@ -8,4 +8,10 @@ down_revision = "20270115_leavers"
 
 
 def upgrade() -> None:
-    op.create_table("imported_credits", sa.Column("credit", sa.String(500), primary_key=True))
+    op.create_table(
+        "imported_credits",
+        sa.Column("credit", sa.String(500), primary_key=True),
+        sa.Column("imported_on", sa.Date, nullable=False),
+        sa.Column("owed", sa.BigInteger),
+        sa.Column("release_key", sa.String(200)),
+    )

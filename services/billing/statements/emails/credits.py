@@ -153,7 +153,7 @@ def _write_email(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int, 
             is_decided = (one.credit, decided_at) in queued and one.status_on(today) != "expired"
             if is_decided and one.declined:
                 knows = one.claimed or one.used + one.settled > 0 or _is_on_statement(connection, one, zone)
-                is_news = knows and one.review != "unpromised"
+                is_news = knows and one.review != "unpromised" and (one.claimed or one.review != "imported")
             if (is_news or is_decided) and one.account == subscription.started.account:
                 credit = _announce(one, subscription, before[one.credit], records[one.credit], zone)
                 credit.only_if_told, credit.decided_at = not is_news, decided_at if is_decided else None
@@ -208,7 +208,7 @@ def _is_worth_telling(balance: CreditBalance, today: date) -> bool:
     it is incomplete, held, expired or fully written off. A credit that must still be claimed is emailed even
     before staff release it, because its claim deadline is already running, unless it rests on imported
     history and so may have been paid."""
-    if balance.review == "imported" and balance.is_unclaimed:
+    if balance.review == "imported" and not balance.awaits_approval:
         return False
     is_lost = balance.status_on(today) == "expired" or 0 < balance.granted == balance.written_off
     return balance.awaits_approval or not (balance.incomplete or balance.held or is_lost)

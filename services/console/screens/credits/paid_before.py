@@ -5,7 +5,7 @@ from __future__ import annotations
 from fastapi.responses import Response
 
 from garant.choices import Role
-from garant.client.billing.credits import MAX_CREDITS_AT_ONCE, RELEASE_CREDITS
+from garant.client.billing.credits import LIST_HELD_CREDITS, MAX_CREDITS_AT_ONCE, RELEASE_CREDITS
 from garant.client.billing.paid_before import LIST_UNPAID_BEFORE, MARK_PAID_BEFORE, MarkedAsPaid
 from services.console.screens.credits.screen import SCREEN
 from services.console.staff.request import StaffRequest
@@ -32,15 +32,22 @@ def answer(request: StaffRequest) -> Response:
         )
         request.announce("credits")
         return _render(request, day, marked)
-    # A release ends every hold, so a credit that is in doubt for another reason is left to its own page.
-    listed = request.billing.call(LIST_UNPAID_BEFORE).credits
-    owed = {
-        one.credit: ticked[one.credit] for one in listed if one.credit in ticked and one.review == "imported"
-    }
+    listed = request.billing.call(LIST_UNPAID_BEFORE).credits  # a release would end another hold by now
+    owed = {one.credit: ticked[one.credit] for one in listed if one.credit in ticked}
     body = {"release": key, "credits": owed, "author": request.person.id, "reason": _RELEASE_REASON}
     released = len(request.billing.call(RELEASE_CREDITS, body=body).credits) if owed else 0
     request.announce("credits")
-    return request.redirect("/credits/paid-before", request.locale.count("released", released))
+    message = request.locale.count("released", released)
+    if held := [one for one in request.billing.read_all(LIST_HELD_CREDITS) if one.credit in owed]:
+        reasons = sorted({request.locale.text(f"review_{one.review}") for one in held if one.review})
+        message = " ".join(
+            [
+                message,
+                request.locale.text("imported_still_held", n=len(held)),
+                *(f"{one}." for one in reasons),
+            ]
+        )
+    return request.redirect("/credits/paid-before", message)
 
 
 def _render(request: StaffRequest, day: str, marked: MarkedAsPaid | None = None) -> Response:
