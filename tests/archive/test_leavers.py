@@ -314,6 +314,7 @@ def test_the_last_invoice_number_does_not_answer_for_lost_bank_details(garant_at
 def test_a_lost_invoice_alone_shows_the_restore(garant_at):
     billing = Billing(garant_at.engines["billing"], CLOCK)
     billing.start("S-1")
+    BILLING.put("/customers/A-1", {"name": "Firm 1", "postal_code": "1204", "town": "Genève"})
     garant_at.dump()
     billing.issue("2025-01-01")
     garant_at.run("billing")
