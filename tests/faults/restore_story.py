@@ -101,7 +101,7 @@ class Vendor:
         )
         customers.write_text("\n".join([header, *rows]))
         subscribers.write_text("\n".join(["email", _READER, *UNSUBSCRIBED.values(), *ERASED.values()]))
-        self.it.garant("subscription", "import", str(customers))
+        self.it.garant("subscription", "import", str(customers), "--allow-unknown-targets")
         self.it.garant("subscriber", "import", str(subscribers), "--yes")
 
     def put_customer(self, account: str) -> None:
