@@ -5,7 +5,6 @@ from __future__ import annotations
 import hmac
 import secrets
 from collections.abc import Callable
-from hashlib import sha256
 
 from sqlalchemy import Column, Connection, MetaData, String, Table, select
 
@@ -25,4 +24,4 @@ def load_hasher(connection: Connection, keys: Table) -> Callable[[str], str]:
         insert_missing(connection, keys, [{"purpose": "subscribers", "secret": secrets.token_hex(32)}])
         secret = connection.execute(select(keys.c.secret)).scalar_one()
     key = bytes.fromhex(secret)
-    return lambda address: hmac.new(key, address.lower().encode(), sha256).hexdigest()
+    return lambda address: hmac.digest(key, address.lower().encode(), "sha256").hex()

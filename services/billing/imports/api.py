@@ -64,7 +64,7 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
     def check(body: ImportRows) -> dict[str, Any]:
         """Shows what importing each row would do. Changes nothing."""
         with read_transaction(engine) as connection:
-            plan = plan_import(connection, body.rows, local_date(clock(), rules.zone))
+            plan = plan_import(connection, body.rows, local_date(clock(), rules.zone), is_check=True)
         return {"rows": describe_rows(plan)}
 
     @routes.post("/imports/preview", response_model=PreviewResponse)

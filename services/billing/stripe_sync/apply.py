@@ -14,8 +14,10 @@ from sqlalchemy import Connection, Row, select, update
 
 from garant.client.billing.customers import Customer
 from garant.time import SECOND
+from services.billing.imports.billing_details import list_reasons
 from services.billing.imports.contact_handovers import list_contacts, queue_handover
-from services.billing.imports.plan_rows import ImportPlan, RowPlan, list_reasons
+from services.billing.imports.plan_rows import ImportPlan
+from services.billing.imports.row_plan import RowPlan
 from services.billing.imports.store import store_import
 from services.billing.stripe_sync.changes import Rules, plan_changes
 from services.billing.stripe_sync.history import History

@@ -20,7 +20,7 @@ from garant.client import read_refusal
 from garant.client.billing.customers import Customer
 from garant.client.endpoint import Endpoint
 from garant.client.fields import Id
-from services.billing.imports.plan_rows import list_reasons
+from services.billing.imports.billing_details import list_reasons
 from services.console.pages.forms import Form
 from services.console.pages.renderer import read_locale
 from services.console.screens.customers.import_report import explain_finding
