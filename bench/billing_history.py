@@ -52,7 +52,8 @@ from services.billing.tables import (
 )
 from services.billing.transfers.jobs import plan_transfers
 from shared.calendar import add_months, day_start, local_date, month_of
-from shared.database import migrate, open_engine, read_transaction, wall_clock, write_transaction
+from shared.database import open_engine, read_transaction, wall_clock, write_transaction
+from tests.chosen_terms import keep_terms_in_billing
 
 ORIGINALS = 100
 """How many subscriptions billing writes itself."""
@@ -82,8 +83,8 @@ def write_originals(file: Path, settings: BillingSettings) -> None:
     ends. One credit in ten is revised, and one in 200 is held. One customer in ten has no email address. One
     subscription waits for its customer's address, and so does the credit note of one that has ended.
     """
-    engine = open_engine(f"sqlite:///{file}", BILLING_DATABASE)
-    migrate(engine, BILLING_DATABASE)
+    keep_terms_in_billing(url := f"sqlite:///{file}")
+    engine = open_engine(url, BILLING_DATABASE)
     year = _Year(engine, settings)
     for month in range(_MONTHS + 1):
         year.pass_month(month)

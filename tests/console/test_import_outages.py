@@ -80,6 +80,8 @@ def test_outages_are_checked_previewed_and_imported(olga: Page) -> None:
     expect(olga.get_by_role("heading", name="Have you already paid these credits?")).to_be_visible()
     olga.get_by_role("link", name="already paid, or still owed?").click()
     expect(olga.locator("#paid-before label", has_text="archivists")).to_have_count(2)
+    olga.goto("/today")
+    expect(olga.locator('main a[href="/credits/paid-before"]')).to_have_count(1)
     assert STATUS.get("/measuring-problems")["monitored_since"] is None
     olga.goto("/targets/archive")
     expect(olga.get_by_text("history from a former monitor, imported by Olga")).to_be_visible()

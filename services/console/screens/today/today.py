@@ -305,13 +305,14 @@ def _open_incidents(request: StaffRequest, incidents: Sequence[IncidentResponse]
 
 
 def _held_credits(request: StaffRequest, credits: Sequence[HeldCreditResponse]) -> Iterator[Task]:
-    for credit in credits:
+    if imported := [parse_instant(one.held_at) for one in credits if one.review == "imported"]:
+        question, title = map(request.locale.text, ("imported_answer", "review_imported"))
+        yield Task("credits", title, "/credits/paid-before", question, min(imported))
+    for credit in (one for one in credits if one.review != "imported"):
         amount = request.locale.money(credit.amount, credit.currency)
         url, details = f"/credits/{quote_path(credit.credit)}", [request.customers.name(credit.account)]
         if review := credit.review:
             details.append(request.locale.text(f"review_{review}"))
-        if review == "imported":
-            url = "/credits/paid-before"
         page = {"unmeasured": "gaps", "unconfirmed": "outages"}.get(review or "")
         yield Task(
             "credits",
