@@ -17,6 +17,7 @@ from services.billing.api import build_api as build_billing_api
 from shared.calendar import local_date
 from shared.clock import wall_clock
 from shared.user_input.words import matches
+from tests.billing.customer_imports import id_of
 from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import (
@@ -60,10 +61,10 @@ def events_of(account: str) -> list[tuple[str, str | None]]:
 
 
 def test_a_customer_is_added_and_changed_by_mouse(page: Page) -> None:
-    id = f"alpenblick-{secrets.token_hex(4)}"
+    id = id_of(name := f"Alpenblick {secrets.token_hex(4)}")
     page.get_by_role("link", name="Customers").click()
     page.get_by_role("link", name="New customer").click()
-    page.get_by_label("Company or full name").fill(id.replace("-", " ").title())
+    page.get_by_label("Company or full name").fill(name)
     page.get_by_label("Price").fill("a lot")
     page.get_by_label("Currency").select_option("CHF")
     page.get_by_role("button", name="Create subscription").click()
@@ -75,7 +76,7 @@ def test_a_customer_is_added_and_changed_by_mouse(page: Page) -> None:
     page.get_by_role("button", name="Create subscription").click()
 
     page.wait_for_url(f"**/customers/{id}/address")
-    expect(page.get_by_label("Company or full name")).to_have_value(id.replace("-", " ").title())
+    expect(page.get_by_label("Company or full name")).to_have_value(name)
     company = f"Alpenblick {id[-8:]} AG"
     page.get_by_label("Company or full name").fill(company)
     page.get_by_label("Postcode").fill("3920")
