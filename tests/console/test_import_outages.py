@@ -17,6 +17,13 @@ from tests.outages.test_statuspage import MIXED, incident, update
 from tests.waiting import eventually
 
 
+def list_targets(status: FastAPI, **names: str) -> None:
+    """Lets a made-up status service list the targets with these names, by id, and no removed ones."""
+    listed = [{"target": id, "name": name, "host": None, "source": None} for id, name in names.items()]
+    status.get("/targets")(lambda: listed)
+    status.get("/removed-targets")(lambda: {})
+
+
 def test_outages_are_checked_previewed_and_imported(olga: Page) -> None:
     month = (datetime.now(UTC).date() - timedelta(days=70)).replace(day=1)
     target = {
@@ -92,9 +99,7 @@ def test_outages_are_checked_previewed_and_imported(olga: Page) -> None:
 def test_a_progress_bar_follows_the_import_across_a_reload_to_its_end(browser, start_console, topics):
     """The status service answers each request when the test lets it."""
     status, answers = FastAPI(), Queue()
-    status.add_api_route(
-        "/targets", lambda: [{"target": "slow", "name": "Slow", "host": None, "source": None}]
-    )
+    list_targets(status, slow="Slow")
     status.add_api_route(
         "/imported-corrections", lambda: Response(status_code=answers.get(timeout=60)), methods=["POST"]
     )
@@ -138,7 +143,7 @@ def test_a_progress_bar_follows_the_import_across_a_reload_to_its_end(browser, s
 
 def test_a_large_file_stays_in_the_form_as_it_was_chosen(browser, start_console, tmp_path):
     status, file = FastAPI(), tmp_path / "outages.csv"
-    status.add_api_route("/targets", lambda: [])
+    list_targets(status)
     with serve_api(status, "status"), browser.new_page(base_url=start_console(), locale="en-GB") as page:
         page.goto("/sign-in?after=/targets/outages/import")
         page.get_by_role("button", name="Olga").click()
@@ -160,9 +165,7 @@ def test_a_large_file_stays_in_the_form_as_it_was_chosen(browser, start_console,
 
 def test_an_incident_that_is_still_open_today_is_pointed_out_and_imported(browser, start_console, topics):
     status, today = FastAPI(), datetime.now(UTC)
-    status.add_api_route(
-        "/targets", lambda: [{"target": "open", "name": "Shop", "host": None, "source": None}]
-    )
+    list_targets(status, open="Shop")
     status.add_api_route("/imported-corrections", lambda: Response(status_code=204), methods=["POST"])
     start = (today - timedelta(hours=5)).isoformat()
     table = f"service_name,created_at,resolved_at,urgency\nShop,{start},,high\nShop,{start},,low"
@@ -181,9 +184,7 @@ def test_an_incident_that_is_still_open_today_is_pointed_out_and_imported(browse
 
 def test_statuspages_json_asks_about_partial_outages_and_lists_what_it_skips(browser, start_console, topics):
     status = FastAPI()
-    status.add_api_route(
-        "/targets", lambda: [{"target": "moved", "name": "Shop", "host": None, "source": None}]
-    )
+    list_targets(status, moved="Shop")
     status.add_api_route("/imported-corrections", lambda: Response(status_code=204), methods=["POST"])
     content = json.dumps({"incidents": [MIXED, incident(update("08:00"), name="<b>Logins</b> fail")]})
     with serve_api(status, "status"), browser.new_page(base_url=start_console(), locale="en-GB") as page:
@@ -209,9 +210,7 @@ def test_statuspages_json_asks_about_partial_outages_and_lists_what_it_skips(bro
 
 def test_outages_can_be_typed_instead_of_a_file(browser, start_console, topics):
     status = FastAPI()
-    status.add_api_route(
-        "/targets", lambda: [{"target": "typed", "name": "Shop", "host": None, "source": None}]
-    )
+    list_targets(status, typed="Shop")
     with serve_api(status, "status"), browser.new_page(base_url=start_console(), locale="en-GB") as page:
         page.goto("/sign-in?after=/targets/outages/import")
         page.get_by_role("button", name="Olga").click()
@@ -232,9 +231,7 @@ def test_outages_can_be_typed_instead_of_a_file(browser, start_console, topics):
 
 def test_a_history_without_any_outage_needs_only_its_targets(browser, start_console, topics):
     status = FastAPI()
-    status.add_api_route(
-        "/targets", lambda: [{"target": "calm", "name": "Calm", "host": None, "source": None}]
-    )
+    list_targets(status, calm="Calm")
     status.add_api_route("/imported-corrections", lambda: Response(status_code=204), methods=["POST"])
     with serve_api(status, "status"), browser.new_page(base_url=start_console(), locale="fr-CH") as page:
         page.goto("/sign-in?after=/targets/outages/import")
