@@ -38,7 +38,7 @@ def ida(browser: Browser, address: str) -> Iterator[Page]:
         yield page
     for location in STATUS.get("/locations"):
         for target in STATUS.get(f"/locations/{location['location']}")["targets"]:
-            STATUS.delete(f"/targets/{target}")
+            STATUS.delete(f"/targets/{target}?force=true")
         STATUS.delete(f"/locations/{location['location']}")
 
 
@@ -172,7 +172,7 @@ def test_an_agent_is_added_with_a_warning_of_ties_and_removed_after_a_question(i
     ida.get_by_role("button", name="Remove").click()
     expect(ida.get_by_text("branch has been removed")).to_be_visible()
     assert STATUS.get(f"/targets/{target}")["locations"] == ["zurich"]
-    STATUS.delete(f"/targets/{target}")
+    STATUS.delete(f"/targets/{target}?force=true")
 
 
 def test_the_form_of_a_target_offers_monitors_and_needs_no_host_for_them(ida: Page, olga: Page) -> None:

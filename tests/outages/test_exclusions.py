@@ -57,7 +57,7 @@ def test_downtime_is_excluded_once_and_withdrawn(billing, topics, tmp_path):
         [lost] = eventually(lambda: STATUS.post(ROUTE, dry)["credits"])
         assert (lost["after"], f"Total: CHF -{lost['before']}" in shown) == ("0.00", True)
         for wrong, why in [
-            ({"subscriptions": []}, "at least 1"),
+            ({"subscriptions": []}, "subscriptions: This field is required"),
             ({"subscriptions": ["S-3"]}, "never used shop"),
             ({"subscriptions": ["S-9"]}, "not known"),
             ({"clause": "Strikes"}, "They have: Force majeure"),
