@@ -6155,6 +6155,13 @@ components:
           - string
           - 'null'
           format: date
+        successor:
+          type:
+          - string
+          - 'null'
+          maxLength: 200
+          minLength: 1
+          default: null
       required:
       - type
       - account
@@ -6268,6 +6275,13 @@ components:
           - 'null'
           maxLength: 200
           default: null
+        predecessor:
+          type:
+          - string
+          - 'null'
+          maxLength: 200
+          minLength: 1
+          default: null
       required:
       - type
       - account
@@ -6333,6 +6347,13 @@ components:
           - string
           - 'null'
           maxLength: 200
+          default: null
+        predecessor:
+          type:
+          - string
+          - 'null'
+          maxLength: 200
+          minLength: 1
           default: null
       required:
       - type

@@ -57,6 +57,8 @@ class SubscriptionStarted(Struct, frozen=True, omit_defaults=True, tag=True, tag
     language: Annotated[str, Meta(max_length=35)]
     plan: _Plan = None
     """The name of the subscription's plan. None means that the base terms apply."""
+    predecessor: Id | None = None
+    """The subscription that this one continues with another billing period."""
 
     def __post_init__(self) -> None:
         check_year(self.starts_on)
@@ -97,13 +99,16 @@ class SubscriptionChanged(Struct, frozen=True, tag=True, tag_field="type"):
             force_setattr(self, "plan", _read_plan(self.plan))
 
 
-class SubscriptionCancelled(Struct, frozen=True, tag=True, tag_field="type"):
+class SubscriptionCancelled(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
     """The subscription ends at 00:00 local time on `ends_on`, so that date is not included. If `ends_on` is
     null, the event withdraws an earlier cancellation."""
 
     account: Id
     subscription: Id
     ends_on: date | None
+    successor: Id | None = None
+    """The subscription that continues this one from `ends_on`, with another billing period. It applies until
+    the next cancellation or withdrawal."""
 
     def __post_init__(self) -> None:
         if self.ends_on is not None:

@@ -9,6 +9,7 @@ from typing import Annotated, Any
 
 from garant.choices import PeriodLength
 from garant.client.answer import Answer, BeforeValidator, Field
+from garant.client.billing.invoices import DraftResponse, InvoiceResponse
 from garant.client.endpoint import Endpoint
 from garant.client.fields import TimeText
 
@@ -78,6 +79,12 @@ class SubscriptionResponse(Answer):
         default=None, description="The promised uptime in percent, or null if no uptime is promised"
     )
     product: str = Field(default="", description="The name that the customer sees; absent if there is none")
+    predecessor: str | None = Field(
+        default=None, description="The subscription that this one continues with another billing period"
+    )
+    successor: str | None = Field(
+        default=None, description="The subscription that continues this one with another billing period"
+    )
 
 
 class SubscriptionSummary(Answer):
@@ -128,6 +135,32 @@ class CancellationPreview(Answer):
     currency: str
     total: str
     lapsing: list[LapsingCredit]
+    invoices: list[InvoiceResponse] = Field(
+        default=[],
+        description="The valid invoices for billing periods from the end on. They stay payable until voided",
+    )
+
+
+class BillingPeriodChange(Answer):
+    """A change of a subscription's billing period, or its preview."""
+
+    successor: SubscriptionResponse
+    unused_days: int = Field(description="The days of the old billing period from the change on")
+    unused_amount: str = Field(description="What those days cost, without VAT")
+    is_deducted: bool = Field(
+        description="Whether the successor's invoices deduct the unused days. If not, another system "
+        "invoices one of the two subscriptions, and staff settle the days by hand"
+    )
+    invoices: list[InvoiceResponse] = Field(
+        description="The invoices for billing periods from the change on, as they were before the request. "
+        "Those that it did not name in `void_invoices` stay payable"
+    )
+    dropped_prices: list[date] = Field(
+        description="The dates of scheduled price changes that the successor does not take over"
+    )
+    first_invoice: DraftResponse | None = Field(
+        description="The successor's first invoice as it would be issued now; null if Garant issues none"
+    )
 
 
 class SubscriptionEventResponse(Answer):
@@ -246,6 +279,7 @@ CHANGE_SUBSCRIPTION = Endpoint("POST", "/subscriptions/{subscription}/changes", 
 CHECK_CHANGE = Endpoint("POST", "/subscriptions/{subscription}/changes/check", dict[str, Any])
 CANCEL_SUBSCRIPTION = Endpoint("POST", "/subscriptions/{subscription}/cancellation", SubscriptionResponse)
 CHECK_CANCELLATION = Endpoint("POST", "/subscriptions/{subscription}/cancellation/check", CancellationPreview)
+CHANGE_BILLING_PERIOD = Endpoint("POST", "/subscriptions/{subscription}/billing-period", BillingPeriodChange)
 WITHDRAW_CANCELLATION = Endpoint("DELETE", "/subscriptions/{subscription}/cancellation", SubscriptionResponse)
 SET_INVOICE_FROM = Endpoint("PUT", "/subscriptions/{subscription}/invoice-from", NoneType)
 SET_PRODUCT = Endpoint("PUT", "/subscriptions/{subscription}/product", NoneType)

@@ -80,6 +80,33 @@ class WaiveRise(RequestBody):
     amount: Money | None = None
 
 
+class OpenItemQuery(PageById):
+    """Lists the open items of all customers, or of one `account`."""
+
+    account: AnyId | None = None
+
+
+class SettleOpenItems(RequestBody):
+    """Records that staff have dealt with open items. If any item is not open with the given amount, nothing
+    is recorded."""
+
+    items: dict[Text, SignedMoney] = Field(
+        min_length=1, max_length=1_000, description="The amount of each item as it was listed, by its id"
+    )
+    outcome: Literal["done", "waived"] = Field(
+        description="done: the amount was refunded or charged. waived: no money needs to move"
+    )
+    reason: Reason = Field(description="What was done, such as the number of the payment or invoice")
+    key: Line = Field(description="Your id for this request. Repeating it changes nothing")
+    author: Line
+
+
+class UndoItemSettlement(RequestBody):
+    """Takes back the record that an item was settled, so that the item is open again."""
+
+    author: Line
+
+
 class EnterLostInvoice(RequestBody):
     """Re-enters an invoice that a restore lost, from the customer's copy. The request has no field for the
     credits that the invoice deducted, because billing works them out."""

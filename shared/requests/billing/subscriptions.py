@@ -91,6 +91,25 @@ class CancelSubscription(RequestBody):
         return SubscriptionCancelled(account, subscription, self.ends_on)
 
 
+class ChangeBillingPeriod(RequestBody):
+    """Ends a subscription on the local date `effective_on`, and continues it from that date as a successor
+    with the billing period `term`. `price` is the price of one such period."""
+
+    effective_on: Day
+    term: Term
+    price: Money
+    successor: Id | None = Field(default=None, description='The new id; by default, "S-1" becomes "S-1-2"')
+    void_invoices: list[AnyId] = Field(
+        default=[],
+        max_length=1_000,
+        description="The numbers of invoices to void, which must be for billing periods from the change on",
+    )
+    dry_run: bool = Field(
+        default=False, description="Changes nothing, and shows the result as if all those invoices were void"
+    )
+    last_event: LastEvent = None
+
+
 class SetInvoiceFrom(RequestBody):
     """Makes Garant invoice the billing periods that start on or after the local date `invoice_from`."""
 
