@@ -103,7 +103,7 @@ LAYERS = {
     ),
     "services/billing": (
         *("tables", "migrations", "metrics", "runtime"),
-        *("customers", "subscriptions", "credits", "invoices", "transfers"),
+        *("customers", "subscriptions", "credits", "invoices", "transfers", "open_items"),
         "settings",  # it builds the rules, limits and choices of the subjects below
         *("imports", "restore", "stripe_sync", "statements"),
     ),

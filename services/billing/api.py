@@ -27,11 +27,12 @@ from services.billing.customers.seller.api import seller_routes
 from services.billing.erasure import erasure_routes
 from services.billing.imports.api import import_routes, quota_check_routes, waiting_invoice_routes
 from services.billing.invoices.api import (
-    cancellation_preview_routes,
+    ending_routes,
     final_invoice_routes,
     invoice_email_routes,
     invoice_routes,
 )
+from services.billing.open_items.api import open_item_routes
 from services.billing.overview import overview_routes
 from services.billing.portal_api import portal_routes
 from services.billing.restore.api import restore_routes
@@ -101,7 +102,8 @@ def build_api(
         customer_email_routes(engine, clock),
         erasure_routes(engine, clock),
         taken_id_routes(engine),
-        cancellation_preview_routes(engine, rules.zone, clock),
+        ending_routes(engine, rules, clock),
+        open_item_routes(engine, rules, clock),
         vat_routes(engine, rules, clock),
         review_routes(engine, clock, credits_only=rules.credits_only, review_claims=rules.review_claims),
         restore_routes(engine, rules, clock),

@@ -16,6 +16,7 @@ from services.billing.credits.balances import compute_balances, is_deductible
 from services.billing.credits.sums import HELD_CREDITS, UNANSWERED_IMPORTS, UNCLAIMED_CREDITS, read_ledgers
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.write_offs import list_wrongly_lapsed
+from services.billing.open_items.items import list_open_items
 from services.billing.restore.invoices import is_restore_unconfirmed
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.statements.emails.store import count_outdated
@@ -67,6 +68,8 @@ def find_conditions(
         for credit, amount in list_wrongly_lapsed(connection, rules, today):
             owed = f"{credit.currency} {format_amount(amount)}"
             found.append(("credit_wrongly_lapsed", ConditionCase(subject=credit.credit, detail=owed)))
+        if items := list_open_items(connection, rules):
+            found.append(("open_items", ConditionCase(value=len(items), stage=len(items))))
         key = today, rules.credits_only, connection.scalar(_MONTHS_REVISED)
         found += _ledger_cases.setdefault(engine, ChangeCache()).read(
             connection, clock(), key, lambda: list(_find_ledger_cases(connection, rules, today))

@@ -269,9 +269,11 @@ issuers = Table(
     metadata,
     Column("sequence", _Number, primary_key=True),
     Column("invoiced_here", Boolean, nullable=False),
+    Column("chosen_at", _INSTANT),
     info=PRIMARY,
 )
-"""The history of the choice whether Garant or another system issues the invoices. The last row applies."""
+"""The history of the choice whether Garant or another system issues the invoices. The last row applies.
+`chosen_at` is NULL in the rows of release 0.6.0 and earlier."""
 
 iban_changes = Table(
     "iban_changes",
@@ -459,6 +461,8 @@ invoice_lines = Table(
     Column("cause", String(20)),
     Column("period", String(200)),
     Column("vat_percent", String(10)),
+    Column("predecessor", String(200)),
+    _partial_index("lines_of_predecessors", "predecessor", "predecessor IS NOT NULL"),
     UniqueConstraint("number", "credit", name="one_line_per_credit"),
     CheckConstraint("(kind IN ('deduction', 'taken-back')) = (credit IS NOT NULL)", name="line_of_a_credit"),
     CheckConstraint(
@@ -469,6 +473,29 @@ invoice_lines = Table(
     ),
     info=PRIMARY,
 )
+
+item_settlements = Table(
+    "item_settlements",
+    metadata,
+    Column("number", _Number, primary_key=True),
+    Column("item", String(300), nullable=False),
+    Column("kind", String(20), nullable=False),
+    Column("subscription", ForeignKey("subscriptions.subscription"), nullable=False, index=True),
+    Column("amount", _AMOUNT, nullable=False),
+    Column("currency", String(3), nullable=False),
+    Column("document", String(20)),
+    Column("outcome", String(20), nullable=False),
+    Column("reason", Text, nullable=False),
+    Column("request_key", String(200), nullable=False),
+    Column("author", String(200), nullable=False),
+    Column("recorded_at", _INSTANT, nullable=False),
+    Column("undone_by", String(200)),
+    Column("undone_at", _INSTANT),
+    UniqueConstraint("request_key", "item", name="one_item_settlement_per_key"),
+    info=PRIMARY,
+)
+"""The records that staff have dealt with open items (see `open_items/`). `outcome` is "done" if the `amount`
+was refunded (positive) or charged (negative), and "waived" if no money moved."""
 
 IS_GOODWILL = "cause = 'goodwill'"
 ledger_entries = Table(

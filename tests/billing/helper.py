@@ -9,11 +9,13 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Concatenate
 from unittest.mock import Mock, patch
+from uuid import uuid4
 
 import pytest
-from sqlalchemy import Connection, Engine, select
+from sqlalchemy import Connection, Engine, Row, select
 
 from garant.client.billing.customers import Customer
+from garant.client.billing.subscriptions import BillingPeriodChange
 from garant.events import (
     Credit,
     CreditAdjusted,
@@ -37,15 +39,20 @@ from services.billing.credits.ledger import ReceivedCredit, book_credits, read_e
 from services.billing.credits.limits import CreditLimits
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.store import put_customers
+from services.billing.invoices.billing_period import change_billing_period
 from services.billing.invoices.issue import issue_final_invoice, issue_through, void_invoice
 from services.billing.invoices.price_waivers import waive_price_rises
 from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.store import Invoice, read_invoice
 from services.billing.invoices.unsettled import list_unsettled
+from services.billing.open_items.items import list_open_items
+from services.billing.open_items.store import settle_items
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import BILLING_DATABASE, customers, subscriptions
 from shared.database import Clock, read_transaction, write_transaction
+from shared.requests.billing.invoices import SettleOpenItems
+from shared.requests.billing.subscriptions import ChangeBillingPeriod
 from tests.databases import KINDS, SetClock, migrated_database
 
 UNTAXED_SELLER = Path(__file__).with_name("untaxed_seller.yaml")
@@ -108,6 +115,30 @@ class Billing:
         ends_on = None if on is None else date.fromisoformat(on)
         event = SubscriptionCancelled("A-1", subscription, ends_on)
         record_event(self.engine, event, self.clock)
+
+    def change_period(
+        self,
+        on: str,
+        term: str = "year",
+        price: str = "4000.00",
+        subscription: str = "S-1",
+        key: str | None = None,
+        rules: InvoicingRules = RULES,
+        **fields: object,
+    ) -> BillingPeriodChange:
+        request = ChangeBillingPeriod(effective_on=on, term=term, price=price, **fields)
+        return change_billing_period(self.engine, subscription, request, rules, self.clock, key)
+
+    def open_items(self, rules: InvoicingRules = RULES) -> list[tuple[str, str, str]]:
+        """The id, kind and amount of what is to be settled by hand."""
+        return [(one.item, one.kind, format_amount(one.amount)) for one in self.read(list_open_items, rules)]
+
+    def settle_items(self, *items: tuple[str, str, str], outcome: str = "done", key: str = "") -> list[Row]:
+        amounts, key = {id: amount for id, _, amount in items}, key or uuid4().hex
+        request = SettleOpenItems(
+            items=amounts, outcome=outcome, reason="by transfer", key=key, author="anna"
+        )
+        return list(settle_items(self.engine, request, RULES, self.clock))
 
     def book(self, record: Credit, limits: CreditLimits | None = None) -> str:
         return book(self.engine, record, self.clock, limits or self.limits)

@@ -20,6 +20,9 @@ class InvoiceLineResponse(Answer):
     vat_percent: str | None = Field(
         description="The VAT rate in percent, or null if the line is not subject to VAT"
     )
+    predecessor: str | None = Field(
+        default=None, description="The earlier subscription whose billing period a price settlement is for"
+    )
 
 
 class VatResponse(Answer):

@@ -42,7 +42,7 @@ class OpenItem(Answer):
     kind: OpenItemKind
     account: str
     subscription: str
-    amount: MoneyText = Field(description="Positive if the customer gets it, negative if the customer owes it")
+    amount: MoneyText = Field(description="Positive if the customer gets it, negative if they owe it")
     currency: str
     document: str | None = Field(default=None, description="The number of the invoice or credit note")
     first_day: date | None = Field(default=None, description="The first date that the amount is for")

@@ -23,26 +23,26 @@ from garant.client.billing.invoices import (
     VoidedResponse,
     WaivedResponse,
 )
-from garant.client.billing.subscriptions import CancellationPreview
+from garant.client.billing.subscriptions import BillingPeriodChange, CancellationPreview
 from garant.errors import InvalidRequest
 from garant.money import parse_amount
 from garant.time import Instant
 from services.billing import metrics
 from services.billing.credits.balances import LedgerEntry
 from services.billing.customers.parties import InvoicingRules
+from services.billing.invoices.billing_period import change_billing_period
 from services.billing.invoices.cancellation_preview import preview_cancellation
 from services.billing.invoices.credit_notes import list_credit_notes
 from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.draft import InvoiceDraft
 from services.billing.invoices.export import list_export_rows, write_export_csv
-from services.billing.invoices.final_invoices import find_final_invoice
 from services.billing.invoices.issue import issue_final_invoice, issue_through, void_invoice
 from services.billing.invoices.preview import preview_invoice
 from services.billing.invoices.price_waivers import list_waivers, waive_price_rises
 from services.billing.invoices.schedule import (
     PendingInvoice,
+    find_next_invoice,
     list_pending_invoices,
-    next_term,
     scan_pending_invoices,
 )
 from services.billing.invoices.store import Invoice, list_invoices, read_document, read_invoice
@@ -61,8 +61,8 @@ from shared.requests.billing.invoices import (
     VoidInvoice,
     WaiveRise,
 )
-from shared.requests.billing.subscriptions import CancelSubscription
-from shared.web.api import AnyId
+from shared.requests.billing.subscriptions import CancelSubscription, ChangeBillingPeriod
+from shared.web.api import AnyId, IdempotencyKey
 from shared.web.paging import PAGED, CutPage, PageById
 
 _MAX_MONTHS_AHEAD = 24
@@ -79,9 +79,7 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
         is left to invoice and no final invoice is needed."""
         with read_transaction(engine) as connection:
             current = read_subscription(connection, subscription)
-            term = None if rules.credits_only else next_term(connection, current)
-            if term is None and (final := find_final_invoice(connection, current, rules)):
-                term = final.term
+            term = find_next_invoice(connection, current, rules)
             return None if term is None else preview_invoice(connection, current, term, rules)
 
     @routes.get("/invoices", responses=PAGED, response_model=list[InvoiceResponse])
@@ -299,15 +297,26 @@ def describe_pending(pending: PendingInvoice, draft: InvoiceDraft) -> PendingInv
     )
 
 
-def cancellation_preview_routes(engine: Engine, zone: str, clock: Clock) -> APIRouter:
+def ending_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+    """Builds the routes about a subscription's end that depend on its invoices."""
     routes = APIRouter(tags=["subscriptions"])
 
     @routes.post("/subscriptions/{subscription}/cancellation/check")
     def check_cancellation(subscription: AnyId, body: CancelSubscription) -> CancellationPreview:
-        """Checks a cancellation, and shows which credit would lapse with it. Nothing is changed."""
+        """Checks a cancellation, and shows the credit that would lapse with it, and the invoices for
+        billing periods from the end on. Nothing is changed."""
         with read_transaction(engine) as connection:
             before = read_subscription(connection, subscription)
             after = apply_event(before, body.to_event(before.started.account, subscription))
-            return preview_cancellation(connection, after, local_date(clock(), zone))
+            return preview_cancellation(connection, after, local_date(clock(), rules.zone))
+
+    @routes.post("/subscriptions/{subscription}/billing-period")
+    def change_period(
+        subscription: AnyId, body: ChangeBillingPeriod, key: IdempotencyKey = None
+    ) -> BillingPeriodChange:
+        """Changes the billing period: ends the subscription, and starts a successor whose invoices deduct the
+        unused prepaid days and the open credits. Repeating the request changes nothing. To undo the change,
+        withdraw the subscription's cancellation."""
+        return change_billing_period(engine, subscription, body, rules, clock, key)
 
     return routes

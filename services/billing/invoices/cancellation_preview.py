@@ -1,4 +1,5 @@
-"""Previews which credit would lapse with a subscription's end. Nothing is stored."""
+"""Previews which credit would lapse with a subscription's end, and which invoices would be for the time after
+it. Nothing is stored."""
 
 from __future__ import annotations
 
@@ -8,12 +9,14 @@ from datetime import date, timedelta
 from msgspec.structs import replace
 from sqlalchemy import Connection
 
+from garant.client.billing.invoices import InvoiceResponse
 from garant.client.billing.subscriptions import CancellationPreview, LapsingCredit
 from garant.money import Amount, format_amount
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.write_offs.amounts import WriteOff, plan_write_offs
 from services.billing.credits.write_offs.owed import read_with_owed
+from services.billing.invoices.store import list_invoices_after_end
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.plans import terms_on
 from services.billing.subscriptions.state import Subscription
@@ -22,7 +25,7 @@ from shared.terms.credit_periods import credit_day
 
 
 def preview_cancellation(connection: Connection, ending: Subscription, today: date) -> CancellationPreview:
-    """Returns the credits that would be forfeited. `ending` is the subscription with its proposed end."""
+    """Returns the effects of a cancellation. `ending` is the subscription with its proposed end."""
     versions, ends_on = accepted_terms(connection), ending.ends_on or date.max
     lapsing = list(_list_lapsing(connection, ending, today, versions.zone))
     successor = find_successor(connection, ending)
@@ -34,6 +37,10 @@ def preview_cancellation(connection: Connection, ending: Subscription, today: da
         lapsing=[
             LapsingCredit(credit=one.credit, cause=one.cause, period=one.period, amount=format_amount(amount))
             for one, amount in lapsing
+        ],
+        invoices=[
+            InvoiceResponse.model_validate(one, from_attributes=True)
+            for one in list_invoices_after_end(connection, {ending.id: ending})[ending.id]
         ],
     )
 

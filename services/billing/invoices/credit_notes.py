@@ -1,5 +1,5 @@
 """Issues credit notes: for a voided invoice that is not replaced, and for the credit that is left when a
-subscription has ended. Garant does not pay credit notes out; the vendor's bookkeeping does.
+subscription has ended. Garant does not pay credit notes out, but lists each as an open item.
 """
 
 from __future__ import annotations
@@ -127,7 +127,8 @@ def _issue_for_ended(engine: Engine, id: str, rules: InvoicingRules, clock: Cloc
         number = next_invoice_number(connection, today, parties.seller.invoice_prefix)
         lines = tuple(_credit_lines(connection, subscription, credits, parties, rules.zone))
         end = subscription.ends_on or today
-        draft = InvoiceDraft(id, end, end, currency, lines, Amount(0), Amount(0))
+        changes = list(_read_changes(connection, subscription).values())
+        draft = InvoiceDraft(id, end, end, currency, lines, Amount(0), Amount(0), price_changes=changes)
         invoice = write_invoice(
             draft,
             number,

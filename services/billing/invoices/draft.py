@@ -24,6 +24,8 @@ from services.billing.subscriptions.state import Term
 from shared.terms.credit_periods import credit_day, period_dates
 
 LineKind = Literal["fee", "price-settlement", "deduction", "taken-back", "rounding"]
+UNUSED = "unused"
+"""The `cause` of a price settlement that includes the prepaid days after a change of the billing period."""
 
 
 class InvoiceLine(Struct, frozen=True):
@@ -40,6 +42,8 @@ class InvoiceLine(Struct, frozen=True):
     cause: str | None = None
     period: str | None = None
     vat_percent: str | None = None
+    predecessor: str | None = None
+    """The earlier subscription whose billing period a price settlement is for, if not the invoice's own."""
 
 
 class PriceChange(Struct, frozen=True):
@@ -58,6 +62,10 @@ class PriceChange(Struct, frozen=True):
     end: date
     is_void: bool = False
     by_rate: tuple[tuple[str | None, int], ...] = ()
+    unused_from: date | None = None
+    """The date from which the period's days are given back, because a successor charges them."""
+    predecessor: str | None = None
+    """The subscription that the period belongs to, if a successor's invoice is to settle the change."""
 
     @property
     def is_rise(self) -> bool:
@@ -76,8 +84,10 @@ class PriceChange(Struct, frozen=True):
         for percent, weight in weights:
             so_far += weight
             if part := round_half_up(Fraction(amount * so_far, whole or 1)) - settled:
-                period = self.term_start.isoformat()
-                yield InvoiceLine("price-settlement", Amount(part), period=period, vat_percent=percent)
+                cause, period = UNUSED if self.unused_from else None, self.term_start.isoformat()
+                yield InvoiceLine(
+                    "price-settlement", Amount(part), None, cause, period, percent, self.predecessor
+                )
             settled += part
 
 
@@ -105,6 +115,8 @@ class InvoiceDraft(Struct, frozen=True):
     """Whether the subscription ends before another billing period begins."""
     may_lapse: bool = False
     """Whether credit remains after this invoice that would be forfeited when the subscription ends."""
+    price_changes: Sequence[PriceChange] = ()
+    """The price changes that the draft settles, from which a document takes the dates of its lines."""
 
     @property
     def vat(self) -> tuple[VatAmount, ...]:
@@ -166,7 +178,7 @@ def draft_invoice(
     draft = InvoiceDraft(subscription, term[0], term[1], currency, tuple(lines), Amount(total), carried_over)
     forfeiting = {one.credit: one.open for one in credits if one.forfeits and one.open > 0}
     left = sum(forfeiting.values()) + sum(line.amount for line in lines if line.credit in forfeiting)
-    return replace(draft, may_lapse=left > 0)
+    return replace(draft, may_lapse=left > 0, price_changes=tuple(price_changes))
 
 
 def round_payable(total: int, currency: str, *, to_5_cents: bool = False) -> Amount:

@@ -23,11 +23,14 @@ from shared.calendar import local_date
 
 IS_FINAL = invoices.c.term_start == invoices.c.term_end
 """The SQL condition that an invoice is a final invoice, which has an empty billing period."""
-CHANGED_AND_CANCELLED = select_with_event(SubscriptionChanged).intersect(
-    select_with_event(SubscriptionCancelled)
+_event = subscription_events.c
+CHANGED_AND_CANCELLED = (
+    select(_event.subscription)
+    .where(_event.event.contains(SubscriptionChanged.__name__) | _event.event.contains('"successor"'))
+    .intersect(select_with_event(SubscriptionCancelled))
 )
-"""The query for the subscriptions that were both changed and cancelled. Only these subscriptions can get a
-final invoice."""
+"""The query for the subscriptions that were cancelled, and `may_be_repriced`. Only these subscriptions can
+get a final invoice."""
 
 
 class FinalInvoice(Struct, frozen=True):
@@ -61,7 +64,7 @@ def find_final_invoice(
     """Returns the final invoice that a subscription needs, or None if it needs no final invoice. Call this
     only when all of the subscription's billing periods are invoiced."""
     end = subscription.ends_on
-    if end is None or rules.credits_only or not subscription.changes:
+    if end is None or rules.credits_only or not subscription.may_be_repriced:
         return None
     changes = read_price_changes(connection, subscription, read_entries(connection, subscription.id))
     if not any(one.is_rise for one in changes):

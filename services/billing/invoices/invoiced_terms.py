@@ -42,6 +42,7 @@ class InvoicedTerm(Struct, frozen=True):
     fee: Amount
     rates: tuple[VatRate, ...]
     is_void: bool
+    number: str
 
 
 def read_invoiced_terms(connection: Connection, subscription: str) -> dict[date, InvoicedTerm]:
@@ -72,7 +73,7 @@ def _to_terms(fees: Iterable[Row[Any]]) -> dict[date, InvoicedTerm]:
             )
         fee = Amount(first.amount + sum(one.amount for one in later))
         term = (first.term_start, first.term_end)
-        terms[first.term_start] = InvoicedTerm(term, fee, rates, is_void=first.voided_at is not None)
+        terms[first.term_start] = InvoicedTerm(term, fee, rates, first.voided_at is not None, first.number)
     return terms
 
 

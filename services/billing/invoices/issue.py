@@ -21,6 +21,7 @@ from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries, reverse_write_offs
 from services.billing.credits.purposes import RESTORED
 from services.billing.credits.quoted_figures import read_quoted_credits
+from services.billing.credits.search import credit_subscription
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.ibans import record_ibans
 from services.billing.customers.seller.store import with_chosen_issuer
@@ -36,6 +37,7 @@ from services.billing.invoices.preview import preview_for_parties
 from services.billing.invoices.schedule import (
     HELD,
     PendingInvoice,
+    is_continued,
     list_pending_invoices,
     list_uninvoiced_terms,
     next_term,
@@ -49,7 +51,11 @@ from services.billing.invoices.store import (
 )
 from services.billing.subscriptions.products import read_products
 from services.billing.subscriptions.state import Subscription, Term
-from services.billing.subscriptions.store import find_held_subscriptions, read_subscription
+from services.billing.subscriptions.store import (
+    find_held_subscriptions,
+    lock_with_predecessors,
+    read_subscription,
+)
 from services.billing.tables import BRANDS, invoice_lines, invoices, values_of, voids
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, read_transaction, write_transaction
@@ -100,7 +106,10 @@ def issue_through(
     issued if the days in which staff can waive it are over by `through`.
     """
     with read_transaction(engine) as connection:
-        subscriptions = [one.id for one, _ in list_uninvoiced_terms(connection, through)]
+        due = [one for one, _ in list_uninvoiced_terms(connection, through)]
+    # A successor comes after its predecessor, whose last invoice it settles.
+    due.sort(key=lambda one: one.started.starts_on if one.started.predecessor else date.min)
+    subscriptions = [one.id for one in due]
     numbers: list[str] = []
     for subscription in filter(is_chosen, subscriptions):
         while number := _issue_next(engine, subscription, through, rules, clock):
@@ -128,7 +137,8 @@ def issue_final_invoice(
         lock_name(connection, subscription)
         lock_invoices(connection)
         current = read_subscription(connection, subscription)
-        final = None if next_term(connection, current) else find_final_invoice(connection, current, rules)
+        is_followed = next_term(connection, current) or is_continued(connection, current)
+        final = None if is_followed else find_final_invoice(connection, current, rules)
         if final is None or seen not in (None, final):
             raise InvalidRequest(
                 f"{subscription} has no final invoice to issue; see `garant invoice next {subscription}`"
@@ -159,7 +169,7 @@ def _issue_next(
     no period to invoice begins on or before `through`, or if the invoice is blocked."""
     try:
         with write_transaction(engine) as connection:
-            lock_name(connection, subscription)
+            lock_with_predecessors(connection, subscription)
             lock_invoices(connection)
             current = read_subscription(connection, subscription)
             term = next_term(connection, current)
@@ -181,9 +191,9 @@ def issue_term(
     clock: Clock,
     replaced: Invoice | None = None,
 ) -> str:
-    """Issues the invoice for the billing period `term`, and returns its number. The caller must hold the
-    subscription's lock and `lock_invoices`. Raises InvoiceBlocked if, for example, the customer's address is
-    missing."""
+    """Issues the invoice for the billing period `term`, and returns its number. The caller must hold
+    `lock_with_predecessors` and `lock_invoices`. Raises InvoiceBlocked if, for example, the customer's
+    address is missing."""
     if not rules.is_issuer_fixed and with_chosen_issuer(connection, rules).credits_only:
         raise InvoiceBlocked("another system issues the invoices; see `garant seller issuer`")
     today = local_date(clock(), rules.zone)
@@ -261,14 +271,15 @@ def issue_for_parties(
 def _store_lines(connection: Connection, number: str, draft: InvoiceDraft, now: Instant) -> None:
     """Stores the lines of an invoice, and adds a ledger entry for each line that deducts a credit or takes it
     back."""
-    balances = {one.credit: one for one in compute_balances(read_entries(connection, draft.subscription))}
+    owners = {draft.subscription, *(credit_subscription(one.credit) for one in draft.lines if one.credit)}
+    balances = {one.credit: one for one in compute_balances(read_entries(connection, *sorted(owners)))}
     for place, line in enumerate(draft.lines, start=1):
         connection.execute(insert(invoice_lines), {"number": number, "line": place, **structs.asdict(line)})
         if line.credit is not None:
             credit, of_line = balances[line.credit], {"invoice": number, "invoice_line": place}
             record_use(connection, now, number, credit, line.amount, kind="deduction", **of_line)
-    if any(one.written_off for one in balances.values()):
-        reverse_write_offs(connection, draft.subscription, now)
+    for owner in sorted({one.subscription for one in balances.values() if one.written_off}):
+        reverse_write_offs(connection, owner, now)
 
 
 def void_invoice(
@@ -286,23 +297,15 @@ def void_invoice(
     subscription now ends before the billing period, or a final invoice is no longer needed.
     """
     with write_transaction(engine) as connection:
-        lock_name(connection, read_invoice(connection, number).subscription)
+        owners = lock_with_predecessors(connection, read_invoice(connection, number).subscription)
         lock_invoices(connection)
         invoice = read_invoice(connection, number)  # read it again, now that the locks are held
         subscription = read_subscription(connection, invoice.subscription)
-        is_after_end = not invoice.is_final and not subscription.runs_on(invoice.term_start)
         if invoice.voided_at is None:
-            now = clock()
-            void = {"number": number, "voided_at": now, "reason": reason, "after_end": is_after_end}
-            connection.execute(insert(voids).values(void))
-            _reopen_credits(connection, invoice.subscription, number, now)
-            if invoice.has_pdf and not replace:
-                stored = select(invoices.c.document).where(invoices.c.number == number)
-                document = connection.execute(stored).scalar_one()
-                credit_voided_invoice(connection, subscription, document, local_date(now, rules.zone), now)
+            store_void(connection, invoice, owners, reason, rules.zone, clock(), is_replaced=replace)
         if not replace or invoice.replaced_by is not None:
             return invoice.replaced_by if replace else None
-        if is_after_end:
+        if invoice.is_after_end(subscription):
             raise InvalidRequest(
                 f"{subscription.id} ends before the term of {number} begins; void it without a replacement"
             )
@@ -314,6 +317,28 @@ def void_invoice(
         return issue_term(
             connection, subscription, (invoice.term_start, invoice.term_end), rules, clock, invoice
         )
+
+
+def store_void(
+    connection: Connection,
+    invoice: Invoice,
+    owners: Sequence[str],
+    reason: str,
+    zone: str,
+    now: Instant,
+    *,
+    is_replaced: bool = False,
+) -> None:
+    """Voids a valid invoice, and issues its credit note unless it `is_replaced`. `owners` is the result of
+    `lock_with_predecessors`, and the caller must also hold `lock_invoices`."""
+    number, subscription = invoice.number, read_subscription(connection, invoice.subscription)
+    void = {"voided_at": now, "reason": reason, "after_end": invoice.is_after_end(subscription)}
+    connection.execute(insert(voids).values(number=number, **void))
+    for owner in owners:
+        _reopen_credits(connection, owner, number, now)
+    if invoice.has_pdf and not is_replaced:
+        document = connection.execute(select(invoices.c.document).filter_by(number=number)).scalar_one()
+        credit_voided_invoice(connection, subscription, document, local_date(now, zone), now)
 
 
 def _reopen_credits(connection: Connection, subscription: str, number: str, now: Instant) -> None:

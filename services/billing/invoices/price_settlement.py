@@ -3,18 +3,31 @@
 A billing period is invoiced at the price of its first day. If the price changes later in the period, the next
 invoice has a line for the difference, prorated by the day. If no regular invoice follows, a price rise is
 charged on a final invoice.
+
+After a change of the billing period, the days from the change on cost nothing, because the successor charges
+them. They are settled like any price reduction.
 """
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import date
 from fractions import Fraction
 from itertools import pairwise
 from typing import Any
 
-from sqlalchemy import Connection, Row, bindparam, select
+from sqlalchemy import (
+    ColumnElement,
+    CompoundSelect,
+    Connection,
+    Row,
+    bindparam,
+    func,
+    null,
+    select,
+    union_all,
+)
 
 from garant.money import Amount, round_half_up
 from services.billing.credits.balances import PRICE, CreditBalance, LedgerEntry
@@ -22,16 +35,35 @@ from services.billing.credits.sums import read_ledgers
 from services.billing.invoices.draft import PriceChange
 from services.billing.invoices.invoiced_terms import InvoicedTerm, read_invoiced_terms, read_terms_of_all
 from services.billing.subscriptions.state import Subscription, Term
-from services.billing.tables import invoice_lines, invoices, ledger_entries, voids
+from services.billing.tables import invoice_lines, invoices, item_settlements, ledger_entries, voids
+
+
+def _select_settlements(
+    is_wanted: Callable[[ColumnElement[str]], ColumnElement[bool]],
+) -> CompoundSelect[Any]:
+    """Builds the query for what has settled the price changes of the wanted subscriptions: lines of their own
+    invoices, lines of their successors' invoices, and the records of staff, which have an `outcome`."""
+    c, line, item = invoices.c, invoice_lines.c, item_settlements.c
+    owner = func.coalesce(line.predecessor, c.subscription).label("subscription")
+    lines = (
+        select(owner, line.period, line.amount, c.due_on, line.vat_percent, null().label("outcome"))
+        .join_from(invoices, invoice_lines)
+        .outerjoin(voids, voids.c.number == c.number)
+        .where(voids.c.number.is_(None), line.kind == "price-settlement")
+    )
+    by_hand = select(item.subscription, item.item, -item.amount, null(), null(), item.outcome)
+    return union_all(
+        lines.where(is_wanted(c.subscription), line.predecessor.is_(None)),
+        lines.where(is_wanted(line.predecessor), line.predecessor.is_not(None)),
+        by_hand.where(is_wanted(item.subscription), item.kind == "price-changed", item.undone_at.is_(None)),
+    )
+
 
 # Every draft runs this, and building a statement takes longer than running it.
-_SETTLEMENTS = (
-    select(invoices.c.subscription, invoices.c.due_on, invoice_lines)
-    .join_from(invoices, invoice_lines)
-    .outerjoin(voids, voids.c.number == invoices.c.number)
-    .where(voids.c.number.is_(None), invoice_lines.c.kind == "price-settlement")
+_SETTLEMENTS_OF_ONE = _select_settlements(lambda subscription: subscription == bindparam("id"))
+_SETTLEMENTS_AMONG = _select_settlements(
+    lambda subscription: subscription.in_(bindparam("ids", expanding=True))
 )
-_SETTLEMENTS_OF_ONE = _SETTLEMENTS.where(invoices.c.subscription == bindparam("id"))
 
 
 class _Settled:
@@ -73,7 +105,7 @@ def read_changes_of_all(
     if not page:
         return {}
     terms, lines = read_terms_of_all(connection, page), defaultdict[str, list[Row[Any]]](list)
-    for row in connection.execute(_SETTLEMENTS.where(invoices.c.subscription.in_(page))):
+    for row in connection.execute(_SETTLEMENTS_AMONG, {"ids": list(page)}):
         lines[row.subscription].append(row)
     c = ledger_entries.c
     with_entries = select(c.subscription).where(c.subscription.in_(page), c.cause == PRICE).distinct()
@@ -101,7 +133,11 @@ def _has_one_price(subscription: Subscription, invoiced: InvoicedTerm) -> bool:
     `price_difference`."""
     start, end = invoiced.term
     is_changed = any(start < one.effective_on < end for one in subscription.changes)
-    return not is_changed and subscription.price_on(start) == invoiced.fee
+    return (
+        not is_changed
+        and not _find_unused(subscription, invoiced.term)
+        and subscription.price_on(start) == invoiced.fee
+    )
 
 
 def read_fee(
@@ -129,7 +165,11 @@ def _read_settled(
 def _sum_settled(lines: Iterable[Row[Any]], entries: Iterable[LedgerEntry]) -> defaultdict[date, _Settled]:
     terms = defaultdict[date, _Settled](_Settled)
     for row in lines:
-        settled = terms[date.fromisoformat(row.period)]
+        settled = terms[date.fromisoformat(row.period.rpartition("/")[2])]  # an item's id ends in its period
+        if row.outcome == "waived":
+            settled.waived += max(row.amount, 0)
+            settled.not_owed -= min(row.amount, 0)
+            continue
         settled.amount += row.amount
         if row.due_on is not None:  # else another system added the VAT
             settled.by_rate[row.vat_percent] += row.amount
@@ -149,13 +189,15 @@ def _open_change(
     by_rate = Counter[str | None]() if invoiced is None else _difference_by_rate(subscription, invoiced)
     waived = settled.waived
     if invoiced is None or invoiced.is_void:
-        amount, days, is_void = -settled.amount, (start, start), True
+        amount, days, is_void, unused_from = -settled.amount, (start, start), True, None
+        amount += min(settled.not_owed, max(0, -amount))
         # A refund on a credit note has no lines here, but it had the rates of the difference.
         by_rate = Counter({percent: -part for percent, part in (settled.by_rate or by_rate).items()})
     else:
         amount = price_difference(subscription, invoiced.term, invoiced.fee)
         amount += min(settled.not_owed, max(0, -amount)) - settled.amount
         days, is_void = _changed_days(subscription, invoiced.term, invoiced.fee), False
+        unused_from = _find_unused(subscription, invoiced.term)
         by_rate.subtract(settled.by_rate)
         if waived and min(settled.amount, amount + settled.amount) <= 0:
             # No price rise remains charged, so the days at a lower price are refunded despite any waiver.
@@ -165,7 +207,7 @@ def _open_change(
     # The customer never paid what was waived, so it must not become a refund when the rise shrinks.
     if amount > 0:
         amount = max(0, amount - waived)
-    return PriceChange(start, Amount(amount), *days, is_void, tuple(by_rate.items()))
+    return PriceChange(start, Amount(amount), *days, is_void, tuple(by_rate.items()), unused_from)
 
 
 def _difference_by_rate(subscription: Subscription, invoiced: InvoicedTerm) -> Counter[str | None]:
@@ -187,7 +229,16 @@ def _changed_days(subscription: Subscription, term: Term, fee: int) -> tuple[dat
     days = sorted(
         {start, *(one.effective_on for one in subscription.changes if start <= one.effective_on < end)}
     )
-    return next((day for day in days if subscription.price_on(day) != fee), start), end
+    unused_from = _find_unused(subscription, term)
+    first = next((day for day in days if subscription.price_on(day) != fee), unused_from or start)
+    return first, term[1] if unused_from else end
+
+
+def _find_unused(subscription: Subscription, term: Term) -> date | None:
+    """Returns the date within the billing period from which a successor charges its days, or None. A period
+    that begins on or after that date has none, because its invoice is to be voided."""
+    end = subscription.ends_on
+    return end if subscription.successor and end and term[0] < end < term[1] else None
 
 
 def _last_charged(subscription: Subscription, term: Term) -> date:
@@ -201,7 +252,8 @@ def price_difference(subscription: Subscription, term: Term, fee: Amount, until:
     if the price fell.
 
     Each day before `until` adds (price on that day - fee) / number of days in the period. Days after the
-    subscription's end add nothing, because a billing period that has begun is not refunded.
+    subscription's end add nothing, because a billing period that has begun is not refunded. After a change of
+    the billing period, their price is 0.
     """
     return round_half_up(sum(_differences(subscription, term, fee, until), Fraction()))
 
@@ -220,6 +272,8 @@ def _differences(subscription: Subscription, term: Term, fee: Amount, until: dat
     changes = sorted({start, *(change.effective_on for change in subscription.changes)} | {end})
     for day, next_day in pairwise(day for day in changes if start <= day <= end):
         yield Fraction((subscription.price_on(day) - fee) * (next_day - day).days, (term_end - start).days)
+    if unused_from := _find_unused(subscription, term):
+        yield Fraction(-fee * max((min(until, term_end) - unused_from).days, 0), (term_end - start).days)
 
 
 def price_credit(subscription: Subscription, change: PriceChange) -> CreditBalance:

@@ -10,6 +10,7 @@
 - Billing periods that began before their subscription was imported are not invoiced until staff have decided
   on them (see `waiting_terms.py`).
 - Every invoice also waits for the subscription's quiet period (see `credits/quiet_period.py`).
+- A successor's first invoice waits for its predecessor's invoices, last whole month and quiet period.
 """
 
 from __future__ import annotations
@@ -44,6 +45,8 @@ from services.billing.subscriptions.store import (
     find_held_subscriptions,
     list_subscription_ids,
     read_subscription_pages,
+    read_subscriptions,
+    read_successors,
 )
 from services.billing.tables import Among, import_holds, invoice_starts, invoices, subscriptions, voids
 from shared.calendar import day_start, local_date, next_month
@@ -103,6 +106,7 @@ class PendingInvoice(Struct, frozen=True):
     import."""
     quiet_period: QuietPeriod | None = None
     blocked_code: str | None = None
+    waits_for_predecessor: bool = False
 
     @property
     def quiet_until(self) -> Instant | None:
@@ -134,7 +138,7 @@ class PendingInvoice(Struct, frozen=True):
         if any(one is not None and now < one for one in (self.not_before, self.quiet_until)):
             return False
         is_ready = self.waits_for_month is None or now >= self.issue_at
-        return is_ready and not self.needs_approval and self.blocked_by is None
+        return is_ready and not (self.needs_approval or self.waits_for_predecessor or self.blocked_by)
 
 
 def list_pending_invoices(
@@ -215,12 +219,11 @@ def _find_pending(
         for subscription, terms in _list_terms(connection, through, [page]):
             if terms and not only_final:
                 yield subscription, terms, None
-            elif not terms and subscription.changes:
+            elif not terms and subscription.may_be_repriced:
                 ended[subscription.id] = subscription
         for id, changes in read_changes_of_all(connection, ended).items():
-            if any(one.is_rise for one in changes) and (
-                final := find_final_invoice(connection, ended[id], rules)
-            ):
+            has_rise = any(one.is_rise for one in changes) and not is_continued(connection, ended[id])
+            if has_rise and (final := find_final_invoice(connection, ended[id], rules)):
                 yield ended[id], [final.term], final
 
 
@@ -231,26 +234,50 @@ def _describe_pending(
     uninvoiced: Sequence[_Uninvoiced],
     held: Collection[str],
 ) -> Iterator[PendingInvoice]:
-    today, ids = local_date(now, rules.zone), [one.id for one, _, _ in uninvoiced]
+    before = _read_replaced(connection, [(one, terms[0]) for one, terms, _ in uninvoiced])
     awaited = find_awaited_months(connection, [(one, terms[0]) for one, terms, _ in uninvoiced])
+    last_months = (
+        find_awaited_months(
+            connection, [(before[one.id], terms[0]) for one, terms, _ in uninvoiced if one.id in before]
+        )
+        if before
+        else {}
+    )
+    today, ids = local_date(now, rules.zone), [one.id for one, _, _ in uninvoiced]
+    ids += [one.id for one in before.values()]
     parties = find_parties(connection, rules, {one.payer for one, _, _ in uninvoiced}, today)
     holds, quiet = read_holds(connection, ids), find_quiet_periods(connection, ids, rules.quiet_minutes, now)
     restored = InvoiceBlocked(HELD, code="restored")
     for subscription, terms, final in uninvoiced:
         problem = restored if subscription.id in held else parties[subscription.payer]
-        hold = holds.get(subscription.id)
+        hold, earlier = holds.get(subscription.id), before.get(subscription.id)
         invoice = PendingInvoice(
             subscription,
             terms[0],
             sum(start <= today and start < end for start, end in terms),
-            waits_for_month=awaited.get(subscription.id),
+            waits_for_month=last_months.get(earlier.id) if earlier else awaited.get(subscription.id),
             issue_at=_stop_waiting_at(terms[0][0], rules),
             blocked_by=str(problem) if isinstance(problem, InvoiceBlocked) else None,
             blocked_code=problem.code if isinstance(problem, InvoiceBlocked) else None,
             released_terms=sum(hold.is_released(term) for term in terms) if hold else 0,
-            quiet_period=quiet.get(subscription.id),
+            quiet_period=quiet.get(subscription.id) or (quiet.get(earlier.id) if earlier else None),
+            waits_for_predecessor=earlier is not None and next_term(connection, earlier) is not None,
         )
         yield invoice if final is None else _as_final(invoice, final, rules)
+
+
+def _read_replaced(
+    connection: Connection, invoices: Sequence[tuple[Subscription, Term]]
+) -> dict[str, Subscription]:
+    """Returns the predecessor of each successor whose first billing period is among `invoices`, by the
+    successor's id."""
+    first = {
+        one.started.predecessor: one
+        for one, (start, end) in invoices
+        if one.started.predecessor and one.started.starts_on == start < end
+    }
+    found = read_subscriptions(connection, list(first)) if first else {}
+    return {first[id].id: one for id, one in found.items() if one.is_continued_by(first[id])}
 
 
 def _stop_waiting_at(day: date, rules: InvoicingRules) -> Instant:
@@ -359,6 +386,24 @@ def next_term(connection: Connection, subscription: Subscription) -> Term | None
     """Returns the subscription's oldest billing period that is still to be invoiced, or None if no period is
     left to invoice before the subscription ends."""
     return next(read_uninvoiced_terms(connection, {subscription.id: subscription})[subscription.id], None)
+
+
+def is_continued(connection: Connection, subscription: Subscription) -> bool:
+    """Whether a successor has a billing period left to invoice, whose invoice settles `subscription` too."""
+    return any(next_term(connection, one) for one in read_successors(connection, subscription))
+
+
+def find_next_invoice(
+    connection: Connection, subscription: Subscription, rules: InvoicingRules
+) -> Term | None:
+    """Returns the billing period of the subscription's next invoice, which is empty for a final invoice.
+    Returns None if Garant has no invoice left to issue."""
+    if rules.credits_only:
+        return None
+    if (term := next_term(connection, subscription)) or is_continued(connection, subscription):
+        return term
+    final = find_final_invoice(connection, subscription, rules)
+    return final.term if final else None
 
 
 def _uninvoiced_terms(

@@ -49,6 +49,10 @@ class Invoice(InvoiceDraft, frozen=True, kw_only=True):
     def has_pdf(self) -> bool:
         return self.due_on is not None
 
+    def is_after_end(self, subscription: Subscription) -> bool:
+        """Whether the invoice is for a billing period that begins once `subscription` has ended."""
+        return not self.is_final and not subscription.runs_on(self.term_start)
+
 
 _later = invoices.alias("later")
 REPLACED_BY = (

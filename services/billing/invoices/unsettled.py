@@ -22,7 +22,7 @@ from services.billing.credits.write_offs.owed import read_with_owed
 from services.billing.invoices.draft import PriceChange
 from services.billing.invoices.import_holds import read_holds
 from services.billing.invoices.price_settlement import price_credit, read_changes_of_all, read_price_changes
-from services.billing.invoices.schedule import read_uninvoiced_terms
+from services.billing.invoices.schedule import is_continued, read_uninvoiced_terms
 from services.billing.invoices.store import Invoice, list_invoices_after_end
 from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import (
@@ -61,7 +61,9 @@ def list_unsettled(
         declared = read_subscriptions(connection, some_ids)
         ledgers = read_ledgers(connection, [id for id in some_ids if id in with_credit])
         ended = _find_ended(connection, declared, credits_only)
-        priced = {id: one for id, one in declared.items() if (one.changes if credits_only else id in ended)}
+        priced = {
+            id: one for id, one in declared.items() if (one.may_be_repriced if credits_only else id in ended)
+        }
         changes = read_changes_of_all(connection, priced)
         after_end = list_invoices_after_end(connection, declared)
         for id in some_ids:
@@ -94,14 +96,16 @@ def _find_candidates(
 
 def _find_ended(connection: Connection, some: Mapping[str, Subscription], credits_only: bool) -> set[str]:
     """Returns the ids of the subscriptions in the batch `some` that have an end date and no billing period
-    left to invoice. They may still get a final invoice."""
+    left to invoice, not even a successor's. They may still get a final invoice."""
     ending = {id: one for id, one in some.items() if one.ends_on is not None}
     if not ending:
         return set()
     ended = {id for id, terms in read_uninvoiced_terms(connection, ending).items() if not next(terms, None)}
+    if credits_only:
+        return ended
     # A billing period that waits after an import may still get an invoice, which deducts credits.
-    holds = {} if credits_only else read_holds(connection, ended)
-    return ended - {id for id, hold in holds.items() if hold.waiting_terms(some[id])}
+    ended -= {id for id, hold in read_holds(connection, ended).items() if hold.waiting_terms(some[id])}
+    return {id for id in ended if not is_continued(connection, some[id])}
 
 
 def find_fully_invoiced(connection: Connection, some: Mapping[str, Subscription]) -> set[str]:

@@ -23,7 +23,12 @@ from services.billing.customers.seller.store import current_seller, with_chosen_
 from services.billing.invoices.schedule import next_term
 from services.billing.runtime.clock_jumps import accept_clock
 from services.billing.subscriptions.state import Subscription, fold_events
-from services.billing.subscriptions.store import find_held_subscriptions, find_subscription, read_events
+from services.billing.subscriptions.store import (
+    find_held_subscriptions,
+    find_subscription,
+    read_events,
+    read_successors,
+)
 from services.billing.tables import (
     IS_NOT_USAGE,
     counters,
@@ -84,7 +89,8 @@ def note_lost_document(
         return
     subscription = find_subscription(connection, event.subscription)
     if subscription is not None and (by != "credit-note" or next_term(connection, subscription) is not None):
-        hold_subscription(connection, subscription.id, at)
+        for one in (subscription, *read_successors(connection, subscription)):  # any may have issued it
+            hold_subscription(connection, one.id, at)
 
 
 def note_void(connection: Connection, number: str, at: Instant) -> None:

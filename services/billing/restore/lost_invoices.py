@@ -28,10 +28,10 @@ from services.billing.restore.invoices import end_needless_hold, finish_voids, n
 from services.billing.restore.lost_totals import draft_lost_invoice, list_booked_lines, sum_charges
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions.state import Subscription, Term
-from services.billing.subscriptions.store import read_subscription
+from services.billing.subscriptions.store import lock_with_predecessors, read_predecessors, read_subscription
 from services.billing.tables import credit_notes, invoice_lines, invoices, voids
 from shared.calendar import day_start, local_date
-from shared.database import Clock, lock_name, wall_clock, write_transaction
+from shared.database import Clock, wall_clock, write_transaction
 
 
 class LostInvoice(Struct, frozen=True):
@@ -68,7 +68,7 @@ def record_lost_invoice(
     """
     rules = rules or BillingSettings().in_zone(zone).rules
     with write_transaction(engine) as connection:
-        lock_name(connection, lost.subscription)
+        owners = lock_with_predecessors(connection, lost.subscription)
         lock_invoices(connection)
         subscription = read_subscription(connection, lost.subscription)
         if _is_recorded(connection, lost):
@@ -101,7 +101,7 @@ def record_lost_invoice(
             connection.execute(
                 insert(invoice_lines).values(number=lost.number, line=place, **structs.asdict(line))
             )
-        _settle_credits(connection, lost, lines, clock())
+        _settle_credits(connection, lost.number, owners, lines, clock())
         end_needless_hold(connection, subscription, local_date(clock(), zone), clock())
         return True
 
@@ -111,9 +111,8 @@ def record_lost_void(engine: Engine, number: str, at: Instant, reopen_at: Instan
     deducts are reopened at `reopen_at`. Raises InvalidRequest if there are such credits but no `reopen_at`.
     Raises NotFound for an unknown invoice."""
     with write_transaction(engine) as connection:
-        lock_name(connection, read_invoice(connection, number).subscription)
-        invoice = read_invoice(connection, number)
-        entries = read_entries(connection, invoice.subscription)
+        owners = lock_with_predecessors(connection, read_invoice(connection, number).subscription)
+        entries = read_entries(connection, *owners)
         used = [one for one in entries if number in (one.invoice, one.document)]
         for credit in dict.fromkeys(one.credit for one in used):
             if reopen_at is None and sum(one.amount for one in used if one.credit == credit) != 0:
@@ -123,8 +122,9 @@ def record_lost_void(engine: Engine, number: str, at: Instant, reopen_at: Instan
                 )
         note_void(connection, number, at)
         if reopen_at is not None:
-            finish_voids(connection, invoice.subscription, reopen_at)
-            reopen_restored_credits(connection, invoice.subscription, number, reopen_at)
+            for owner in owners:
+                finish_voids(connection, owner, reopen_at)
+                reopen_restored_credits(connection, owner, number, reopen_at)
 
 
 def _is_recorded(connection: Connection, lost: LostInvoice) -> bool:
@@ -143,13 +143,9 @@ def _is_recorded(connection: Connection, lost: LostInvoice) -> bool:
 def _check_term(connection: Connection, subscription: Subscription, lost: LostInvoice) -> Term:
     """Returns the lost invoice's billing period. Raises InvalidRequest for a date or fee that the
     subscription never had, and Conflict if the period already has a valid invoice."""
-    last = max(lost.term_start, *lost.price_settlements, date.min)
-    terms = dict(takewhile(lambda term: term[0] <= last, structs.replace(subscription, ends_on=None).terms()))
-    for day in (*lost.price_settlements, *([] if lost.fee is None else [lost.term_start])):
-        if day not in terms:
-            raise InvalidRequest(
-                f"no term of {subscription.id} begins on {day}; give the first date of the term"
-            )
+    terms = _list_terms(subscription, lost.term_start)
+    if lost.fee is not None and lost.term_start not in terms:
+        raise _no_term(subscription, lost.term_start)
     if lost.fee is None:
         if not any(amount > 0 for amount in lost.price_settlements.values()):
             raise InvalidRequest(
@@ -169,6 +165,28 @@ def _check_term(connection: Connection, subscription: Subscription, lost: LostIn
     return term
 
 
+def _list_terms(subscription: Subscription, last: date) -> dict[date, date]:
+    """Maps the start of each billing period up to `last` to its end, as if there was no cancellation."""
+    return dict(takewhile(lambda term: term[0] <= last, structs.replace(subscription, ends_on=None).terms()))
+
+
+def _no_term(subscription: Subscription, day: date) -> InvalidRequest:
+    return InvalidRequest(f"no term of {subscription.id} begins on {day}; give the first date of the term")
+
+
+def _assign_line(line: InvoiceLine, term: Term, chain: Sequence[Subscription]) -> InvoiceLine:
+    """Returns a line of the invoice for `term` with the subscription that it settles: the last in `chain`
+    with a billing period from the line's date. Raises InvalidRequest if there is none."""
+    if line.period is None:
+        return line
+    day, own = date.fromisoformat(line.period), chain[-1]
+    for one in reversed(chain):
+        # An invoice never settles its own billing period.
+        if (end := _list_terms(one, day).get(day)) and (one is not own or (day, end) != term):
+            return line if one is own else structs.replace(line, predecessor=one.id)
+    raise _no_term(own, day)
+
+
 def _charged_lines(lost: LostInvoice) -> list[InvoiceLine]:
     return [
         *([] if lost.fee is None else [InvoiceLine("fee", lost.fee)]),
@@ -185,13 +203,15 @@ def _find_lines(
 ) -> Sequence[InvoiceLine]:
     """Returns the invoice lines that explain the lost invoice's total. Raises InvalidRequest if no draft has
     that total, unless `lost.accept_total` is set."""
-    charged = _charged_lines(lost)
-    drafts = list(draft_lost_invoice(connection, subscription, lost.number, term, charged, rules))
+    earlier = read_predecessors(connection, subscription, with_undone=True)
+    charged = [_assign_line(one, term, [*earlier, subscription]) for one in _charged_lines(lost)]
+    drafts = list(draft_lost_invoice(connection, subscription, earlier, lost.number, term, charged, rules))
     for draft in drafts:
         if (draft.total, sum_charges(draft.lines)) == (lost.total, sum_charges(charged)):
             return draft.lines
     if lost.accept_total:
-        return [*charged, *list_booked_lines(read_entries(connection, subscription.id), lost.number)]
+        entries = read_entries(connection, *(one.id for one in earlier), subscription.id)
+        return [*charged, *list_booked_lines(entries, lost.number)]
     draft = drafts[:2][-1]  # with the credits that are open now, if there are any
     parts = [f"{one.credit or one.kind} {format_amount(one.amount)}" for one in draft.lines]
     parts += (f"VAT {format_amount(one.vat)}" for one in draft.vat)
@@ -203,10 +223,10 @@ def _find_lines(
 
 
 def _settle_credits(
-    connection: Connection, lost: LostInvoice, lines: Sequence[InvoiceLine], now: Instant
+    connection: Connection, number: str, owners: Sequence[str], lines: Sequence[InvoiceLine], now: Instant
 ) -> None:
     """Books the lost invoice's deductions that were not recovered from Kafka, and marks them as restored."""
-    entries, number = read_entries(connection, lost.subscription), lost.number
+    entries = read_entries(connection, *owners)
     booked = {one.credit for one in list_booked_lines(entries, number)}
     balances = {one.credit: one for one in compute_balances(entries)}
     for place, line in enumerate(lines, start=1):
@@ -215,4 +235,5 @@ def _settle_credits(
             entry = {"settlement_key": f"{RESTORED}line/{number}/{place}", "note": note, "document": number}
             entry |= {"kind": "settlement", "purpose": "payment"}
             record_use(connection, now, number, balances[line.credit], line.amount, **entry)
-    reverse_write_offs(connection, lost.subscription, now)
+    for owner in owners:
+        reverse_write_offs(connection, owner, now)

@@ -16,13 +16,16 @@ from sqlalchemy import Connection
 from garant.money import Amount
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.ledger import read_entries
-from services.billing.customers.parties import InvoicingRules, rates_for
+from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.store import Parties, find_parties
 from services.billing.customers.vat import VatRate
 from services.billing.invoices.draft import InvoiceDraft, InvoiceLine, PriceChange
-from services.billing.invoices.invoiced_terms import read_charged_rates
-from services.billing.invoices.preview import deductible_credits, draft_for_parties
-from services.billing.invoices.price_settlement import read_price_changes
+from services.billing.invoices.preview import (
+    deductible_credits,
+    draft_for_parties,
+    read_all_rates,
+    read_open_changes,
+)
 from services.billing.subscriptions.state import Subscription, Term
 
 
@@ -50,6 +53,7 @@ def list_booked_lines(entries: Iterable[LedgerEntry], number: str) -> list[Invoi
 def draft_lost_invoice(
     connection: Connection,
     subscription: Subscription,
+    predecessors: Sequence[Subscription],
     number: str,
     term: Term,
     charged: Sequence[InvoiceLine],
@@ -58,20 +62,19 @@ def draft_lost_invoice(
     """Yields guesses at the lost invoice `number`, as drafts with the `charged` lines. The first draft
     deducts only the credits that are booked under that number. The second deducts the credits that are open
     now. Each further draft goes back by one credit revision, and deducts the credits that were open then."""
-    entries, charges = read_entries(connection, subscription.id), sum_charges(charged)
+    entries = read_entries(connection, *(one.id for one in predecessors), subscription.id)
     parties = find_parties(connection, rules, [subscription.payer])[subscription.payer]
     rates: Sequence[VatRate] = ()
     known = {}
     if isinstance(parties, Parties):
-        rates = read_charged_rates(
-            connection, subscription, rates_for(parties.seller, parties.customer), term
-        )
-        known = {one.term_start: one for one in read_price_changes(connection, subscription, entries)}
-    fee, changes = Amount(charges.pop(None, 0)), []
-    for period, amount in charges.items():
-        start = date.fromisoformat(str(period))
-        change = known.get(start) or PriceChange(start, Amount(0), start, start)
-        changes.append(structs.replace(change, amount=Amount(amount)))
+        rates = read_all_rates(connection, subscription, predecessors, parties, term)
+        open_changes = read_open_changes(connection, subscription, predecessors, entries)
+        known = {(one.predecessor, one.term_start): one for one in open_changes}
+    fee, changes = Amount(sum_charges(charged).get(None, 0)), []
+    for line in (one for one in charged if one.period):
+        start = date.fromisoformat(str(line.period))
+        change = known.get((line.predecessor, start)) or PriceChange(start, Amount(0), start, start)
+        changes.append(structs.replace(change, amount=line.amount, predecessor=line.predecessor))
 
     def draft(credits: Sequence[CreditBalance]) -> InvoiceDraft:
         return draft_for_parties(subscription, term, fee, parties, rules, credits, changes, rates)

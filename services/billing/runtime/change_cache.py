@@ -27,6 +27,7 @@ from services.billing.tables import (
     invoice_lines,
     invoice_starts,
     invoices,
+    item_settlements,
     ledger_entries,
     limit_checks,
     releases,
@@ -43,7 +44,7 @@ _LOGGED = (subscription_events, invoice_starts, invoices, voids, ledger_entries,
 COUNTED = (*_LOGGED, subscriptions, invoice_lines, limit_checks, credit_conditions, write_offs, claim_holds)
 """The append-only tables whose new rows invalidate the cache. Some have no trigger that writes to
 `change_log`. They need none, because they get rows only in the same transaction as a table that has one."""
-MUTABLE = (import_holds, credit_reviews, customers, credit_transfers, usage_fees)
+MUTABLE = (import_holds, credit_reviews, customers, credit_transfers, usage_fees, item_settlements)
 """The updatable tables whose changes invalidate the cache. An update of `credit_transfers` invalidates it
 only if the transfer's amount changes, or if the transfer is closed or reopened."""
 
@@ -132,8 +133,8 @@ class ChangeCache[T]:
         """Caches a value for each subscription, and returns `combine(values)`, with the values in id order.
 
         `reading` returns the values of the requested subscriptions, and may leave some out. A value must
-        depend only on its own subscription's rows. Exception: a cancelled subscription's forfeited credit
-        depends on its successor, so that value is reread whenever a subscription of the account changes.
+        depend only on its own subscription's rows. Exception: a cancelled subscription also depends on its
+        successor, so its value is reread whenever a subscription of the account changes.
         `key` is a function, so that it does not read the database before this thread holds the lock.
 
         Periodic tasks should pass `now`. Everything is then reread once an hour, in case a superuser has
@@ -200,11 +201,8 @@ def _update_values[V](
 
 
 def _find_predecessors(connection: Connection, seen: int) -> set[str]:
-    """Returns the cancelled subscriptions whose successor may have changed, which decides if credit is
-    forfeited. They have a forfeitable credit, and their account has changed since change log row `seen`."""
-    entry, event = ledger_entries.c, subscription_events.c
-    owners = select(entry.subscription).join(credit_conditions).where(credit_conditions.c.forfeits).distinct()
-    if ids := set(connection.scalars(owners.where(entry.subscription.in_(_SIBLINGS)), {"seen": seen})):
-        cancelled = select(event.subscription).where(event.event.contains(SubscriptionCancelled.__name__))
-        ids &= set(connection.scalars(cancelled.where(event.subscription.in_(_SIBLINGS)), {"seen": seen}))
-    return ids
+    """Returns the subscriptions whose successor may have changed: they were cancelled at some time, and their
+    account has changed since change log row `seen`."""
+    event = subscription_events.c
+    cancelled = select(event.subscription).where(event.event.contains(SubscriptionCancelled.__name__))
+    return set(connection.scalars(cancelled.where(event.subscription.in_(_SIBLINGS)), {"seen": seen}))

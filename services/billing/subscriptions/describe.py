@@ -28,8 +28,12 @@ def describe_subscription(
     later = sorted({one.effective_on for one in subscription.changes if one.effective_on > day})
     fields = structs.asdict(subscription.started)
     del fields["plan"]
-    if product:
-        fields["product"] = product
+    optional = {
+        "product": product,
+        "predecessor": fields.pop("predecessor"),
+        "successor": subscription.successor,
+    }
+    fields |= {name: value for name, value in optional.items() if value}
     if versions is not None:
         fields |= _describe_plan(subscription, day, versions)
     return SubscriptionResponse(

@@ -28,6 +28,9 @@ class Subscription(Struct, frozen=True):
     started: SubscriptionStarted
     changes: tuple[SubscriptionChanged, ...] = ()
     ends_on: date | None = None
+    successor: str | None = None
+    """The subscription that continues this one from `ends_on`, because staff changed the billing period."""
+    had_successor: bool = False
 
     @property
     def id(self) -> str:
@@ -41,6 +44,17 @@ class Subscription(Struct, frozen=True):
     @property
     def term_months(self) -> int:
         return TERM_MONTHS[self.started.term]
+
+    @property
+    def may_be_repriced(self) -> bool:
+        """Whether a billing period may cost more or less than its invoice charged."""
+        return bool(self.changes) or self.had_successor
+
+    def is_continued_by(self, other: Subscription) -> bool:
+        """Whether `other` was started by changing this subscription's billing period, and that still holds.
+        Its invoices then settle what is open on this subscription."""
+        are_linked = (self.successor, other.started.predecessor) == (other.id, self.id)
+        return are_linked and (self.ends_on, self.payer) == (other.started.starts_on, other.payer)
 
     def price_on(self, day: date) -> Amount:
         """The price of a billing period on `day`, in hundredths. If two changes have the same date, the one
@@ -160,7 +174,11 @@ def apply_event(subscription: Subscription | None, event: SubscriptionEvent) -> 
                     f"a subscription cannot end before it starts, on {subscription.started.starts_on}; "
                     "give that date if it is never to run"
                 )
-            return replace(subscription, ends_on=event.ends_on)
+            successor = event.ends_on and event.successor
+            had_successor = subscription.had_successor or successor is not None
+            return replace(
+                subscription, ends_on=event.ends_on, successor=successor, had_successor=had_successor
+            )
 
 
 def _check_change(subscription: Subscription, change: SubscriptionChanged) -> None:

@@ -11,6 +11,7 @@ from datetime import date
 from itertools import groupby, islice
 from typing import Any
 
+from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, Row, Select, bindparam, func, insert, or_, select
 
 from garant.errors import Conflict, NotFound
@@ -32,7 +33,7 @@ from services.billing.tables import (
     subscriptions,
 )
 from shared.calendar import local_date
-from shared.database import Clock, insert_all, lock_name, write_transaction
+from shared.database import Clock, insert_all, lock_name, lock_names, write_transaction
 from shared.database.long_lists import MAX_IN_QUERY
 
 
@@ -58,46 +59,86 @@ def record_event(
     Raises NotFound if the subscription was never started, and the errors of `apply_event` and `check_plan`.
     """
     with write_transaction(engine) as connection:
-        lock_name(connection, event.subscription)
-        earlier = read_events(connection, event.subscription)
-        if _is_repeated(connection, event, earlier, idempotency_key):
-            starts = connection.execute(_STARTS.where(_start.subscription == event.subscription))
-            given = [start.invoice_from for start in starts if start.invoice_from]  # a hold has no date
-            if invoice_from not in (None, *given[-1:]):
-                raise Conflict(
-                    f"{event.subscription} has already started and is not invoiced from {invoice_from}; "
-                    "`garant subscription invoice-from` changes that"
-                )
-            if product and product != read_product(connection, event.subscription):
-                raise Conflict(
-                    f"{event.subscription} has already started and its product is not {product}; "
-                    "`garant subscription product` changes that"
-                )
-            return fold_events(earlier), False
-        if not earlier and not isinstance(event, SubscriptionStarted):
-            raise NotFound(f"no subscription {event.subscription}; start it first")
-        if last_event is not None:
-            _check_last_event(connection, event.subscription, last_event)
-        before = fold_events(earlier) if earlier else None
-        after = apply_event(before, event)
-        if after == before and idempotency_key is None:
-            return after, False  # the end date is unchanged, or there is no cancellation to withdraw
-        if not is_published and assigns_plan(before, event):
-            check_plan(before, event, after, accepted_terms(connection))
-        if before is None:
-            connection.execute(
-                insert(subscriptions).values(subscription=event.subscription, account=event.account)
-            )
-        EVENT_OUTBOX.add(
-            connection, event, clock, idempotency_key, is_published, subscription=event.subscription
+        return append_event(
+            connection, event, clock, idempotency_key, invoice_from, last_event, is_published, product
         )
-        if invoice_from is not None:
-            _store_invoice_from(connection, event.subscription, invoice_from, clock)
-        if before is None and not is_published:
-            hold_entered_again(connection, [(after, invoice_from)], clock())
-        if product:
-            store_products(connection, {event.subscription: product})
-        return after, after != before
+
+
+def append_event(
+    connection: Connection,
+    event: SubscriptionEvent,
+    clock: Clock,
+    idempotency_key: str | None = None,
+    invoice_from: date | None = None,
+    last_event: int | None = None,
+    is_published: bool = False,
+    product: str = "",
+) -> tuple[Subscription, bool]:
+    """Does the work of `record_event` within the caller's transaction."""
+    lock_name(connection, event.subscription)
+    earlier = read_events(connection, event.subscription)
+    if _is_repeated(connection, event, earlier, idempotency_key):
+        starts = connection.execute(_STARTS.where(_start.subscription == event.subscription))
+        given = [start.invoice_from for start in starts if start.invoice_from]  # a hold has no date
+        if invoice_from not in (None, *given[-1:]):
+            raise Conflict(
+                f"{event.subscription} has already started and is not invoiced from {invoice_from}; "
+                "`garant subscription invoice-from` changes that"
+            )
+        if product and product != read_product(connection, event.subscription):
+            raise Conflict(
+                f"{event.subscription} has already started and its product is not {product}; "
+                "`garant subscription product` changes that"
+            )
+        return fold_events(earlier), False
+    if not earlier and not isinstance(event, SubscriptionStarted):
+        raise NotFound(f"no subscription {event.subscription}; start it first")
+    if last_event is not None:
+        _check_last_event(connection, event.subscription, last_event)
+    before = fold_events(earlier) if earlier else None
+    if before and before.successor and isinstance(event, SubscriptionCancelled) and not is_published:
+        event = _keep_or_undo_change(connection, before, event, clock)
+    after = apply_event(before, event)
+    if after == before and idempotency_key is None:
+        return after, False  # the end date is unchanged, or there is no cancellation to withdraw
+    if not is_published and assigns_plan(before, event):
+        check_plan(before, event, after, accepted_terms(connection))
+    if before is None:
+        connection.execute(
+            insert(subscriptions).values(subscription=event.subscription, account=event.account)
+        )
+    EVENT_OUTBOX.add(connection, event, clock, idempotency_key, is_published, subscription=event.subscription)
+    if invoice_from is not None:
+        _store_invoice_from(connection, event.subscription, invoice_from, clock)
+    if before is None and not is_published:
+        hold_entered_again(connection, [(after, invoice_from)], clock())
+    if product:
+        store_products(connection, {event.subscription: product})
+    return after, after != before
+
+
+def _keep_or_undo_change(
+    connection: Connection, before: Subscription, event: SubscriptionCancelled, clock: Clock
+) -> SubscriptionCancelled:
+    """Handles a cancellation of a subscription whose billing period was changed, so that it never runs beside
+    its successor. A withdrawal undoes the change: the successor is cancelled from its first day. Returns the
+    event to record. Raises Conflict for another end date, or if the successor was changed in turn."""
+    if event.ends_on == before.ends_on:
+        return replace(event, successor=before.successor)
+    lock_name(connection, before.successor or "")
+    for successor in read_successors(connection, before)[:1]:
+        if successor.successor:
+            raise Conflict(
+                f"{successor.id} continues as {successor.successor}; first undo that change of billing period"
+            )
+        if event.ends_on is not None and successor.ends_on != successor.started.starts_on:
+            raise Conflict(
+                f"{before.id} continues as {successor.id}; cancel that subscription, or first undo the "
+                "change of billing period"
+            )
+        never_ran = SubscriptionCancelled(event.account, successor.id, successor.started.starts_on)
+        append_event(connection, never_ran, clock)
+    return event
 
 
 def _check_last_event(connection: Connection, subscription: str, seen: int) -> None:
@@ -216,6 +257,9 @@ def read_subscription_pages(connection: Connection, ids: Sequence[str]) -> Itera
 
 def find_successor(connection: Connection, subscription: Subscription) -> Subscription | None:
     """The subscription to which the customer moves when `subscription` ends; None if there is none."""
+    for one in read_successors(connection, subscription):
+        if one.runs_on(one.started.starts_on):
+            return one
     if not subscription.successor_days:
         return None
     # An account may have thousands of subscriptions, so only those whose events name such a date are read.
@@ -225,6 +269,38 @@ def find_successor(connection: Connection, subscription: Subscription) -> Subscr
     ids = sorted(set(connection.scalars(query)) - {subscription.id})
     candidates = (one for page in read_subscription_pages(connection, ids) for one in page.values())
     return next(filter(subscription.is_successor, candidates), None)
+
+
+def read_successors(connection: Connection, subscription: Subscription) -> list[Subscription]:
+    """Returns the subscriptions that continue `subscription` after changes of billing period, in order."""
+    chain = [subscription]
+    while (id := chain[-1].successor) and all(one.id != id for one in chain):
+        if not (found := find_subscription(connection, id)) or not chain[-1].is_continued_by(found):
+            break
+        chain.append(found)
+    return chain[1:]
+
+
+def read_predecessors(
+    connection: Connection, subscription: Subscription, *, with_undone: bool = False
+) -> list[Subscription]:
+    """Returns the subscriptions that `subscription` continues after changes of the billing period, oldest
+    first. `with_undone` includes changes that were undone, as the invoices from before may still stand."""
+    chain = [subscription]
+    while (id := chain[0].started.predecessor) and all(one.id != id for one in chain):
+        found = find_subscription(connection, id)
+        if not found or not (with_undone or found.is_continued_by(chain[0])):
+            break
+        chain.insert(0, found)
+    return chain[:-1]
+
+
+def lock_with_predecessors(connection: Connection, subscription: str) -> list[str]:
+    """Locks a subscription and all those whose credits can be on its invoices, and returns their ids. Raises
+    NotFound if it was never started."""
+    earlier = read_predecessors(connection, read_subscription(connection, subscription), with_undone=True)
+    lock_names(connection, ids := [*(one.id for one in earlier), subscription])
+    return ids
 
 
 def select_with_event(kind: type[SubscriptionEvent]) -> Select[str]:

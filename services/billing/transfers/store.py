@@ -71,7 +71,7 @@ def count_untraced(connection: Connection) -> int:
     without the transfer's reference, or a restore recovered the deduction and nobody entered its invoice."""
     c, entry = credit_transfers.c, ledger_entries.c
     same = entry.subscription == c.subscription, entry.credit == c.credit, entry.document == c.document
-    recorded = invoices.c.number == entry.document, invoices.c.subscription == entry.subscription
+    recorded = invoices.c.number == entry.document, invoices.c.account == entry.account
     untraced = (
         select(entry.credit)
         .where(entry.document.is_not(None), ~select(c.number).where(*same).exists())

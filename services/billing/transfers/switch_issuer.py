@@ -40,7 +40,7 @@ def switch_issuer(engine: Engine, rules: InvoicingRules, clock: Clock, *, invoic
                 raise Conflict(
                     f"credit of {min(lapsing)} would lapse; first issue its last invoice, or settle it"
                 )
-        connection.execute(insert(issuers).values(invoiced_here=invoiced_here))
+        connection.execute(insert(issuers).values(invoiced_here=invoiced_here, chosen_at=clock()))
 
 
 def _take_over(connection: Connection, today: date, now: int) -> None:

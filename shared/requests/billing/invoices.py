@@ -10,7 +10,7 @@ from garant.client.fields import Id
 from shared.requests.billing.fields import Day, Line, Money, Reason, SignedMoney
 from shared.requests.request_body import RequestBody
 from shared.web.api import AnyId, Text
-from shared.web.paging import PageById
+from shared.web.paging import PageById, PageByNumber
 
 Number = Annotated[str, StringConstraints(pattern=r"^[A-Z0-9-]{0,8}[0-9]{4}-[0-9]{6,7}$")]
 
@@ -86,12 +86,18 @@ class OpenItemQuery(PageById):
     account: AnyId | None = None
 
 
+class ItemSettlementQuery(PageByNumber):
+    """Lists the records of settled items of all customers, or of one `account`."""
+
+    account: AnyId | None = None
+
+
 class SettleOpenItems(RequestBody):
     """Records that staff have dealt with open items. If any item is not open with the given amount, nothing
     is recorded."""
 
     items: dict[Text, SignedMoney] = Field(
-        min_length=1, max_length=1_000, description="The amount of each item as it was listed, by its id"
+        min_length=1, max_length=250, description="The amount of each item as it was listed, by its id"
     )
     outcome: Literal["done", "waived"] = Field(
         description="done: the amount was refunded or charged. waived: no money needs to move"

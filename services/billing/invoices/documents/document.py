@@ -25,7 +25,7 @@ from services.billing.credits.balances import CreditBalance
 from services.billing.customers.parties import check_taxable, iso_country, rates_for
 from services.billing.customers.vat import TaxedLine, VatAmount, is_reverse_charged, sum_vat, total_with_vat
 from services.billing.invoices.documents.qr_bill import Address, bare_postal_code, make_reference
-from services.billing.invoices.draft import InvoiceDraft, InvoiceLine, draft_invoice, round_payable
+from services.billing.invoices.draft import UNUSED, InvoiceDraft, InvoiceLine, draft_invoice, round_payable
 from shared.calendar import month_of, next_month
 from shared.locales.durations import format_started_minutes
 from shared.locales.locale import Locale, read_translations
@@ -357,8 +357,14 @@ def describe_lines(
     for line, first, end in zip(fees, starts, [*starts[1:], draft.term_end], strict=False):
         text = locale.text("line_fee", subscription=name)
         lines.append(_line(line, text, f"{locale.day(first)} – {locale.day(end - _DAY)}{reference}"))
+    changes = {(one.predecessor, one.term_start.isoformat()): one for one in draft.price_changes}
     for line in draft.lines:
-        if line.kind == "price-settlement" and line.period:
+        if line.cause == UNUSED and (change := changes.get((line.predecessor, line.period or ""))):
+            is_plain = change.first_day == change.unused_from and line.amount < 0
+            days = f"{locale.day(change.first_day)} – {locale.day(change.end - _DAY)}"
+            text = locale.text("line_unused" if is_plain else "line_unused_and_price")
+            lines.append(_line(line, text, f"{days} · {line.predecessor or draft.subscription}"))
+        elif line.kind == "price-settlement" and line.period:
             text = locale.text("line_price_rise" if line.amount > 0 else "line_price_fall")
             day = locale.day(date.fromisoformat(line.period))
             lines.append(_line(line, text, locale.text("line_price_detail", day=day)))
