@@ -19,7 +19,7 @@ from garant.money import Amount, round_half_up
 from services.billing.invoices.invoiced_terms import InvoicedTerm
 from services.billing.invoices.price_settlement import price_difference
 from services.billing.subscriptions.state import Subscription, Term
-from shared.calendar import day_start
+from shared.calendar import day_start, local_date
 
 
 class Difference(Struct, frozen=True):
@@ -74,23 +74,21 @@ def find_differences(
 ) -> Iterator[Difference]:
     """Yields the differences of each billing period. `moved_on` is the first date of the subscription's
     successor, if it has one. `is_moved_here` is False if the move took place in another billing system."""
-    last = max(
-        [*invoicing.invoiced, *(one.invoice_from for one in invoicing.handovers), moved_on or date.min]
-    )
+    ended_on = local_date(invoicing.ended_at, invoicing.zone)
+    handed_over = (one.invoice_from for one in invoicing.handovers)
+    last = max(ended_on, moved_on or ended_on, *invoicing.invoiced, *handed_over)
     for term in takewhile(lambda term: term[0] <= last, replace(subscription, ends_on=None).terms()):
         start, invoiced = term[0], invoicing.invoiced.get(term[0])
         runs, twice = subscription.runs_on(start), 0
         if invoiced is None:
             # After the end, the other system has invoiced what had begun when the end was entered.
-            was_invoiced = runs or day_start(start, invoicing.zone) <= invoicing.ended_at
-            if not (was_invoiced and invoicing.is_elsewhere(start)):
+            if not ((runs or start <= ended_on) and invoicing.is_elsewhere(start)):
                 continue
             known, real = _split_changes(subscription, invoicing, term)
             if runs and known != real:
                 yield from _compare_prices(real, known, term)
             if moved_on and is_moved_here:
-                fee = known.price_on(max(start, subscription.ends_on or start))
-                twice = _cost_from(subscription, term, fee, moved_on)
+                twice = _cost_from(replace(known, ends_on=None), term, Amount(0), moved_on)
         elif runs and invoiced.is_void and start not in invoicing.to_come:
             cost = _cost_from(subscription, term, invoiced.fee, start)
             cost -= _cost_from(subscription, term, invoiced.fee, moved_on) if moved_on else 0
