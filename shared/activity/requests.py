@@ -41,6 +41,7 @@ _LISTS = {
     "POST /declines/withdrawals": "credits",
     "POST /customer-emails/outdated-statements/send": "statements",
     "POST /customer-emails/outdated-statements/dismiss": "statements",
+    "POST /item-settlements": "items",
     "POST /imports": "rows",
     "POST /usage": "rows",
     "POST /contact-imports": "contacts",
@@ -52,7 +53,7 @@ _LISTS = {
 LENIENT_ROUTES = {"POST /hooks", "POST /signing-keys/restore", "POST /zammad"}
 """Routes that ignore unknown fields, and so make their change even if the body has `dry_run`. The activity
 log ignores their bodies, so that it cannot mistake a real change for a dry run."""
-_KEY_FIELDS = {"goodwill", "settlement", "release", "claim", "entry"}
+_KEY_FIELDS = {"goodwill", "settlement", "release", "claim", "entry", "key"}
 """Fields of a body that are idempotency keys."""
 _LONGEST_WAIT_S = 3.0
 """The longest that a response waits for its change to be logged. The status service accepts changes even
@@ -177,7 +178,7 @@ def _was_changed(item: Mapping[str, Any]) -> bool:
 
 
 def _find_account(connection: Connection, owners: tuple[Table, ...], fields: Mapping[str, Any]) -> str | None:
-    if credit := fields.get("credit"):
+    if credit := fields.get("credit") or fields.get("item"):
         fields = {"subscription": split_credit_id(credit)[0]}
     for table in owners:
         [key] = table.primary_key

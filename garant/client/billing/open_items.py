@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from datetime import date
-from types import NoneType
 from typing import Literal
 
 from garant.client.answer import Answer, Field
@@ -75,4 +74,4 @@ class ItemSettlement(Answer):
 LIST_OPEN_ITEMS = Endpoint("GET", "/open-items", list[OpenItem])
 SETTLE_OPEN_ITEMS = Endpoint("POST", "/item-settlements", list[ItemSettlement])
 LIST_ITEM_SETTLEMENTS = Endpoint("GET", "/item-settlements", list[ItemSettlement])
-UNDO_ITEM_SETTLEMENT = Endpoint("POST", "/item-settlements/{number}/undo", NoneType)
+UNDO_ITEM_SETTLEMENT = Endpoint("POST", "/item-settlements/{number}/undo", ItemSettlement)

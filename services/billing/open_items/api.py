@@ -48,10 +48,9 @@ def open_item_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> API
             found = list_item_settlements(connection, page.account, page.after, page.limit + 1)
         return cut(found, page, lambda one: one.number)
 
-    @routes.post("/item-settlements/{number}/undo", status_code=204)
-    def undo(number: Annotated[int, Path(ge=1, lt=2**63)], body: UndoItemSettlement) -> Response:
+    @routes.post("/item-settlements/{number}/undo", response_model=ItemSettlement)
+    def undo(number: Annotated[int, Path(ge=1, lt=2**63)], body: UndoItemSettlement) -> Row[Any]:
         """Takes back the record that an item was settled. Repeating the request changes nothing."""
-        undo_item_settlement(engine, number, body.author, clock)
-        return Response(status_code=204)
+        return undo_item_settlement(engine, number, body.author, clock)
 
     return routes

@@ -49,7 +49,8 @@ _caches: WeakKeyDictionary[Engine, ChangeCache[list[Item]]] = WeakKeyDictionary(
 
 
 class Item(Struct, frozen=True):
-    """An open item, with the fields of `OpenItem`. Its amounts are in hundredths."""
+    """An open item, with the fields of `OpenItem`. Its id has three parts like a credit's, and its amounts
+    are in hundredths."""
 
     item: str
     kind: OpenItemKind
@@ -165,7 +166,7 @@ def _list_differences(connection: Connection, rules: InvoicingRules, among: Amon
             items: dict[str, Item] = {}
             for one in find_differences(subscription, invoicing[id], moved_on, is_moved_here):
                 is_void = one.kind == "not-invoiced"
-                name = f"{id}/{one.kind}/{one.first_day}" if is_void else f"{id}/{one.kind}"
+                name = f"{id}/{one.kind}/{one.first_day}" if is_void else f"{id}/days/{one.kind}"
                 number = invoicing[id].invoiced[one.first_day].number if is_void else None
                 account, currency = subscription.payer
                 new = Item(name, one.kind, account, id, Amount(0), currency, number, one.first_day)

@@ -9,6 +9,7 @@ from sqlalchemy import Connection, Engine, Row, select, update
 
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.money import format_amount, parse_amount
+from services.billing.credits.search import credit_subscription
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import with_chosen_issuer
 from services.billing.invoices.store import lock_invoices
@@ -28,8 +29,7 @@ def settle_items(
     request. Raises InvalidRequest for an item that must be settled in another way."""
     seen = {id: parse_amount(amount) for id, amount in request.items.items()}
     of_request = select(item_settlements).filter_by(request_key=request.key).order_by(_record.number)
-    # An item's id is its subscription's id and one or two more parts, and the former may contain a slash.
-    owners = sorted({id.rsplit("/", parts)[0] for id in seen for parts in (1, 2)})
+    owners = sorted(set(map(credit_subscription, seen)))
     with write_transaction(engine) as connection:
         lock_names(connection, owners)
         lock_invoices(connection)
@@ -60,14 +60,15 @@ def settle_items(
         return connection.execute(of_request).all()
 
 
-def undo_item_settlement(engine: Engine, number: int, author: str, clock: Clock) -> None:
-    """Takes the record `number` back, unless it is undone already. Raises NotFound."""
+def undo_item_settlement(engine: Engine, number: int, author: str, clock: Clock) -> Row[Any]:
+    """Takes the record `number` back, unless it is undone already, and returns it. Raises NotFound."""
     with write_transaction(engine) as connection:
         if (owner := connection.scalar(select(_record.subscription).filter_by(number=number))) is None:
             raise NotFound(f"no settlement of an item has the number {number}")
         lock_name(connection, owner)
         standing = update(item_settlements).filter_by(number=number, undone_at=None)
         connection.execute(standing.values(undone_by=author, undone_at=clock()))
+        return connection.execute(select(item_settlements).filter_by(number=number)).one()
 
 
 def list_item_settlements(

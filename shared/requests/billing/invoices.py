@@ -97,7 +97,7 @@ class SettleOpenItems(RequestBody):
     is recorded."""
 
     items: dict[Text, SignedMoney] = Field(
-        min_length=1, max_length=250, description="The amount of each item as it was listed, by its id"
+        min_length=1, max_length=500, description="The amount of each item as it was listed, by its id"
     )
     outcome: Literal["done", "waived"] = Field(
         description="done: the amount was refunded or charged. waived: no money needs to move"

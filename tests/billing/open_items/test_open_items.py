@@ -16,7 +16,7 @@ from services.billing.transfers.switch_issuer import switch_issuer
 from tests.billing.helper import ON_BOTH, RULES, credit, lines, started
 
 OTHER_SYSTEM = structs.replace(RULES, credits_only=True)
-TWICE = ("S-1/charged-twice", "charged-twice", "348.39")
+TWICE = ("S-1/days/charged-twice", "charged-twice", "348.39")
 
 
 def start(billing, id="S-1", invoice_from=None, **fields):
@@ -134,12 +134,16 @@ def test_a_credit_that_cannot_be_taken_back_is_listed_and_settled_as_a_credit(mo
 def test_a_price_change_in_a_period_that_was_invoiced_elsewhere_is_listed(billing, day, amount):
     start(billing, price="365.00", invoice_from="2027-01-01")
     billing.change_price(day, "730.00")
-    assert billing.open_items() == [("S-1/invoiced-elsewhere", "invoiced-elsewhere", amount)]
+    assert billing.open_items() == [("S-1/days/invoiced-elsewhere", "invoiced-elsewhere", amount)]
     assert lines(billing.issue("2027-01-01")[0]) == [("fee", "730.00")]
 
     switch(billing, invoiced_here=False)
     billing.change_price("2026-12-01", "1000.00")  # this is the other system's to charge
-    assert billing.open_items(OTHER_SYSTEM)[0] == ("S-1/invoiced-elsewhere", "invoiced-elsewhere", amount)
+    assert billing.open_items(OTHER_SYSTEM)[0] == (
+        "S-1/days/invoiced-elsewhere",
+        "invoiced-elsewhere",
+        amount,
+    )
 
 
 def test_price_changes_from_before_the_handover_were_charged_by_the_other_system(billing):
@@ -158,7 +162,7 @@ def test_unused_days_that_were_invoiced_elsewhere_are_listed_instead_of_deducted
         False,
         "40.00",
     )
-    assert billing.open_items() == [("S-1/charged-twice", "charged-twice", "184.00")]
+    assert billing.open_items() == [("S-1/days/charged-twice", "charged-twice", "184.00")]
 
 
 def test_a_move_that_the_other_system_invoiced_is_not_listed(billing):
