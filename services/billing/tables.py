@@ -714,6 +714,7 @@ credit_transfers = Table(
     Column("changed_at", _INSTANT, nullable=False),
     Column("system", String(20)),
     Column("checked_at", _INSTANT),
+    Column("first_call", String(20)),
     Index("credit_transfers_due", "next_attempt_at"),
     _partial_index("credit_transfers_hindered", "number", "problem IS NOT NULL"),
     CheckConstraint("amount >= 0", name="transfer_gives"),
@@ -723,6 +724,8 @@ credit_transfers = Table(
 
 - `amount` is what the system should deduct, and `written` is the amount that it last accepted.
 - `unanswered` is a later request ("deduct" or "credit-note") that got no response, and may have arrived.
+- `first_call` is the kind of request that created the line. It is NULL if release 0.6.0 or earlier made that
+  request, or a restore has lost it.
 - `problem` is why the transfer failed or is waiting. `document` is the invoice's number, once it is issued.
 - `next_attempt_at` is NULL when nothing is left to do. `checked_at` is when the system was last asked.
 - `system` names the connector in charge. It is "api" without a connector, and NULL in release 0.1.0's rows.

@@ -360,6 +360,7 @@ UnsettledReason = Literal[
     "incomplete",
     "other-account-or-currency",
     "price-changed",
+    "needs-credit-note",
 ]
 
 
