@@ -65,6 +65,7 @@ from services.billing.transfers.connectors.registry import open_connector
 from services.billing.transfers.connectors.upserting import Upserting
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
 from services.billing.transfers.schedule import update_transfers
+from services.billing.transfers.webhook_upserts import decide_webhook_upserts
 from shared.database import (
     TRANSFERRING_CREDITS,
     Clock,
@@ -115,8 +116,6 @@ async def _run(
     settings: BillingSettings, kafka: KafkaSettings, engine: Engine, home: Path, clock: Clock
 ) -> None:
     connector = open_connector(settings.invoiced_by)  # first, because its settings may be wrong
-    if connector is not None and settings.upserts:
-        connector = Upserting(connector)
     token = service_token(TOKEN, settings.token, home)
     support = SupportClient(
         settings.support_url,
@@ -180,6 +179,8 @@ async def _run(
     def catch_up() -> None:
         terms.catch_up()
         restore_at_start(kafka, engine, current(), clock)
+        if settings.invoiced_by != "webhook" or settings.webhook_upserts is not None:  # or the leader decides
+            decide_webhook_upserts(engine, settings.invoiced_by, settings.webhook_upserts)
         keep_terms_if_paid(engine, credits_only=rules.credits_only)  # a restore can bring payments back
         choice.start()
         if not rules.credits_only:
@@ -294,7 +295,7 @@ async def _transfer_credits(
         if not await asyncio.to_thread(check_clock, engine, clock, settings.clock_jump_hours):
             return
         if rules.credits_only:
-            await run_round(partial(plan_transfers, engine, clock, cache, upserts=settings.upserts), beat)
+            await run_round(partial(plan_transfers, engine, clock, cache, upserts=upserts), beat)
         if connector is not None:
             transfer = partial(transfer_credits, engine, connector, settings.zone, clock)
             await run_round(partial(transfer, quiet_minutes=settings.quiet_minutes), beat)
@@ -304,8 +305,14 @@ async def _transfer_credits(
         beat()
         await asyncio.sleep(every_s)
     async with leadership(engine, TRANSFERRING_CREDITS, every_s, beat):
+        # Decide only now: until this instance leads, one of an earlier release may make the first call.
+        settings = rules.settings()
+        decide = partial(decide_webhook_upserts, engine, settings.invoiced_by, settings.webhook_upserts)
+        upserts = settings.upserts(await asyncio.to_thread(decide))
         await asyncio.sleep(every_s if rules().quiet_minutes else 0)  # see `_issue_invoices`
-        if isinstance(connector, Upserting):  # each start sends the open lines again
+        if connector is not None and upserts:
+            connector = Upserting(connector)
+            # Each start sends the open lines again.
             await asyncio.to_thread(update_transfers, engine, next_attempt_at=clock())
         await run_queue(
             "billing.transfers", work, beat, lambda: asyncio.sleep(rules.settings().issue_every_s)

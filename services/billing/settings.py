@@ -24,8 +24,9 @@ class BillingSettings(ServiceSettings):
     """The time zone of invoice dates and daily limits. If not set, the terms' zone applies (`in_zone`)."""
     invoiced_by: InvoicedBy = "garant"
     """Who issues the invoices. If it is not Garant, another system gets the credits to deduct."""
-    webhook_upserts: bool = False
-    """Whether the webhook's receiver overwrites an invoice line that is sent again (see `upserting.py`)."""
+    webhook_upserts: bool | None = None
+    """Whether the webhook's receiver overwrites an invoice line that is sent again (see `upserting.py`). If
+    not set, `decide_webhook_upserts` decides."""
     round_to_5_cents: bool = True
     """Whether totals in CHF are rounded to 0.05, on a line of their own: there are no smaller coins."""
     issue_after_hours: int = Field(default=24, ge=0, le=24 * 28)
@@ -69,10 +70,11 @@ class BillingSettings(ServiceSettings):
                 raise ValueError(f"{currency!r} is not a currency; write its ISO code, like JPY")
         return text
 
-    @property
-    def upserts(self) -> bool:
-        """Whether the external billing system overwrites an invoice line that has the same reference."""
-        return self.invoiced_by == "kafka" or (self.invoiced_by == "webhook" and self.webhook_upserts)
+    def upserts(self, webhook_default: bool) -> bool:
+        """Whether the external billing system overwrites an invoice line that has the same reference.
+        `webhook_default` applies if `webhook_upserts` is not set."""
+        at_webhook = webhook_default if self.webhook_upserts is None else self.webhook_upserts
+        return self.invoiced_by == "kafka" or (self.invoiced_by == "webhook" and at_webhook)
 
     @property
     def set_zone(self) -> str | None:

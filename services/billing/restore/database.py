@@ -71,6 +71,7 @@ from services.billing.tables import (
     terms_records,
     unbooked_events,
 )
+from services.billing.transfers.webhook_upserts import read_webhook_upserts
 from shared.clock import wall_clock
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.database.consumer_offsets import partition_name, read_offsets
@@ -255,10 +256,11 @@ def _catch_up(kafka: KafkaSettings, engine: Engine, settings: BillingSettings, c
         first = connection.execute(select(c.sequence).order_by(c.sequence).limit(1)).scalar()
         rules = with_chosen_issuer(connection, settings.rules)
         is_restored = read_counter(connection, counters, UNFINISHED)
+        upserts = settings.upserts(read_webhook_upserts(connection))
     if first is not None or is_restored:  # held credits and write-offs have no events
         book_lost_credits(engine, _read_unconsumed(kafka, engine, CREDITS), settings.limits, clock, rules)
         if first is not None and rules.credits_only:
-            restore_transfers(engine, first, round(settings.issue_every_s * 1_000), clock, settings.upserts)
+            restore_transfers(engine, first, round(settings.issue_every_s * 1_000), clock, upserts)
         with write_transaction(engine) as connection:
             connection.execute(delete(counters).filter_by(name=UNFINISHED))
 

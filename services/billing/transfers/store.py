@@ -18,6 +18,8 @@ IS_BATCHED = select(batch_lines).where(IS_OPEN, batch_lines.c.credit == credit_t
 IS_TO_DEDUCT = and_(
     credit_transfers.c.next_attempt_at.is_not(None), credit_transfers.c.amount > 0, ~IS_BATCHED
 )
+MAY_BE_AT_WEBHOOK = or_(credit_transfers.c.system == "webhook", credit_transfers.c.system.is_(None))
+"""The SQL condition that a transfer may have gone to the webhook. A restored transfer names no system."""
 _REFERENCES = select(credit_transfers.c.credit, credit_transfers.c.reference).where(
     IS_TO_DEDUCT,
     credit_transfers.c.subscription.in_(bindparam("ids", expanding=True)),
