@@ -361,12 +361,12 @@ def _transfer_credit(
     elif placed is None and line.amount == 0:
         _close(engine, line.reference, clock())
     elif line.needs_credit_note and (placed is None or not placed.has_invoice):
-        _note_call(engine, line, "credit-note")
+        _note_call(engine, line, "credit-note", placed)
         if placed is not None:  # the line waits for an invoice that will not come
             connector.put_on_next_invoice(replace(line, amount=Amount(0)), placed)
         connector.issue_credit_note(line)
     elif placed is None or placed.amount != line.amount or not placed.is_certain:
-        _note_call(engine, line, "deduct")
+        _note_call(engine, line, "deduct", placed)
         connector.put_on_next_invoice(line, placed)
     else:
         return placed.problem, "invoice"
@@ -386,9 +386,10 @@ def _note_system(engine: Engine, connector: Connector, line: CreditLine) -> None
     update_transfers(engine, c.reference == line.reference, c.system.is_distinct_from(name), system=name)
 
 
-def _note_call(engine: Engine, line: CreditLine, call: Call) -> None:
+def _note_call(engine: Engine, line: CreditLine, call: Call, placed: PlacedCredit | None) -> None:
     """Records a call before it is made, since the external system may act on it without answering."""
-    update_transfers(engine, credit_transfers.c.reference == line.reference, unanswered=call)
+    first = {"first_call": call} if placed is None else {}
+    update_transfers(engine, credit_transfers.c.reference == line.reference, unanswered=call, **first)
 
 
 def _find_one(connector: Connector, line: CreditLine) -> PlacedCredit | None:
