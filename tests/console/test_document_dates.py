@@ -2,7 +2,9 @@
 2026."""
 
 import re
+from contextlib import contextmanager
 from datetime import UTC, date, datetime
+from types import SimpleNamespace
 
 import pytest
 from fastapi import FastAPI, Response
@@ -22,13 +24,18 @@ from tests.databases import SetClock
 
 
 @pytest.fixture
-def billing(tmp_path, clean_environment):
+def connector():
+    return None
+
+
+@pytest.fixture
+def billing(tmp_path, clean_environment, connector):
     with billing_database("sqlite", tmp_path) as engine:
         billing = Billing(engine, SetClock("2026-01-15T12:00:00.000Z"))
         billing.start()
         billing.book(credit("20.00", rule="none"))
         rules = structs.replace(RULES, credits_only=True)
-        with serve_api(build_api(engine, rules, TOKEN, billing.clock, list, list), "billing"):
+        with serve_api(build_api(engine, rules, TOKEN, billing.clock, list, list, connector), "billing"):
             yield billing
 
 
@@ -36,43 +43,62 @@ def booked(billing):
     return [(one.amount, one.document_date) for one in billing.read(read_entries, "S-1") if one.document]
 
 
-def test_the_console_checks_the_date_in_french_and_fills_in_none(
-    billing, browser, start_console, monkeypatch
-):
+@contextmanager
+def open_credit(browser, start_console, monkeypatch, locale):
+    """Yields the credit's page, as somebody with the billing role sees it."""
     support = FastAPI()  # while support names no features, the console assumes that Garant invoices
     support.add_api_route("/features", lambda: ["uptime"])
     support.add_api_route("/{other:path}", lambda: Response(status_code=503))
     with others_away() as away, serve_api(support, "support"):
         del away["GARANT_SUPPORT_URL"]
         monkeypatch.setenv("GARANT_KAFKA_BOOTSTRAP", away["GARANT_SLA_URL"].removeprefix("http://"))
-        with browser.new_page(base_url=start_console(**away), locale="fr-CH") as page:
+        with browser.new_page(base_url=start_console(**away), locale=locale) as page:
             page.goto(f"/sign-in?after=/credits/{CREDIT}")
             page.get_by_role("button", name="Bruno").click()
+            yield page
 
-            def record(**fields):
-                for name, value in fields.items():
-                    page.locator(f"#field-{name}").fill(value)
-                page.locator("#settle button").click()
 
-            error = page.locator("#field-document_date-error")
-            page.locator("#settle summary").click()
-            record(amount="15", document_date="2025-12-03", reference="Virement")
-            expect(error).to_contain_text("Indiquez aussi le numéro de la facture")
-            for mistyped in (f"{datetime.now(UTC).year + 2}-12-03", "2025-01-03"):
-                with page.expect_response(lambda response: response.request.method == "POST"):
-                    record(document="F-7", document_date=mistyped, reference="")
-                expect(error).to_contain_text("elle doit se situer entre le 1")
-            assert find_accessibility_problems(page) == []
-            record(document_date="2025-12-03")
-            expect(page.locator(".history")).to_contain_text("F-7 · en date du 3")
-            record(document="F-8")
-            expect(page.locator(".history")).to_contain_text("F-8")
-            page.locator("#document-date summary").click()
-            page.locator("#field-right_date").fill("2025-12-31")
-            assert find_accessibility_problems(page) == []
-            page.locator("#document-date button").click()
-            expect(page.locator(".history li").last).to_contain_text(re.compile("corrigée.*F-8.*31", re.S))
+def test_the_console_checks_the_date_in_french_and_fills_in_none(
+    billing, browser, start_console, monkeypatch
+):
+    with open_credit(browser, start_console, monkeypatch, "fr-CH") as page:
+
+        def record(**fields):
+            for name, value in fields.items():
+                page.locator(f"#field-{name}").fill(value)
+            page.locator("#settle button").click()
+
+        error = page.locator("#field-document_date-error")
+        page.locator("#settle summary").click()
+        record(amount="15", document_date="2025-12-03", reference="Virement")
+        expect(error).to_contain_text("Indiquez aussi le numéro de la facture")
+        for mistyped in (f"{datetime.now(UTC).year + 2}-12-03", "2025-01-03"):
+            with page.expect_response(lambda response: response.request.method == "POST"):
+                record(document="F-7", document_date=mistyped, reference="")
+            expect(error).to_contain_text("elle doit se situer entre le 1")
+        assert find_accessibility_problems(page) == []
+        record(document_date="2025-12-03")
+        expect(page.locator(".history")).to_contain_text("F-7 · en date du 3")
+        record(document="F-8")
+        expect(page.locator(".history")).to_contain_text("F-8")
+        page.locator("#document-date summary").click()
+        page.locator("#field-right_date").fill("2025-12-31")
+        assert find_accessibility_problems(page) == []
+        page.locator("#document-date button").click()
+        expect(page.locator(".history li").last).to_contain_text(re.compile("corrigée.*F-8.*31", re.S))
     assert booked(billing) == [(-15_00, date(2025, 12, 3)), (-5_00, None), (0, date(2025, 12, 31))]
+
+
+@pytest.mark.parametrize("connector", [SimpleNamespace(name="webhook")], ids=["webhook"])
+def test_the_console_records_a_credit_note_although_a_connector_is_set(
+    billing, browser, start_console, monkeypatch
+):
+    with open_credit(browser, start_console, monkeypatch, "en-GB") as page:
+        page.locator("#settle summary", has_text="Settle manually").click()
+        page.get_by_label("Invoice or credit note number").fill("CN-7")
+        page.locator("#settle button").click()
+        expect(page.locator(".history")).to_contain_text("CN-7")
+    assert booked(billing) == [(-20_00, None)]
 
 
 def test_a_command_books_a_date_and_corrects_it(billing):
