@@ -103,7 +103,7 @@ def build_api(
         erasure_routes(engine, clock),
         taken_id_routes(engine),
         ending_routes(engine, rules, clock),
-        open_item_routes(engine, rules, clock),
+        open_item_routes(engine, rules, clock, connector),
         vat_routes(engine, rules, clock),
         review_routes(engine, clock, credits_only=rules.credits_only, review_claims=rules.review_claims),
         restore_routes(engine, rules, clock),

@@ -68,7 +68,7 @@ def find_conditions(
         for credit, amount in list_wrongly_lapsed(connection, rules, today):
             owed = f"{credit.currency} {format_amount(amount)}"
             found.append(("credit_wrongly_lapsed", ConditionCase(subject=credit.credit, detail=owed)))
-        if items := list_open_items(connection, rules):
+        if items := list_open_items(connection, rules, today, connector):
             found.append(("open_items", ConditionCase(value=len(items), stage=len(items))))
         key = today, rules.credits_only, connection.scalar(_MONTHS_REVISED)
         found += _ledger_cases.setdefault(engine, ChangeCache()).read(

@@ -50,6 +50,7 @@ from services.billing.open_items.store import settle_items
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import BILLING_DATABASE, customers, subscriptions
+from shared.calendar import local_date
 from shared.database import Clock, read_transaction, write_transaction
 from shared.requests.billing.invoices import SettleOpenItems
 from shared.requests.billing.subscriptions import ChangeBillingPeriod
@@ -129,9 +130,12 @@ class Billing:
         request = ChangeBillingPeriod(effective_on=on, term=term, price=price, **fields)
         return change_billing_period(self.engine, subscription, request, rules, self.clock, key)
 
-    def open_items(self, rules: InvoicingRules = RULES) -> list[tuple[str, str, str]]:
+    def open_items(
+        self, rules: InvoicingRules = RULES, connector: object = None
+    ) -> list[tuple[str, str, str]]:
         """The id, kind and amount of what is to be settled by hand."""
-        return [(one.item, one.kind, format_amount(one.amount)) for one in self.read(list_open_items, rules)]
+        items = self.read(list_open_items, rules, local_date(self.clock(), rules.zone), connector)
+        return [(one.item, one.kind, format_amount(one.amount)) for one in items]
 
     def settle_items(self, *items: tuple[str, str, str], outcome: str = "done", key: str = "") -> list[Row]:
         amounts, key = {id: amount for id, _, amount in items}, key or uuid4().hex

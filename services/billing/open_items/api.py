@@ -12,6 +12,8 @@ from garant.client.billing.open_items import ItemSettlement, OpenItem
 from services.billing.customers.parties import InvoicingRules
 from services.billing.open_items.items import Item, list_open_items
 from services.billing.open_items.store import list_item_settlements, settle_items, undo_item_settlement
+from services.billing.transfers.connectors.connector import Connector
+from shared.calendar import local_date
 from shared.database import Clock, read_transaction
 from shared.requests.billing.invoices import (
     ItemSettlementQuery,
@@ -22,7 +24,9 @@ from shared.requests.billing.invoices import (
 from shared.web.paging import PAGED, CutPage
 
 
-def open_item_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+def open_item_routes(
+    engine: Engine, rules: InvoicingRules, clock: Clock, connector: Connector | None
+) -> APIRouter:
     routes = APIRouter(tags=["open items"])
 
     @routes.get("/open-items", responses=PAGED, response_model=list[OpenItem])
@@ -32,7 +36,8 @@ def open_item_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> API
         """Lists the amounts that staff must settle by hand. The header `Garant-Total` says how many there are
         on all pages."""
         with read_transaction(engine) as connection:
-            items = [one for one in list_open_items(connection, rules) if page.account in (None, one.account)]
+            items = list_open_items(connection, rules, local_date(clock(), rules.zone), connector)
+        items = [one for one in items if page.account in (None, one.account)]
         response.headers["Garant-Total"] = str(len(items))
         return cut([one for one in items if one.item > page.after], page, lambda one: one.item)
 

@@ -17,13 +17,13 @@ from sqlalchemy import Connection, Engine, Row, func, select, union
 from garant.client.billing.open_items import OpenItemKind
 from garant.events import SubscriptionCancelled, SubscriptionChanged
 from garant.money import Amount
-from services.billing.credits.balances import PRICE
+from services.billing.credits.balances import PRICE, UnsettledCredit
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.import_holds import read_holds
 from services.billing.invoices.invoiced_terms import read_terms_of_all
 from services.billing.invoices.schedule import read_uninvoiced_terms
-from services.billing.invoices.store import REPLACED_BY
-from services.billing.invoices.unsettled import Unsettled, list_unsettled
+from services.billing.invoices.store import REPLACED_BY, Invoice
+from services.billing.invoices.unsettled import list_unsettled
 from services.billing.open_items.uncharged import Handover, Invoicing, find_differences
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.state import Subscription
@@ -40,6 +40,9 @@ from services.billing.tables import (
     subscriptions,
     voids,
 )
+from services.billing.transfers.connectors.connector import Connector
+from services.billing.transfers.missing_credit_notes import list_missing_credit_notes
+from services.billing.transfers.webhook_upserts import read_webhook_upserts
 
 _BY_HAND = ("cannot-be-taken-back", "other-account-or-currency", "unknown-subscription", "price-changed")
 """The reasons for which an unsettled credit waits for a person. Held credits have a list of their own."""
@@ -65,23 +68,42 @@ class Item(Struct, frozen=True):
     settled: Amount = Amount(0)
 
 
-def list_open_items(connection: Connection, rules: InvoicingRules) -> list[Item]:
+def list_open_items(
+    connection: Connection, rules: InvoicingRules, today: date, connector: Connector | None = None
+) -> list[Item]:
     """Returns all open items in the order of their ids, from a cache. `connection` must be a
-    `read_transaction`."""
+    `read_transaction`. `connector` is the client of the system that issues the invoices, if there is one."""
+
+    def key() -> object:
+        for_connector = connector and (today, read_webhook_upserts(connection))
+        return rules, _read_other_since(connection, rules), for_connector
+
+    def read(among: Among) -> dict[str, list[Item]]:
+        missing = list_missing_credit_notes(connection, connector, rules.zone, today, among)
+        return read_open_items(connection, rules, among, missing)
+
     return _caches.setdefault(connection.engine, ChangeCache()).read_each(
         connection,
-        lambda: (rules, _read_other_since(connection, rules)),
-        lambda among: read_open_items(connection, rules, among),
+        key,
+        read,
         lambda found: sorted((one for some in found.values() for one in some), key=lambda one: one.item),
     )
 
 
-def read_open_items(connection: Connection, rules: InvoicingRules, among: Among) -> dict[str, list[Item]]:
-    """Returns the open items of the subscriptions in `among`, by subscription id."""
+def read_open_items(
+    connection: Connection, rules: InvoicingRules, among: Among, credits: Iterable[UnsettledCredit] = ()
+) -> dict[str, list[Item]]:
+    """Returns the open items of the subscriptions in `among`, by subscription id. `credits` are further
+    credits that need a person."""
     found = defaultdict[str, dict[str, Item]](dict)
-    unsettled = list_unsettled(connection, credits_only=rules.credits_only, among=among)
+    unsettled = list(list_unsettled(connection, credits_only=rules.credits_only, among=among))
+    credits = [
+        *credits,
+        *(credit for one in unsettled for credit in one.credits if credit.reason in _BY_HAND),
+    ]
     for item in (
-        *(item for one in unsettled for item in _list_unsettled(one)),
+        *map(_describe_credit, credits),
+        *(_describe_invoice(invoice) for one in unsettled for invoice in one.invoices_after_end),
         *_list_refunds(connection, among),
         *_list_differences(connection, rules, among),
     ):
@@ -108,20 +130,19 @@ def _subtract(item: Item, records: Sequence[Row[Any]]) -> Item:
     return replace(item, amount=Amount(rest - min(waived, rest, key=abs)), settled=Amount(done))
 
 
-def _list_unsettled(unsettled: Unsettled) -> Iterator[Item]:
-    for one in unsettled.credits:
-        if one.reason in _BY_HAND:
-            item = Item(one.credit, "credit", one.account, one.subscription, one.amount, one.currency)
-            if one.cause == PRICE:
-                yield replace(item, kind="price-changed", first_day=date.fromisoformat(one.period))
-            else:
-                yield replace(item, reason=one.reason)
-    for invoice in unsettled.invoices_after_end:
-        id, days = f"{invoice.subscription}/invoice/{invoice.number}", (invoice.term_start, invoice.term_end)
-        # An invoice that credits have paid in full must be voided too, to give the credits back.
-        amount = invoice.total or Amount(sum(one.amount for one in invoice.lines if one.kind == "fee"))
-        payer = invoice.account, invoice.subscription, amount, invoice.currency
-        yield Item(id, "invoice-after-end", *payer, invoice.number, *days)
+def _describe_credit(one: UnsettledCredit) -> Item:
+    item = Item(one.credit, "credit", one.account, one.subscription, one.amount, one.currency)
+    if one.cause == PRICE:
+        return replace(item, kind="price-changed", first_day=date.fromisoformat(one.period))
+    return replace(item, reason=one.reason)
+
+
+def _describe_invoice(invoice: Invoice) -> Item:
+    id, days = f"{invoice.subscription}/invoice/{invoice.number}", (invoice.term_start, invoice.term_end)
+    # An invoice that credits have paid in full must be voided too, to give the credits back.
+    amount = invoice.total or Amount(sum(one.amount for one in invoice.lines if one.kind == "fee"))
+    payer = invoice.account, invoice.subscription, amount, invoice.currency
+    return Item(id, "invoice-after-end", *payer, invoice.number, *days)
 
 
 def _list_refunds(connection: Connection, among: Among) -> Iterator[Item]:

@@ -244,7 +244,7 @@ class CustomerPays(RuleBasedStateMachine):
         self.it.dump()  # Kafka does not have these records
 
     def open_items(self) -> list[Item]:
-        return self.it.read(list_open_items, self.it.rules)
+        return self.it.read(list_open_items, self.it.rules, self.today)
 
     @rule(period=st.sampled_from(["2025-11", "2025-12", "2026-01"]), total=TOTALS)
     def grant(self, period: str, total: int) -> None:

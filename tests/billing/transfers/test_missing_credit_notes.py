@@ -35,7 +35,9 @@ def call(webhook):  # noqa: F811
 
 
 @ON_BOTH
-async def test_a_deduction_is_listed_from_the_end_until_its_credit_note_is_recorded(billing, call, missing):
+async def test_a_deduction_is_listed_from_the_end_until_its_credit_note_is_recorded(
+    billing, call, missing, webhook  # noqa: F811
+):
     billing.book(credit("5.00"))
     await call(ACCEPTED)
     billing.cancel("2026-01-16")
@@ -43,6 +45,7 @@ async def test_a_deduction_is_listed_from_the_end_until_its_credit_note_is_recor
     billing.clock.now += DAY
     await call(ACCEPTED)
     assert (missing(), missing(["S-1"]), missing(["S-2"])) == ({CREDIT: "5.00"}, {CREDIT: "5.00"}, {})
+    assert billing.open_items(connector=webhook.connector) == [(CREDIT, "credit", "5.00")]
     for amount, left in ((2_00, {CREDIT: "3.00"}), (3_00, {})):
         settle_credit(
             billing.engine, "S-1", CREDIT, amount, f"K-{amount}", "", billing.clock, document="CN-1"

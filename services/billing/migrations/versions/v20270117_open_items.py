@@ -7,7 +7,7 @@ from alembic import op
 from services.billing.migrations.versions.v20270104_change_log import _LOCK, _create_trigger
 
 revision = "20270117_open_items"
-down_revision = "20270116_last_imports"
+down_revision = "20270117_first_calls"
 
 
 def upgrade() -> None:
