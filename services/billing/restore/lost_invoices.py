@@ -205,7 +205,7 @@ def _find_lines(
     that total, unless `lost.accept_total` is set."""
     earlier = read_predecessors(connection, subscription, with_undone=True)
     charged = [_assign_line(one, term, [*earlier, subscription]) for one in _charged_lines(lost)]
-    drafts = list(draft_lost_invoice(connection, subscription, earlier, lost.number, term, charged, rules))
+    drafts = list(draft_lost_invoice(connection, subscription, lost.number, term, charged, rules))
     for draft in drafts:
         if (draft.total, sum_charges(draft.lines)) == (lost.total, sum_charges(charged)):
             return draft.lines

@@ -27,6 +27,7 @@ from services.billing.invoices.preview import (
     read_open_changes,
 )
 from services.billing.subscriptions.state import Subscription, Term
+from services.billing.subscriptions.store import read_predecessors
 
 
 def sum_charges(lines: Iterable[InvoiceLine]) -> dict[str | None, int]:
@@ -53,7 +54,6 @@ def list_booked_lines(entries: Iterable[LedgerEntry], number: str) -> list[Invoi
 def draft_lost_invoice(
     connection: Connection,
     subscription: Subscription,
-    predecessors: Sequence[Subscription],
     number: str,
     term: Term,
     charged: Sequence[InvoiceLine],
@@ -62,6 +62,7 @@ def draft_lost_invoice(
     """Yields guesses at the lost invoice `number`, as drafts with the `charged` lines. The first draft
     deducts only the credits that are booked under that number. The second deducts the credits that are open
     now. Each further draft goes back by one credit revision, and deducts the credits that were open then."""
+    predecessors = read_predecessors(connection, subscription, with_undone=True)
     entries = read_entries(connection, *(one.id for one in predecessors), subscription.id)
     parties = find_parties(connection, rules, [subscription.payer])[subscription.payer]
     rates: Sequence[VatRate] = ()
@@ -71,10 +72,11 @@ def draft_lost_invoice(
         open_changes = read_open_changes(connection, subscription, predecessors, entries)
         known = {(one.predecessor, one.term_start): one for one in open_changes}
     fee, changes = Amount(sum_charges(charged).get(None, 0)), []
-    for line in (one for one in charged if one.period):
-        start = date.fromisoformat(str(line.period))
-        change = known.get((line.predecessor, start)) or PriceChange(start, Amount(0), start, start)
-        changes.append(structs.replace(change, amount=line.amount, predecessor=line.predecessor))
+    for owner in dict.fromkeys(line.predecessor for line in charged):
+        for period, amount in sum_charges(line for line in charged if line.predecessor == owner).items():
+            if start := period and date.fromisoformat(period):
+                change = known.get((owner, start)) or PriceChange(start, Amount(0), start, start)
+                changes.append(structs.replace(change, amount=Amount(amount), predecessor=owner))
 
     def draft(credits: Sequence[CreditBalance]) -> InvoiceDraft:
         return draft_for_parties(subscription, term, fee, parties, rules, credits, changes, rates)
