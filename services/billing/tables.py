@@ -152,6 +152,16 @@ outbox = Table(
 """When the broker acknowledged each subscription event. `sent_at` is NULL until the event is published."""
 EVENT_OUTBOX = EventOutbox("billing", SUBSCRIPTION_EVENTS, subscription_events)
 
+published_histories = Table(
+    "published_histories",
+    metadata,
+    Column("subscription", String(200), primary_key=True),
+    Column("events", Text, nullable=False),
+    info=PARTLY_REBUILT,
+)
+"""The events on subscription.events, as JSON, of each subscription for which billing has ignored another
+producer's event. Billing reads them from Kafka again at each start."""
+
 positions = offsets_table(metadata)
 """How far each topic has been read, see `shared.database.consumer_offsets`."""
 
