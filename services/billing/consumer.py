@@ -1,5 +1,6 @@
 """Billing's Kafka consumer. It reads credits, quota warnings, closed months and usage fees. If another system
-issues the invoices, it also reads that system's subscription events.
+issues the invoices, it also stores that system's subscription events. Otherwise it holds the credits that
+rest on other producers' subscription events.
 
 Credits are booked in one transaction with their offsets. Other records are stored before their offsets, so
 after a crash they may arrive again, and are recognised as duplicates. An exception ends the process, because
@@ -26,18 +27,18 @@ from garant.events.origin import Origin
 from services.billing import metrics
 from services.billing.credits.claims.deadlines import read_renewal
 from services.billing.credits.holds.imported import mark_imported
-from services.billing.credits.holds.store import credit_of_period, store_closed_months
+from services.billing.credits.holds.store import credit_of_period, store_closed_months, store_histories
 from services.billing.credits.holds.unconfirmed import OutageCheck
 from services.billing.credits.ledger import ReceivedCredit, book_credits
 from services.billing.credits.limits import CreditLimits
 from services.billing.subscriptions.closed_months import decode_closed_month
-from services.billing.subscriptions.published import store_published, store_published_usage
+from services.billing.subscriptions.published import changes_histories, store_published, store_published_usage
 from services.billing.subscriptions.quota_warnings import decode_warning, store_warning
 from services.billing.tables import positions
-from shared.database import Clock, write_transaction
+from shared.database import Clock, read_transaction, write_transaction
 from shared.database.consumer_offsets import advance_offsets, consume_topics, partition_name
 from shared.database.long_lists import MAX_IN_QUERY
-from shared.kafka.blocking_reader import to_record
+from shared.kafka.blocking_reader import BrokerUnreachable, read_topic, to_record
 from shared.kafka.cloudevents import IMPORTED
 from shared.kafka.connection import KafkaConnection
 from shared.kafka.dead_letters import send_to_dead_letters
@@ -70,9 +71,9 @@ def subscribe(
     started. See `consume_topics` for `busy`. `limits` may be a function that returns the current limits.
     `outages` checks credits for unconfirmed outages before they are booked.
 
-    If `topics` lacks subscription.events, billing still reads that topic, but only for usage fees, and from
-    the beginning at each start. It stores no offsets there, because the vendor may later switch to an
-    external billing system. Billing then needs that system's earlier subscription events too.
+    If `topics` lacks subscription.events, billing still reads that topic, but only for usage fees and
+    mismatches, and from the beginning at each start. It stores no offsets there, because the vendor may later
+    switch to an external billing system. Billing then needs that system's earlier subscription events too.
     """
     reread = None if SUBSCRIPTION_EVENTS in topics else SUBSCRIPTION_EVENTS
     get_limits = limits if callable(limits) else lambda: limits
@@ -93,6 +94,7 @@ class _Consumer:
     ) -> None:
         self._broker, self._kafka, self._engine = connection.broker, connection.kafka, engine
         self._clock, self._limits, self._outages, self._reread = clock, limits, outages, reread
+        self._compared: dict[int, int] = {}
 
     async def handle_batch(self, batch: Batch, consumer: AIOKafkaConsumer) -> None:
         """Stores the events of a batch, and then the consumer's offsets."""
@@ -105,6 +107,8 @@ class _Consumer:
             by_topic[topic].append(record)
             if topic is not self._reread:
                 offsets[partition_name(topic.name, record.partition)] = record.offset
+        if self._reread and (by_topic[CREDITS] or by_topic[SUBSCRIPTION_EVENTS]):
+            await self._follow_histories(consumer)
         for start in range(0, len(by_topic[CREDITS]), MAX_IN_QUERY):
             await self.handle_credits(by_topic[CREDITS][start : start + MAX_IN_QUERY])
         for record in by_topic[QUOTA]:
@@ -114,6 +118,27 @@ class _Consumer:
         await self.handle_months(consumer, by_topic[MONTHS])
         await asyncio.to_thread(self._store_offsets, offsets)
         failpoint("billing.offsets.stored")
+
+    async def _follow_histories(self, consumer: AIOKafkaConsumer) -> None:
+        """Brings `published_histories` up to the end of subscription.events. Waiting for the consumer would
+        be too late: a credit can arrive before the event that caused it. Retries until the broker answers."""
+        name, count = self._kafka.topic(SUBSCRIPTION_EVENTS), self._kafka.partitions(SUBSCRIPTION_EVENTS)
+        found = await _read_ends(consumer, [TopicPartition(name, number) for number in range(count)])
+        ends = {one.partition: end for one, end in found.items()}
+        while self._compared != ends:
+            try:
+                await asyncio.to_thread(self._store_histories)
+                self._compared = ends
+            except BrokerUnreachable as error:
+                log.warning("billing.subscriptions.waiting", error=str(error))
+                await asyncio.sleep(1)
+
+    def _store_histories(self) -> None:
+        new = list(read_topic(self._kafka, SUBSCRIPTION_EVENTS, self._compared or None))
+        with read_transaction(self._engine) as connection:
+            is_changed = changes_histories(connection, new)
+        if is_changed:
+            store_histories(self._engine, list(read_topic(self._kafka, SUBSCRIPTION_EVENTS)), self._clock)
 
     def _store_offsets(self, offsets: dict[str, int]) -> None:
         with write_transaction(self._engine) as connection:

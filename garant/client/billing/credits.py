@@ -197,6 +197,15 @@ class LinkResponse(Answer):
     created_at: TimeText
 
 
+class MismatchResponse(Answer):
+    """A value of a subscription that another producer has published, and that billing does not have."""
+
+    field: str = Field(description="`price`, `term`, `starts_on` or `ends_on`")
+    since: date = Field(description="The first day for which the values differ")
+    billing: str = Field(description="The value in billing. It is empty for a missing end date")
+    sla: str = Field(description="The value with which the SLA service has calculated the credit")
+
+
 class CreditRecordResponse(BookedCreditResponse):
     owed: MoneyText = Field(
         default="0.00",
@@ -211,6 +220,7 @@ class CreditRecordResponse(BookedCreditResponse):
     hold: HeldCreditResponse | None = Field(
         description="The reason why the credit is on hold, or null if it is not on hold"
     )
+    mismatch: MismatchResponse | None = None
     link: LinkResponse | None
     batch: str | None = Field(default=None, description="The id of the open batch that contains the credit")
     transfer_problem: str | None = Field(

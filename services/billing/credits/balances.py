@@ -29,11 +29,14 @@ EntryKind = Literal["credit", "deduction", "reversal", "settlement", "write-off"
 - write-off: staff declined a credit, or it was forfeited when the subscription ended. A positive amount
   reverses a write-off.
 """
-ReviewReason = Literal["unmeasured", "unconfirmed", "unpromised", "imported", "restated", "claim", "declined"]
+ReviewReason = Literal[
+    "unmeasured", "unconfirmed", "mismatched", "unpromised", "imported", "restated", "claim", "declined"
+]
 """Why a credit is held for a person's review, whatever its amount:
 
 - unmeasured: the credit would be smaller if the unmeasured time in its period counted as uptime.
 - unconfirmed: the credit would be smaller without the outages that only an external monitor has reported.
+- mismatched: the credit rests on a price, billing period or date that billing does not have.
 - unpromised: the credit was granted under Garant's built-in terms, which the vendor never promised, or has
   not chosen yet.
 - imported: the credit would be smaller without imported downtime, so the vendor may have paid it already.

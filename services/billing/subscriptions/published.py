@@ -8,23 +8,25 @@ from __future__ import annotations
 
 import heapq
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from contextvars import copy_context
 from itertools import groupby, islice
 from typing import cast
 
 import structlog
-from sqlalchemy import Engine, func, select
+from sqlalchemy import Connection, Engine, func, select
 
 from garant.client.author import set_author
 from garant.errors import InvalidRequest, NotFound
 from garant.events import SubscriptionEvent, SubscriptionStarted, UsageCharged
 from garant.events.codec import Undecodable, decode_event
-from garant.events.origin import ORIGIN, Origin, parse_origin
+from garant.events.origin import ORIGIN, Origin, parse_origin, remember_origin
+from services.billing.subscriptions.mismatches import HistoryEvent
 from services.billing.subscriptions.state import apply_event
 from services.billing.subscriptions.store import record_event
 from services.billing.subscriptions.usage.store import store_usage
-from services.billing.tables import EVENT_OUTBOX, subscription_events, subscriptions
+from services.billing.tables import EVENT_OUTBOX, published_histories, subscription_events, subscriptions
 from shared.database import Clock, insert_all, lock_names, read_transaction, write_transaction
 from shared.database.long_lists import MAX_IN_QUERY
 from shared.kafka.blocking_reader import Record
@@ -80,6 +82,39 @@ def store_published_usage(engine: Engine, records: Iterable[Record], clock: Cloc
         store_usage(
             connection, [fee for at, fee in fees if at >= entered_at.get(fee.subscription, 0)], clock()
         )
+
+
+def collect_histories(connection: Connection, records: Sequence[Record]) -> dict[str, list[HistoryEvent]]:
+    """Returns the events in `records` of each subscription for which billing has ignored an event."""
+    if not any(_origin(one).stream != EVENT_OUTBOX.stream for one in records):
+        return {}
+    # These events were stored while billing still read other producers' events.
+    keys = select(*subscription_events.c["subscription", "idempotency_key"])
+    stored, found = set(map(tuple, connection.execute(keys))), defaultdict[str, list[HistoryEvent]](list)
+    for record, origin, id in _read_subscription_events(records):
+        is_ignored = origin.stream != EVENT_OUTBOX.stream and (id, str(origin)) not in stored
+        text = (record.value or b"").decode("utf-8", "replace")
+        found[id].append(HistoryEvent(record.timestamp_ms, is_ignored, text))
+    return {id: events for id, events in found.items() if any(one.is_ignored for one in events)}
+
+
+def changes_histories(connection: Connection, records: Iterable[Record]) -> bool:
+    """Whether the new `records` can change the table `published_histories`."""
+    kept = set(connection.scalars(select(published_histories.c.subscription)))
+    events = _read_subscription_events(records)
+    return any(origin.stream != EVENT_OUTBOX.stream or id in kept for _, origin, id in events)
+
+
+def _read_subscription_events(records: Iterable[Record]) -> Iterator[tuple[Record, Origin, str]]:
+    """Yields each start, change and cancellation with its origin and subscription. Like the journal, it
+    orders the partitions by time and drops repeats."""
+    highest: dict[str, tuple[int, int]] = {}
+    for record in merge_by_time(records):
+        with suppress(Undecodable):
+            if remember_origin(highest, str(record.partition), origin := _origin(record)) and isinstance(
+                event := decode_event(record.value or b""), SubscriptionEvent
+            ):
+                yield record, origin, event.subscription
 
 
 def _is_foreign_start(published: _Published) -> bool:

@@ -6,14 +6,17 @@ from datetime import date
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
+from msgspec import json
 from sqlalchemy import Connection, Engine, Row
 
 from garant.choices import CreditStatus
 from garant.client.billing.credits import BookedCreditResponse, CreditRecordResponse, LinkResponse
+from garant.events.codec import decode_ledger_record
 from services.billing.credits.balances import CreditBalance
 from services.billing.credits.batch_lines import find_open_line
 from services.billing.credits.claims.store import list_claims
 from services.billing.credits.describe import credit_fields
+from services.billing.credits.holds.mismatched import rest_on_mismatches
 from services.billing.credits.holds.release import list_held_credits
 from services.billing.credits.links import create_link, end_link, find_link, read_link
 from services.billing.credits.quiet_period import QuietPeriod, find_quiet_periods
@@ -28,6 +31,7 @@ from services.billing.credits.search import (
 from services.billing.credits.write_offs.owed import read_owed
 from services.billing.customers.email_switches import find_switched_on
 from services.billing.invoices.settlements import list_undoable
+from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.transfers.api import transfer_routes
 from services.billing.transfers.store import read_problem, read_references
 from shared.calendar import local_date
@@ -106,6 +110,9 @@ def _record(
 ) -> dict[str, Any]:
     balance, entries = read_credit(connection, credit)
     held = list_held_credits(connection, subscription=balance.subscription) if balance.held else []
+    event = read_last_revisions(connection, [credit])[credit]
+    last = decode_ledger_record(json.encode(event))
+    (mismatch,) = rest_on_mismatches(connection, [last], accepted_terms(connection))
     return {
         **_credit_fields(balance, read_references(connection, [balance.subscription]), quiet, today),
         "owed": read_owed(connection, balance),
@@ -118,5 +125,6 @@ def _record(
         "link": find_link(connection, credit),
         "batch": (line := find_open_line(connection, credit)) and line.batch,
         "transfer_problem": read_problem(connection, credit),
-        "event": read_last_revisions(connection, [credit])[credit],
+        "mismatch": mismatch and mismatch._asdict(),
+        "event": event,
     }

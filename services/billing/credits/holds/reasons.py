@@ -13,6 +13,7 @@ from sqlalchemy import Connection, func, select
 from garant.events import Credit
 from services.billing.credits.balances import ReviewReason
 from services.billing.credits.holds.imported import rest_on_imports
+from services.billing.credits.holds.mismatched import rest_on_mismatches
 from services.billing.credits.holds.unmeasured import rest_on_gaps
 from services.billing.credits.holds.unpromised import rest_on_built_in_terms
 from services.billing.subscriptions.accepted_terms import accepted_terms
@@ -20,11 +21,12 @@ from services.billing.tables import ledger_entries, releases, unconfirmed_credit
 
 
 def find_review_reasons(
-    connection: Connection, credits: Sequence[Credit], *, are_owed: bool = False
+    connection: Connection, credits: Sequence[Credit], *, are_owed: bool = False, now: int | None = None
 ) -> list[ReviewReason | None]:
     """Returns why each revision needs a review, or None for a revision that needs no review. Once staff have
     released a credit, a later revision needs no review unless its total exceeds the released total.
-    With `are_owed`, returns the reason that would remain after the release of an imported credit."""
+    With `are_owed`, returns the reason that would remain after the release of an imported credit.
+    `now` (ms) is the booking time of the revisions that the ledger does not have yet."""
     terms = accepted_terms(connection)
     query = select(unconfirmed_credits).where(
         unconfirmed_credits.c.credit.in_({one.credit for one in credits})
@@ -35,6 +37,7 @@ def find_review_reasons(
         # hold, and the next reason then applies.
         "imported": [False] * len(credits) if are_owed else rest_on_imports(connection, credits),
         "unpromised": rest_on_built_in_terms(connection, credits, terms),
+        "mismatched": [bool(one) for one in rest_on_mismatches(connection, credits, terms, now)],
         "unconfirmed": [(one.credit, one.revision) in marked for one in credits],
         "unmeasured": rest_on_gaps(connection, credits, terms),
     }

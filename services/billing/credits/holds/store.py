@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from datetime import date
+from itertools import batched
 
 import structlog
+from msgspec import json
 from sqlalchemy import Connection, Engine, delete, select
 
 from garant.events import MonthClosed
@@ -20,10 +22,12 @@ from services.billing.credits.ledger import lock_bookings, read_entries, reverse
 from services.billing.credits.search import credit_subscription
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.closed_months import put_closed_months
-from services.billing.tables import credit_reviews, ledger_entries
+from services.billing.subscriptions.published import collect_histories
+from services.billing.tables import credit_reviews, ledger_entries, published_histories
 from shared.calendar import period_containing
 from shared.database import Clock, insert_all, lock_names, read_transaction, wall_clock, write_transaction
 from shared.database.long_lists import MAX_IN_QUERY
+from shared.kafka.blocking_reader import Record
 
 log = structlog.get_logger()
 
@@ -84,6 +88,24 @@ def credit_of_period(event: MonthClosed) -> str:
     """The id of the uptime credit for the period that ends with this month."""
     period = period_containing(date.fromisoformat(f"{event.month}-01"), event.length).name
     return f"{event.subscription}/uptime/{period}"
+
+
+def store_histories(engine: Engine, records: Sequence[Record], clock: Clock) -> None:
+    """Fills `published_histories` from all `records` of subscription.events. Where a subscription's history
+    has changed, decides again whether its credits need a review."""
+    with read_transaction(engine) as connection:
+        new = {id: json.encode(one).decode() for id, one in collect_histories(connection, records).items()}
+        old = dict(connection.execute(select(published_histories)).all())
+    changed, c = sorted(id for id in old | new if old.get(id) != new.get(id)), ledger_entries.c
+    for ids in batched(changed, MAX_IN_QUERY, strict=False):
+        with write_transaction(engine) as connection:
+            lock_names(connection, ids)
+            connection.execute(delete(published_histories).where(published_histories.c.subscription.in_(ids)))
+            rows = [{"subscription": id, "events": new[id]} for id in ids if id in new]
+            insert_all(connection, published_histories, rows)
+            credits = connection.scalars(select(c.credit).where(c.subscription.in_(ids)).distinct()).all()
+            for some in batched(credits, MAX_IN_QUERY, strict=False):
+                update_reviews(connection, some, clock)
 
 
 def review_built_in_credits(engine: Engine, clock: Clock) -> None:
