@@ -34,6 +34,7 @@ from garant.time import Instant
 from services.billing.credits.batch_lines import restore_line
 from services.billing.credits.claims.deadlines import read_renewal
 from services.billing.credits.goodwill import restore_goodwill
+from services.billing.credits.holds.store import store_histories
 from services.billing.credits.holds.unconfirmed import mark_unchecked
 from services.billing.credits.ledger import ReceivedCredit, book_credits, publish_restored, reverse_write_offs
 from services.billing.credits.limits import CreditLimits
@@ -250,6 +251,9 @@ def _catch_up(kafka: KafkaSettings, engine: Engine, settings: BillingSettings, c
     itself. Billing's regular consumer reads them again later, and finds them already stored."""
     if settings.rules.credits_only:
         store_published(engine, _read_unconsumed(kafka, engine, SUBSCRIPTION_EVENTS), clock)
+    # Before any credit is booked or deducted. If billing stores all producers' events, it has ignored none.
+    published = [] if settings.rules.credits_only else list(read_topic(kafka, SUBSCRIPTION_EVENTS))
+    store_histories(engine, published, clock)
     with read_transaction(engine) as connection:
         c = unbooked_events.c
         first = connection.execute(select(c.sequence).order_by(c.sequence).limit(1)).scalar()
