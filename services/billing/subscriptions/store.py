@@ -26,6 +26,7 @@ from services.billing.tables import (
     IS_NOT_USAGE,
     invoice_starts,
     ledger_entries,
+    published_histories,
     quota_warnings,
     restores,
     subscription_events,
@@ -80,7 +81,7 @@ def record_event(
             _check_last_event(connection, event.subscription, last_event)
         before = fold_events(earlier) if earlier else None
         after = apply_event(before, event)
-        if after == before and idempotency_key is None:
+        if after == before and idempotency_key is None and not _has_ignored_event(connection, event):
             return after, False  # the end date is unchanged, or there is no cancellation to withdraw
         if not is_published and assigns_plan(before, event):
             check_plan(before, event, after, accepted_terms(connection))
@@ -127,7 +128,14 @@ def _is_repeated(
             )
         return True
     # An event with a key is stored even if it changes nothing, so that a retry cannot undo a later event.
-    return key is None and bool(earlier) and earlier[-1] == event
+    return key is None and earlier[-1:] == [event] and not _has_ignored_event(connection, event)
+
+
+def _has_ignored_event(connection: Connection, event: SubscriptionEvent) -> bool:
+    """Whether another producer has changed the subscription for the SLA service only. A repeated value must
+    then be published, because that is how staff put the SLA service right."""
+    c = published_histories.c
+    return connection.scalar(select(c.subscription).filter_by(subscription=event.subscription)) is not None
 
 
 _event, _known, _start = subscription_events.c, subscriptions.c, invoice_starts.c
