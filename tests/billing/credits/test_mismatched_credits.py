@@ -1,0 +1,230 @@
+"""A credit that rests on another producer's price or date waits until billing and the SLA service agree. The
+credits are those of the real projection, for CHF 3,000 a month."""
+
+import asyncio
+from datetime import date
+from decimal import Decimal
+
+import pytest
+from msgspec.structs import replace
+
+from garant.events.codec import encode
+from garant.events.origin import ORIGIN
+from garant.terms import BUILT_IN, Cap, CreditTerms
+from services.billing.credits.holds.store import store_histories
+from services.billing.subscriptions.mismatches import list_mismatches, read_histories
+from services.billing.subscriptions.published import store_published
+from services.billing.subscriptions.store import read_events, record_event
+from services.billing.tables import EVENT_OUTBOX
+from shared.kafka.blocking_reader import Record, read_topic
+from shared.topics import BILLING_CREDITS, CREDITS, SUBSCRIPTION_EVENTS
+from tests import librdkafka
+from tests.billing import helper
+from tests.billing.credits.test_unmeasured_credits import CREDIT, TERMS, TIERS, consume
+from tests.billing.helper import ON_BOTH
+from tests.billing.service import run_service, wait_for
+from tests.billing.test_service import publish as publish_records
+from tests.billing.transfers.test_credits_only import approved
+from tests.sla.other_terms import promise, subscribed, uptime
+from tests.sla.story import HOUR, cancelled, changed, lasting, started
+from tests.stored_terms import store_terms
+
+START = started(price="3000.00", term="month", starts_on="2026-11-01")
+
+
+def price(day, francs):
+    return changed(day, price=f"{francs}.00")
+
+
+def capped(per, percent):
+    return promise(uptime(credit=TIERS), credits=CreditTerms(caps=(Cap(per, Decimal(percent)),)))
+
+
+class Vendor:
+    """Billing and the SLA service, with the topic subscription.events between them."""
+
+    def __init__(self, billing, terms=TERMS, start=START):
+        self.billing, self.topic = billing, []
+        self.story = subscribed(terms, price=str(start.price // 100), term=start.term)
+        store_terms(billing.engine, terms, version="t", effective_on=date(2026, 1, 1))
+        record_event(billing.engine, start, billing.clock)
+        self._append(start, is_own=True)
+
+    def _append(self, event, is_own):
+        self.billing.clock.now += 1_000
+        offset = len(self.topic)
+        headers = {ORIGIN: f"{EVENT_OUTBOX.stream}/0/{offset}/0"} if is_own else {}
+        self.topic.append(Record(0, offset, int(self.billing.clock()), None, encode(event), headers))
+        store_histories(self.billing.engine, self.topic, self.billing.clock)
+
+    def publish(self, event):
+        """Another producer publishes `event`. Returns what the SLA service makes of it."""
+        self._append(event, is_own=False)
+        return self.story.record(event)
+
+    def enter(self, event):
+        """Staff enter `event`. Returns what the SLA service makes of it."""
+        before = len(self.billing.read(read_events, "S-1"))
+        record_event(self.billing.engine, event, self.billing.clock)
+        assert len(self.billing.read(read_events, "S-1")) == before + 1, "billing must publish it"
+        self._append(event, is_own=True)
+        return self.story.record(event)
+
+    def close_november(self, hours=2):
+        self.story.observe("2026-11-01 00:00", "2026-12-01 00:00", lasting("2026-11-20 10:00", hours * HOUR))
+        self.story.pass_time("2026-12-01 06:00")
+        consume(self.billing, self.story.emitted)
+
+    def reviews(self):
+        return {one.review for one in self.billing.held()}
+
+    def mismatches(self):
+        found = self.billing.read(lambda one: list(list_mismatches(one, read_histories(one))))
+        return [one.describe() for _, one in found]
+
+
+@ON_BOTH
+def test_repeating_the_right_price_approves_only_the_revised_total(billing, http):
+    vendor = Vendor(billing)
+    vendor.enter(price("2026-11-01", 2_100))
+    vendor.publish(price("2026-11-01", 21_000))
+    detail = "from 2026-11-01, price is 21000.00 in the SLA service and 2100.00 in billing"
+    (condition,) = (one for one in http.get("/conditions").json() if one["name"] == "subscription_mismatched")
+    assert [(one["subject"], one["detail"]) for one in condition["cases"]] == [("S-1", detail)]
+    vendor.close_november()
+    assert (vendor.reviews(), approved(billing)) == ({"mismatched"}, [])
+    shown = {"field": "price", "since": "2026-11-01", "billing": "2100.00", "sla": "21000.00"}
+    assert http.get(f"/credits/{CREDIT}").json()["mismatch"] == shown
+    revision = vendor.enter(price("2026-11-01", 2_100))
+    assert (vendor.mismatches(), vendor.reviews(), approved(billing)) == ([], {"mismatched"}, [])
+    consume(billing, revision)
+    assert (billing.held(), approved(billing)) == ([], [(2, "210.00", "210.00")])
+
+
+@pytest.mark.parametrize(
+    ("terms", "hours"),
+    [(TERMS, 2), (promise(), 2), (BUILT_IN, 5), (BUILT_IN, 30), (capped("period", 5), 2)],
+    ids=["tiers", "exact", "days", "outage", "cap"],
+)
+def test_adopting_the_other_price_ends_the_hold_of_every_kind_of_credit(billing, terms, hours):
+    vendor = Vendor(billing, terms)
+    vendor.publish(price("2026-11-01", 30_000))
+    vendor.close_november(hours)
+    assert (vendor.reviews(), approved(billing)) == ({"mismatched"}, [])
+    assert not vendor.enter(price("2026-11-01", 30_000))
+    assert (billing.held(), vendor.mismatches(), len(approved(billing))) == ([], [], 1)
+
+
+@pytest.mark.parametrize(("terms", "reviews"), [(TERMS, set()), (capped("term", 50), {"mismatched"})])
+def test_a_later_price_counts_only_if_it_can_move_a_cap(billing, terms, reviews):
+    vendor = Vendor(billing, terms, replace(START, term="year"))
+    vendor.publish(price("2027-03-01", 30_000))
+    vendor.close_november()
+    assert vendor.reviews() == reviews
+    consume(billing, vendor.enter(price("2027-03-01", 3_000)))
+    assert (billing.held(), len(approved(billing))) == ([], 1)
+
+
+@pytest.mark.parametrize(
+    ("ours", "theirs", "values"),
+    [
+        ("2026-11-25", None, "empty in the SLA service and 2026-11-25"),
+        (None, "2026-11-25", "2026-11-25 in the SLA service and empty"),
+    ],
+)
+@pytest.mark.parametrize("terms", [TERMS, promise()])
+def test_an_end_date_is_put_right_by_repeating_it(billing, terms, ours, theirs, values):
+    vendor = Vendor(billing, terms)
+    if ours:
+        vendor.enter(cancelled(ours))
+    vendor.publish(cancelled(theirs))
+    vendor.close_november()
+    assert vendor.mismatches() == [f"from 2026-11-25, ends_on is {values} in billing"]
+    assert vendor.reviews() == {"mismatched"}
+    consume(billing, vendor.enter(cancelled(ours)))
+    assert (billing.held(), vendor.mismatches()) == ([], [])
+
+
+def test_another_producers_start_that_came_first_decides_the_billing_period(billing):
+    record_event(billing.engine, START, billing.clock)
+    theirs = Record(1, 0, 1, None, encode(replace(START, term="year")), {})
+    ours = Record(0, 0, 2, None, encode(START), {ORIGIN: f"{EVENT_OUTBOX.stream}/0/1/0"})
+    store_histories(billing.engine, [ours, theirs], billing.clock)
+    billing.book(helper.credit("10.00", period="2026-11"))
+    ((_, mismatch),) = billing.read(lambda one: list(list_mismatches(one, read_histories(one))))
+    assert (mismatch.field, mismatch.billing, mismatch.sla) == ("term", "month", "year")
+    assert [one.review for one in billing.held()] == ["mismatched"]
+
+
+@pytest.mark.parametrize("late", [price("2026-11-01", 2_000), cancelled("2026-11-25")])
+def test_nothing_is_held_while_an_event_of_billing_is_on_its_way(billing, late):
+    vendor = Vendor(billing)
+    vendor.publish(price("2026-11-01", 3_000))
+    record_event(billing.engine, late, billing.clock)
+    vendor.close_november()
+    assert (billing.held(), vendor.mismatches(), len(approved(billing))) == ([], [], 1)
+
+
+def test_events_that_billing_has_stored_are_no_mismatch(billing):
+    records = [
+        Record(0, n, n, None, encode(one), {}) for n, one in enumerate([START, price("2026-11-01", 9)])
+    ]
+    store_published(billing.engine, records, billing.clock)
+    billing.change_price("2026-11-01", "10.00")
+    store_histories(billing.engine, records, billing.clock)
+    assert billing.read(read_histories) == {}
+
+
+def test_a_decrease_takes_effect_and_a_person_can_release_the_rest(billing):
+    vendor = Vendor(billing)
+    vendor.close_november()
+    consume(billing, vendor.publish(price("2026-11-01", 300)))
+    assert (billing.held_amounts(), approved(billing)[-1]) == ({CREDIT: "30.00"}, (2, "-270.00", "30.00"))
+    billing.release(CREDIT)
+    vendor.publish(price("2027-06-01", 301))
+    assert billing.held() == []
+
+
+def test_a_credit_that_was_booked_before_billing_compared_is_held_too(billing):
+    vendor = Vendor(billing)
+    wrong = price("2026-11-01", 30_000)
+    vendor.story.record(wrong)
+    vendor.close_november()
+    assert billing.held() == []
+    vendor.publish(wrong)
+    assert billing.held_amounts() == {CREDIT: "3000.00"}
+
+
+async def test_the_service_holds_the_credit_also_after_a_restore_until_the_price_is_adopted(topics, tmp_path):
+    change = {"effective_on": "2025-11-01", "price": "21000.00"}
+    start = {"account": "A-1", "subscription": "S-1", "deployment": "cloud", "targets": ["app"]}
+    start |= {"price": "2100.00", "currency": "CHF", "term": "month", "starts_on": "2025-11-01"}
+
+    def publish_wrong_price():
+        librdkafka.produce(topics, SUBSCRIPTION_EVENTS, [price("2025-11-01", 21_000)])
+        publish_records(topics, CREDITS, [helper.credit("700.00")])
+
+    async def is_published():
+        return await asyncio.to_thread(lambda: list(read_topic(topics, SUBSCRIPTION_EVENTS)))
+
+    async def is_approved():
+        return await asyncio.to_thread(lambda: list(read_topic(topics, BILLING_CREDITS)))
+
+    async with run_service(
+        topics, f"sqlite:///{tmp_path / 'a.db'}", tmp_path, issue_invoices=False
+    ) as service:
+        await wait_for(service.is_ready)
+        await service.request("POST", "/subscriptions", start | {"language": "en"})
+        await wait_for(is_published)
+        await asyncio.to_thread(publish_wrong_price)
+        (held,) = await wait_for(lambda: service.request("GET", "/held"))
+        assert held["review"] == "mismatched"
+    async with run_service(
+        topics, f"sqlite:///{tmp_path / 'b.db'}", tmp_path, issue_invoices=False
+    ) as service:
+        await wait_for(service.is_ready)
+        (held,) = await wait_for(lambda: service.request("GET", "/held"))
+        assert (held["review"], await is_approved()) == ("mismatched", [])
+        await service.request("POST", "/subscriptions/S-1/changes", change)
+        await wait_for(is_approved)
+        assert await service.request("GET", "/held") == []
