@@ -44,5 +44,6 @@ def test_it_says_what_a_user_may_not_read_and_compares_the_rest(secure: SecureKa
         "The input topics with the journal",
         "Changes of state with the probe results",
         "billing.credits with the ledger",
+        "Billing's subscriptions with their topic",
     ]
     assert verdict.startswith("No differences, but not everything was compared.")

@@ -83,6 +83,12 @@ WHAT_TO_DO = {
         "This invoice was recorded after a restore, and its lines do not lead to its total, so a credit may "
         "be deducted twice. Compare it with the customer's copy: docs/operations/recover.md says what to do."
     ),
+    "mismatched-subscription": (
+        "Another producer has published this value, and billing has ignored it. Credits that rest on it are "
+        "held. Enter the right value from that day, even if billing has it already: garant subscription "
+        "change, or garant subscription cancel. If the start or the billing period differs, end the "
+        "subscription on its first day, and start a new one."
+    ),
     "changed-price": (
         "Credits follow another price than the customer pays at Stripe. In the console, open Customers, "
         "Stripe, and choose Compare now. If the price changed before today, backdate it on the "

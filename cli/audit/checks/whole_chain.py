@@ -16,6 +16,7 @@ from cli.audit.checks.deductions import check_deductions
 from cli.audit.checks.findings import Findings
 from cli.audit.checks.input_events import compare_input_events
 from cli.audit.checks.invoice_totals import compare_invoice_totals
+from cli.audit.checks.published_subscriptions import compare_published_subscriptions
 from cli.audit.checks.state_changes import compare_states
 from cli.audit.checks.verification import compare_replay
 from cli.audit.replay_progress import ReplayProgress
@@ -81,6 +82,9 @@ def check_chain(options: ChainOptions, progress: ReplayProgress) -> Findings:
                 )
             )
             findings.differences += compare_invoice_totals(billing, BillingSettings())
+            if not BillingSettings().rules.credits_only:  # otherwise billing stores every producer's events
+                compare = partial(compare_published_subscriptions, source, billing)
+                findings.add(_if_allowed("Billing's subscriptions with their topic", compare))
             findings.add(_compare_deductions(billing))
             findings.add(_compare_subscriptions(billing))
     return findings
