@@ -39,6 +39,7 @@ from services.console.screens.customers.following_credits import describe_credit
 from services.console.screens.customers.new_ids import propose_subscription, read_ids, refuse_account
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of, comes_from_stripe
 from services.console.screens.customers.target_picker import TargetPicker
+from services.console.staff.conditions import read_conditions
 from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.credit_preview import CreditPreview
 from shared.calendar import month_of
@@ -197,6 +198,8 @@ def change(request: StaffRequest, subscription: str) -> Response:
         on_that_day = request.billing.call(GET_SUBSCRIPTION, subscription, on=effective_on)
         differs = _find_changes(on_that_day, typed)
         body = _find_changes(before, differs) or differs
+        if not body and _is_mismatched(request, subscription):
+            body = {"price": price}  # the SLA service needs the price again
         if body.keys() & {"price", "plan"} and "preview" not in form.values:
             _question_quota(request, dict(on_that_day) | body, effective_on)
         dated: dict[str, Any] = {**body, "effective_on": effective_on}
@@ -219,6 +222,11 @@ def change(request: StaffRequest, subscription: str) -> Response:
         if not form.errors and _record(request, before, CHANGE_SUBSCRIPTION, dated):
             return request.redirect(address_of(before.account), request.locale.text("changed"))
     return _render_change(request, subscription, picker)
+
+
+def _is_mismatched(request: RequestContext, subscription: str) -> bool:
+    found = (one for one in read_conditions(request.now) if one.name == "subscription_mismatched")
+    return any(case.subject == subscription for one in found for case in one.cases)
 
 
 def _date_targets(
