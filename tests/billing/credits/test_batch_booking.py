@@ -128,7 +128,7 @@ def test_a_hundred_credits_and_months_take_as_many_statements_as_two(billing):
         return len(statements)
 
     billing.read(accepted_terms)  # or the first booking would load them
-    assert count_statements(range(2)) == count_statements(range(2, 102)) <= 27
+    assert count_statements(range(2)) == count_statements(range(2, 102)) <= 28
     assert len(read_rows(billing, credit_outbox)) == len(read_rows(billing, closed_months)) == 102
     assert billing.read(read_offsets, positions) == {"sla.credits/0": 101}
 

@@ -9,7 +9,7 @@ from datetime import date, timedelta
 from sqlalchemy import Connection, select
 
 from garant.events import Credit
-from garant.events.billing import GOODWILL
+from garant.events.billing import GoodwillRevision
 from services.billing.subscriptions.mismatches import Mismatch, find_mismatches, read_histories
 from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import read_subscriptions
@@ -40,7 +40,7 @@ def rest_on_mismatches(
 
     def find(credit: Credit) -> Mismatch | None:
         ours, day = known.get(credit.subscription), credit_day(credit.period, terms.zone)
-        if ours is None or day is None or credit.cause == GOODWILL:
+        if ours is None or day is None or isinstance(credit, GoodwillRevision):
             return None
         period = period_containing(day, period_length(credit.period))
         priced = _priced_days(credit) or [(period.first, period.end)]

@@ -95,7 +95,7 @@ def store_histories(engine: Engine, records: Sequence[Record], clock: Clock) -> 
     has changed, decides again whether its credits need a review."""
     with read_transaction(engine) as connection:
         new = {id: json.encode(one).decode() for id, one in collect_histories(connection, records).items()}
-        old = dict(connection.execute(select(published_histories)).all())
+        old = {row.subscription: row.events for row in connection.execute(select(published_histories))}
     changed, c = sorted(id for id in old | new if old.get(id) != new.get(id)), ledger_entries.c
     for ids in batched(changed, MAX_IN_QUERY, strict=False):
         with write_transaction(engine) as connection:
