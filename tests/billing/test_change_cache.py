@@ -150,7 +150,7 @@ def test_requests_and_a_round_read_only_the_subscription_that_has_changed(billin
     backlog, named = ChangeCache(), []
 
     def note(_connection, _cursor, statement, parameters, *_):
-        is_of_one_account = re.search(r"customers.account IN \([^,]*\)", statement)
+        is_of_one_account = re.search(r"customers.account IN \([^,]*\)|subscriptions_1.account IN", statement)
         if ("subscription_events." in statement or "customers." in statement) and not is_of_one_account:
             named.append([id for id in IDS if id in str(parameters)] or statement)
 

@@ -203,11 +203,6 @@ def _update_values[V](
 def _find_predecessors(connection: Connection, seen: int) -> set[str]:
     """Returns the subscriptions whose successor may have changed: they were cancelled at some time, and their
     account has changed since change log row `seen`."""
-    if (
-        connection.scalar(_SIBLINGS.where(_sibling.subscription.not_in(_CHANGED)).limit(1), {"seen": seen})
-        is None
-    ):
-        return set()  # most accounts have one subscription
     event = subscription_events.c
     cancelled = select(event.subscription).where(event.event.contains(SubscriptionCancelled.__name__))
     return set(connection.scalars(cancelled.where(event.subscription.in_(_SIBLINGS)), {"seen": seen}))
