@@ -25,6 +25,7 @@ from garant.events.journal import (
     Event as Event,
     JournalEntry as JournalEntry,
     ReplayLine as ReplayLine,
+    RulesCorrected as RulesCorrected,
     Source as Source,
     TargetEvent as TargetEvent,
 )

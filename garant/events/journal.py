@@ -36,6 +36,15 @@ class ClockAdvanced(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
     """
 
 
+class RulesCorrected(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+    """The marker from which a journal partition follows the corrected rules. Earlier entries keep the rules
+    of release 0.6.0, so that they replay to the same bytes.
+
+    The SLA service records it once in each partition, without a source. A second marker changes nothing, and
+    a marker that came from a topic is rejected.
+    """
+
+
 TargetEvent = (
     TargetStateChanged
     | TargetsObserved
@@ -55,6 +64,7 @@ Event = (
     | TicketEvent
     | AnyTermsPublished
     | ClockAdvanced
+    | RulesCorrected
 )
 """Any event that the journal can hold. The events that the SLA service emits have the type `EmittedEvent`
 instead."""

@@ -77,6 +77,7 @@ def credit_state(history: History) -> CreditState:
         history.sources,
         terms,
         held=history.held,
+        rules_corrected=history.rules_corrected,
     )
     timelines, observed = {}, {}
     for name, timeline in history.targets.items():

@@ -258,7 +258,7 @@ def _narrow(event: events.Event, subscription: str, targets: set[str]) -> events
         case events.TargetsObserved():
             own = tuple(filter(targets.__contains__, event.targets))
             return replace(event, targets=own) if own else _ONLY_TIME
-        case events.TermsPublished() | events.ClockAdvanced():
+        case events.TermsPublished() | events.ClockAdvanced() | events.RulesCorrected():
             return event
         case events.DowntimeCorrected() | events.RequestsCounted():
             return event  # a batch needs its events of all targets to be complete

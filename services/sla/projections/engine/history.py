@@ -48,6 +48,9 @@ class History(Struct):
     tickets: TicketStore = msgspec.field(default_factory=TicketStore)
     held: HeldCorrections | None = None
     """The corrections and request counts that wait for an import or a backfill to finish; otherwise None."""
+    rules_corrected: bool = False
+    """Whether the marker `RulesCorrected` has been applied. Until then the rules of release 0.6.0 hold, and
+    the fields that it did not know, such as `predecessor` and `successor`, must be ignored."""
 
     def is_held(self, offset: int) -> bool:
         """Whether the journal entry at `offset` waits in `held` for its import or backfill to finish."""

@@ -105,6 +105,7 @@ class SlaProjection:
             events.ProbeResults: self._wrong_topic,
             events.ProbeResult: self._wrong_topic,
             events.ClockAdvanced: self._clock_advanced,
+            events.RulesCorrected: self._rules_corrected,
             **self._tickets.handlers,
         }
 
@@ -179,6 +180,14 @@ class SlaProjection:
             encoded.append((event, data))
         self.history.digest = digest
         return encoded
+
+    def _rules_corrected(self, _: events.RulesCorrected) -> Sequence[EmittedEvent]:
+        """Switches to the corrected rules, and returns the events with which whatever is still open follows
+        them. Only the first marker does so."""
+        if self.history.rules_corrected:
+            return ()
+        self.history.rules_corrected = True
+        return ()
 
     # Targets
 
