@@ -25,6 +25,7 @@ from garant.events import (
     MaintenanceAnnounced,
     MaintenanceCancelled,
     RequestsCounted,
+    RulesCorrected,
     SubscriptionChanged,
     SubscriptionStarted,
     TargetDeclared,
@@ -138,9 +139,9 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
         except (Undecodable, DraftInvalid) as error:
             stop = "" if str(error).endswith("?") else "."
             raise Unpublishable(f"line {number}: {error}{stop} Nothing was published.") from None
-        if isinstance(event, ClockAdvanced):
+        if isinstance(event, ClockAdvanced | RulesCorrected):
             raise Unpublishable(
-                f"line {number}: only the journal has ClockAdvanced events. Nothing was published."
+                f"line {number}: only the journal has {type(event).__name__} events. Nothing was published."
             )
         if isinstance(event, RequestsCounted) and (problem := check_count(event) or _check_end(event)):
             raise Unpublishable(f"line {number}: {problem}. Nothing was published.")

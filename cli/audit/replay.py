@@ -53,6 +53,10 @@ _PROBE_TYPE = re.compile(rb'"(TargetDeclared|ProbeResults?)"')
 _PROBE_EVENTS = frozenset(get_args(ProbeEvent))
 _BUFFER_BYTES = 256 * 1024
 _EXAMPLE = '{"recorded_at": "2026-11-01T00:00:00.000Z", "event": {"type": ...}}'
+_NO_MARKER = (
+    'The file has no event {"type": "RulesCorrected"}, so it was replayed by the rules of Garant 0.6.0. '
+    "If you wrote the file yourself, begin it with that event to get today's rules."
+)
 
 _Entry = tuple[bytes, DecodedEntry | None, bool | None]
 """A journal entry as (bytes, decoded form if known, `stated`). `stated` is True if the entry reports a
@@ -157,6 +161,8 @@ def _replay_file(
         late = find_late_facts(facts, projection.history) if facts else []
     out.write(b"\n" if as_totals and late else b"")
     out.flush()
+    if not projection.history.rules_corrected:
+        click.echo(_NO_MARKER, err=True)
     progress.print_summary({0: projection.history.digest})
     print_late_facts([(late, projection.history.terms.zone)], None, err=not as_totals)
 

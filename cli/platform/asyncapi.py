@@ -20,6 +20,7 @@ from garant.events import (
     AnyTermsPublished,
     ClockAdvanced,
     JournalEntry,
+    RulesCorrected,
     SubscriptionEvent,
     TargetEvent,
     TicketEvent,
@@ -43,6 +44,7 @@ JOURNALLED: tuple[type[Any], ...] = (
     *get_args(TicketEvent),
     *get_args(AnyTermsPublished),
     ClockAdvanced,
+    RulesCorrected,
 )
 """The events a journal entry may hold."""
 
@@ -265,7 +267,9 @@ def _operation(access: Access, action: Literal["send", "receive"], topic: Topic)
 def _schemas() -> dict[str, Any]:
     records = [record for topic in TOPICS for record in topic.records]
     _, found = msgspec.json.schema_components(
-        [*records, ClockAdvanced, Terms], schema_hook=_text_form, ref_template=_SCHEMA + "{name}"
+        [*records, ClockAdvanced, RulesCorrected, Terms],
+        schema_hook=_text_form,
+        ref_template=_SCHEMA + "{name}",
     )
     found = {name: _asyncapi_form(schema) for name, schema in sorted(found.items())}
     events = [{"$ref": _SCHEMA + record.__name__} for record in JOURNALLED]

@@ -1830,6 +1830,7 @@ components:
               - garant.TermsPublishedV2
               - garant.TermsPublishedV3
               - garant.ClockAdvanced
+              - garant.RulesCorrected
       payload:
         $ref: '#/components/schemas/JournalEntry'
     MonthClosed:
@@ -3757,6 +3758,7 @@ components:
           - $ref: '#/components/schemas/TermsPublishedV2'
           - $ref: '#/components/schemas/TermsPublishedV3'
           - $ref: '#/components/schemas/ClockAdvanced'
+          - $ref: '#/components/schemas/RulesCorrected'
           type:
           - array
           - boolean
@@ -6025,6 +6027,18 @@ components:
       - ticket
       - due_at
       - journal
+    RulesCorrected:
+      title: RulesCorrected
+      description: The marker from which a journal partition follows the corrected rules. Earlier entries keep the
+        rules of release 0.6.0, so that they replay to the same bytes. The SLA service records it once in each partition,
+        without a source. A second marker changes nothing, and a marker that came from a topic is rejected.
+      type: object
+      properties:
+        type:
+          const: RulesCorrected
+          type: string
+      required:
+      - type
     Severities:
       title: Severities
       description: The vendor's names and definitions of the four severities.

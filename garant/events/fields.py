@@ -10,7 +10,8 @@ from msgspec import Meta
 
 from garant.time import FIRST_YEAR, LAST_YEAR
 
-Id = Annotated[str, Meta(min_length=1, max_length=200)]
+MAX_ID = 200
+Id = Annotated[str, Meta(min_length=1, max_length=MAX_ID)]
 Currency = Annotated[str, Meta(min_length=3, max_length=3)]
 Error = Annotated[str, Meta(max_length=200)]
 Text = Annotated[str, Meta(max_length=1_000)]

@@ -10,7 +10,14 @@ from itertools import chain
 from aiokafka.errors import KafkaError as AsyncKafkaError
 from kafka.errors import KafkaError
 
-from garant.events import ClockAdvanced, EmittedEvent, Event, SubscriptionChanged, SubscriptionStarted
+from garant.events import (
+    ClockAdvanced,
+    EmittedEvent,
+    Event,
+    RulesCorrected,
+    SubscriptionChanged,
+    SubscriptionStarted,
+)
 from garant.events.codec import Undecodable, decode_event, encode, encode_entry
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
@@ -94,7 +101,8 @@ class PresentHistories:
             of_accounts,
         )
         events = [event for record in waiting if (event := _decode(record)) is not None]
-        for event in (*events, ClockAdvanced()):
+        # If the partition lacks the marker, the SLA service will record it before anything else.
+        for event in (RulesCorrected(), *events, ClockAdvanced()):
             apply_event(projection, event, now)
         return projection, len(events)
 

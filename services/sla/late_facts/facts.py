@@ -27,10 +27,10 @@ _MAX_LISTS = 256
 _FILED_UNDER: dict[type, str] = {
     kind: next((field for field in ("account", "target") if field in kind.__struct_fields__), "")
     for kind in get_args(events.Event)
-    if not issubclass(kind, events.ProbeEvent | events.ClockAdvanced | _Observation)
+    if not issubclass(kind, events.ProbeEvent | events.ClockAdvanced | events.RulesCorrected | _Observation)
 }
 """Maps an event type to the field by which `Facts` groups it: "account", "target", or "" for the terms. It
-lists every type that can affect a result, except observations."""
+lists every type that can affect a result, except observations and the marker `RulesCorrected`."""
 
 
 class Fact(Struct, array_like=True, gc=False):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from garant.events import ClockAdvanced, Source
+from garant.events import ClockAdvanced, RulesCorrected, Source
 from garant.events.codec import encode, encode_entry, type_of
 from garant.events.origin import ORIGIN, Origin, origin_of
 from services.sla.projections import rules_version
@@ -34,6 +34,9 @@ class NewEntry(Struct, frozen=True):
     cause: Cause | None = None
     appended_at: int = 0
     author: str | None = None
+
+
+MARKER = NewEntry(encode(RulesCorrected()), RulesCorrected.__name__)
 
 
 def encode_record(

@@ -21,7 +21,7 @@ from faststream.kafka import KafkaBroker, TopicPartition
 from garant.events import ClockAdvanced
 from garant.events.origin import remember_origin
 from services.sla.runtime import metrics, tracing
-from services.sla.runtime.journal_entries import CLOCK_ADVANCED, NewEntry, encode_record, read_entry
+from services.sla.runtime.journal_entries import CLOCK_ADVANCED, MARKER, NewEntry, encode_record, read_entry
 from services.sla.runtime.journal_routing import (
     ACCOUNT_TOPICS,
     INPUT_TOPICS,
@@ -59,12 +59,19 @@ class WrittenPartition:
     already has, and `recorded_at` is the time of its last entry (ms)."""
 
     def __init__(
-        self, number: int, sources: dict[str, int], origins: dict[str, tuple[int, int]], recorded_at: int
+        self,
+        number: int,
+        sources: dict[str, int],
+        origins: dict[str, tuple[int, int]],
+        recorded_at: int,
+        has_marker: bool,
     ) -> None:
         self.number = number
         self.sources = dict(sources)
         self.origins = dict(origins)
         self.recorded_at = recorded_at
+        self.has_marker = has_marker
+        """Whether the partition has the marker `RulesCorrected`. If not, the next write begins with it."""
         self.last_written_offset = -1
         """Offset of the last entry that this instance wrote."""
         self.lost = False
@@ -178,6 +185,12 @@ class JournalWriter:
             failpoint("sla.journal.clock-advanced")
         metrics.ENTRIES.labels("clock").inc()
 
+    async def write_marker(self, partition: WrittenPartition) -> None:
+        """Writes the marker `RulesCorrected` without waiting for an event, unless the partition has it."""
+        async with self._lock:
+            if not partition.lost and not partition.has_marker:
+                await self._write({partition: []})
+
     def _resume(self) -> None:
         if self._suspended:
             self._suspended = False
@@ -288,13 +301,17 @@ class JournalWriter:
     async def _write(self, new: dict[WrittenPartition, list[NewEntry]]) -> None:
         published: list[tracing.PublishedSpan] = []
         entries = {
-            partition.number: [self._encode(event, partition, published) for event in events]
+            partition.number: [
+                self._encode(event, partition, published)
+                for event in (events if partition.has_marker else (MARKER, *events))
+            ]
             for partition, events in new.items()
         }
         await self._check_membership()
         written = await append_to_partitions(self._broker, self._settings.topic(JOURNAL), entries)
         for partition in new:
             partition.last_written_offset = written[partition.number]
+            partition.has_marker = True
         failpoint("sla.journal.written")
         tracing.record_published(published)
 

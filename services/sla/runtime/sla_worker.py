@@ -139,13 +139,17 @@ class SlaWorker:
             if partition.written is None and partition.caught_up:
                 snapshot, history = partition.snapshot, partition.snapshot.history
                 partition.written = WrittenPartition(
-                    number, history.sources, snapshot.origins, history.recorded_at
+                    number, history.sources, snapshot.origins, history.recorded_at, history.rules_corrected
                 )
         written = {each: each.written for each in self.partitions.values() if each.written is not None}
         await self.writer.write_to(written.values())
         for partition, journal in written.items():
             # `garant journal repair` writes entries, too, by a clock of its own.
             journal.recorded_at = max(journal.recorded_at, partition.snapshot.history.recorded_at)
+            # An empty partition gets its marker with its first entry, so that an archive can still be
+            # restored into an installation that has only been started.
+            if not journal.has_marker and partition.position >= 0:
+                await self.writer.write_marker(journal)
             due = partition.projection.next_due
             # An entry that is written but not yet applied may already advance the clock far enough.
             if due is not None and journal.last_written_offset <= partition.position:

@@ -14,6 +14,7 @@ from garant.time import Instant
 from services.sla.audit.evidence.results import Results, apply_entry
 from services.sla.projections.engine.held_corrections import HeldEvent
 from services.sla.projections.engine.history import History
+from services.sla.projections.engine.marker import effective_event
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from services.sla.projections.measures.timeline import NEVER
@@ -45,6 +46,8 @@ class AccountHistory(Struct):
     """The accepted events of the account's subscriptions and tickets."""
     terms: list[Line] = []
     """The accepted `TermsPublished` events."""
+    marker: Line | None = None
+    """The partition's first `RulesCorrected`. None if only release 0.6.0 or earlier wrote the journal."""
     ignored: set[int] = set()
     """The offsets of rejected entries, duplicates, and entries that waited for their batch. Evidence must
     leave these out, because a replay without the other customers would accept some of them."""
@@ -92,8 +95,12 @@ def replay_account(journal: Journal, partition: int, account: str, results: Resu
         elif isinstance(entry.event, events.TermsPublished):
             own.terms.append(Line(history.recorded_at, record.offset, entry.event))
             may_be_rescheduled = True
+        elif isinstance(entry.event, events.RulesCorrected):
+            own.marker = own.marker or Line(history.recorded_at, record.offset, entry.event)
         elif getattr(entry.event, "account", None) == account:
-            own.lines.append(Line(history.recorded_at, record.offset, entry.event))
+            # An ignored field is left out, as in the files that release 0.6.0 made of the same entry.
+            applied = effective_event(history, entry.event, entry.source)
+            own.lines.append(Line(history.recorded_at, record.offset, applied))
             if isinstance(entry.event, events.SubscriptionStarted):
                 own.subscriptions.append(history.subscriptions[entry.event.subscription])
             may_be_rescheduled = True
@@ -103,8 +110,8 @@ def replay_account(journal: Journal, partition: int, account: str, results: Resu
 
 
 def join_parts(parts: Sequence[AccountHistory]) -> AccountHistory:
-    """Merges an account's histories from several partitions. Terms and target events are taken from the first
-    history alone, because each partition records them at different times."""
+    """Merges an account's histories from several partitions. Terms, the marker and target events are taken
+    from the first history alone, because each partition records them at different times."""
     first, *others = parts
     if not others:
         return first

@@ -81,6 +81,7 @@ def make_evidence(journal: Journal, account: str) -> Evidence:
         *target_lines(journal, own, own.subscriptions, names),
         *terms_lines(own),
         *account_lines(own, names),
+        *([own.marker] if own.marker else []),
     ]
     lines.sort(key=lambda line: line[:2])
     through = Instant(max(part.history.recorded_at for part in parts))

@@ -161,6 +161,8 @@ def _describe_cause(event: events.Event | None) -> str:
             return "an event that was rejected"
         case events.ClockAdvanced():
             return "a month closed, or the service window ended"
+        case events.RulesCorrected():
+            return "the corrected rules took effect"
         case events.TargetStateChanged():
             return f"{event.target} {event.state} from {format_instant(event.at)}"
         case events.TargetsObserved() | events.TargetObserved():

@@ -22,6 +22,7 @@ from services.sla.projections.engine import credits
 from services.sla.projections.engine.cohorts import Cohort, Cohorts
 from services.sla.projections.engine.held_corrections import HeldCorrections, HeldEvent
 from services.sla.projections.engine.history import History, InvalidEvent, extend_digest
+from services.sla.projections.engine.marker import effective_event
 from services.sla.projections.engine.quiet_targets import QuietTargets, unaffected_until
 from services.sla.projections.engine.short_outages import changes_nothing
 from services.sla.projections.engine.tickets import Tickets
@@ -164,7 +165,7 @@ class SlaProjection:
     def _apply_event(self, entry: DecodedEntry | JournalEntry) -> Sequence[EmittedEvent]:
         try:
             event = decode_event(entry.event) if isinstance(entry, JournalEntry) else entry.event
-            return self._handlers[type(event)](event)
+            return self._handlers[type(event)](effective_event(self.history, event, entry.source))
         except (Undecodable, InvalidEvent) as error:
             return [events.EventRejected(str(error), entry.source, POSITION_PENDING)]
 
