@@ -114,6 +114,8 @@ def is_valid(history: History, event: Event, recorded_at: int) -> bool:
     kind = event["type"]
     if kind in ("ClockAdvanced", "TargetStateChanged", "TargetsObserved", "TargetObserved"):
         return True
+    if kind == "RulesCorrected":
+        return True
     if kind in TICKET_EVENTS:
         return _is_valid_ticket_event(history, event)
     if kind in START_EVENTS:
