@@ -161,9 +161,9 @@ def _replay_file(
         late = find_late_facts(facts, projection.history) if facts else []
     out.write(b"\n" if as_totals and late else b"")
     out.flush()
+    progress.print_summary({0: projection.history.digest})
     if not projection.history.rules_corrected:
         click.echo(_NO_MARKER, err=True)
-    progress.print_summary({0: projection.history.digest})
     print_late_facts([(late, projection.history.terms.zone)], None, err=not as_totals)
 
 

@@ -127,7 +127,7 @@ def make_journal(log: Log, rng: Random, *, accepts_repeats: bool = False, repeat
                 if partition in partitions_for(record, ACCOUNT_PARTITIONS):
                     streams.setdefault((topic, record.partition), []).append(record)
         now, highest = START, dict[str, int]()
-        entries: list[Entry] = []
+        entries: list[Entry] = [(show(now), None, {"type": "RulesCorrected"})]
         while streams:
             # Most subscriptions come before their tickets.
             first = min((one for one in streams if one[0] == "subscription.events"), default=None)
@@ -200,7 +200,7 @@ def _source(source: Source | None) -> Event | None:
 def _for_model(line: Event) -> Event:
     """The model knows invalid events by their type only."""
     event = line["event"]
-    is_known = event.get("type") == "ClockAdvanced" or is_event(event)
+    is_known = event.get("type") in ("ClockAdvanced", "RulesCorrected") or is_event(event)
     return line if is_known else {**line, "event": {"type": "Invalid"}}
 
 

@@ -26,7 +26,7 @@ def _plain(clean_environment: pytest.MonkeyPatch) -> None:
 
 def test_every_event_and_outcome_has_one_topic() -> None:
     records = [*get_args(events.Event), *get_args(events.EmittedEvent), *get_args(events.BillingEvent)]
-    assert {record.__name__ for record in records} - {one.__name__ for one in TOPIC_OF} == {"ClockAdvanced"}
+    assert set(records) - set(TOPIC_OF) == {events.ClockAdvanced, events.RulesCorrected}
     assert len([record for topic in TOPICS for record in topic.records]) == len(TOPIC_OF)
 
 

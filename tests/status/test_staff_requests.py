@@ -173,5 +173,5 @@ async def test_an_attempt_that_arrives_after_the_next_one_does_not_reach_the_jou
     await publisher.close()
     async with sla_service(topics) as sla:
         await sla.until(lambda: any(b"second" in one.value for one in read_topic(topics, JOURNAL, {0: 0})))
-    assert len(list(read_topic(topics, JOURNAL, {0: 0}))) == 2
+    assert len(list(read_topic(topics, JOURNAL, {0: 0}))) == 3  # with the marker
     assert count(topics, REJECTED) == 0

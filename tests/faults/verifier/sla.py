@@ -66,7 +66,7 @@ def _ids_in(event: Event) -> list[Id]:
 
 
 def _split(entries: dict[int, Entry]) -> tuple[list[Group], list[int], list[int]]:
-    """The groups, the offsets of entries that can only be rejected, and those of terms."""
+    """The groups, the offsets of entries that can only be rejected, and those of terms and markers."""
     parent: dict[Id, Id] = {}
 
     def root(one: Id) -> Id:
@@ -81,7 +81,9 @@ def _split(entries: dict[int, Entry]) -> tuple[list[Group], list[int], list[int]
         kind = entry.event.get("type")
         if kind == "ClockAdvanced":
             continue
-        if not entry.is_event:
+        if kind == "RulesCorrected" and entry.source is None:
+            terms.append(offset)  # like terms, the marker concerns every group
+        elif not entry.is_event:
             invalid.append(offset)
         elif kind == "TermsPublished":
             terms.append(offset)
