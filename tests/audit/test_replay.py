@@ -62,7 +62,7 @@ def test_a_replay_gives_the_bytes_that_the_service_emits() -> None:
 
 def test_whoever_replays_the_same_history_gets_the_same_digest() -> None:
     story = november(("2026-11-10 00:00", "2026-11-12 00:00"))
-    digest, rate = run_replay("-", stdin=b"".join(lines_of(story))).stderr.splitlines()
+    digest, rate, _ = run_replay("-", stdin=b"".join(lines_of(story))).stderr.splitlines()
     assert digest == f"partition 0: digest {story.projection.history.digest.hex()}"
     assert rate.startswith(f"{len(story.entries)} events in ")
 

@@ -55,13 +55,13 @@ async def test_the_gauges_say_how_far_behind_the_projections_are(topics: KafkaSe
         # No subscription depends on the target, so the digest is that of the journal entries alone.
         changes = [TargetStateChanged("app", Instant(T0 + n), "down", Instant(T0 + n), ()) for n in range(5)]
         await publish_events(topics, changes, "/test")
-        await service.until(lambda: service.sla.partitions[0].position == 4)
+        await service.until(lambda: service.sla.partitions[0].position == 5)  # the marker comes first
         await service.gauges.update()
         assert gauge("journal_writer_lag_records", partition=0, topic="uptime.changes") == 0
         digest = sha256(b"").digest()
         for entry in read_topic(topics, JOURNAL, {0: 0}):
             digest = sha256(digest + (entry.value or b"")).digest()
-        assert gauge("journal_position", partition=0) == 4
+        assert gauge("journal_position", partition=0) == 5
         assert gauge("journal_digest", partition=0) == int(digest.hex()[:12], 16)
 
         await service.sla.close()
