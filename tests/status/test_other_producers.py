@@ -86,7 +86,7 @@ async def test_terms_that_release_0_1_0_took_for_accepted_leave_the_page(topics,
         produce, topics, UPTIME_CHANGES, [Raw(encode(changed("up", NOW - DAY)), partition=0)]
     )
     async with sla_service(topics) as sla:
-        await sla.until(lambda: all(one.position >= 2 for one in sla.sla.partitions.values()))
+        await sla.until(lambda: all(one.position >= 3 for one in sla.sla.partitions.values()))
 
     async with reading(topics, snapshot) as page:
 
