@@ -26,6 +26,7 @@ PURE_SHARED = (
     *("garant/events", "garant/choices.py", "garant/decoding.py", "garant/errors.py", "garant/money.py"),
     *("garant/terms.py", "garant/time.py", "garant/unicode14.py", "shared/calendar.py"),
     *(f"shared/terms/{name}.py" for name in ("credit_periods", "plans", "rules", "versions")),
+    "shared/terms/successors.py",
 )
 """What a projection may use of `garant` and `shared`: values and their bytes."""
 IMPURE = {

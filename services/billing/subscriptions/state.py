@@ -6,7 +6,7 @@ This module reads no clock and no database.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from datetime import date, timedelta
+from datetime import date
 
 from msgspec import UNSET, Struct
 from msgspec.structs import replace
@@ -16,7 +16,8 @@ from garant.errors import InvalidRequest
 from garant.events import Deployment, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
 from garant.money import Amount
 from shared.calendar import next_month, term_start
-from shared.terms.plans import change_plan, start_plans
+from shared.terms.plans import ByDate, change_plan, start_plans
+from shared.terms.successors import Service, successor_days, takes_over
 
 Term = tuple[date, date]
 """A billing period: its first date, and the first date after it."""
@@ -95,30 +96,17 @@ class Subscription(Struct, frozen=True):
 
     @property
     def successor_days(self) -> tuple[date, ...]:
-        """The dates on which a successor subscription may start: the last day of service, and the day after
-        it. Both count, because customers differ on which of the two is the "end date"."""
-        if self.ends_on is None or self.ends_on == self.started.starts_on:
-            return ()
-        return self.ends_on - timedelta(days=1), self.ends_on
+        """The dates on which a successor subscription may start."""
+        return successor_days(self.started.starts_on, self.ends_on)
 
     def is_successor(self, other: Subscription) -> bool:
-        """Whether `other` replaces this subscription, so that the customer is not leaving.
-
-        `other` must belong to the same account, start when this subscription ends, and run for at least a
-        day. The two must share a target at some time, or both have no targets, like support-only
-        subscriptions.
-        """
-        starts_on = other.started.starts_on
+        """Whether `other` replaces this subscription, so that the customer is not leaving."""
         is_sibling = other.id != self.id and other.started.account == self.started.account
-        if not (is_sibling and starts_on in self.successor_days and other.runs_on(starts_on)):
-            return False
-        own, others = self._all_targets(), other._all_targets()
-        return bool(own & others) or not (own or others)
+        return is_sibling and takes_over(self._service(), other._service())
 
-    def _all_targets(self) -> set[str]:
-        """The targets that the subscription has on any day on which it runs."""
-        days = (self.started.starts_on, *(change.effective_on for change in self.changes))
-        return {target for day in days if self.runs_on(day) for target in self.targets_on(day)}
+    def _service(self) -> Service:
+        days = sorted({self.started.starts_on, *(change.effective_on for change in self.changes)})
+        return Service(self.started.starts_on, self.ends_on, ByDate(days, [*map(self.targets_on, days)]))
 
     def terms(self) -> Iterator[Term]:
         """Yields the billing periods, oldest first. They never stop if the subscription has no end date.
