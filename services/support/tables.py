@@ -197,9 +197,22 @@ subscriptions = Table(
     Column("starts_on", Date, nullable=False),
     Column("ends_on", Date),
     Column("plan", String(200)),
+    Column("successor", String(200)),
     info=REBUILT,
 )
-"""The subscriptions, from subscription.events. `ends_on` is exclusive, and `plan` is the initial plan."""
+"""The subscriptions, from subscription.events. `ends_on` is exclusive, `plan` is the initial plan, and
+`successor` is the subscription that the latest cancellation names."""
+
+target_changes = Table(
+    "target_changes",
+    metadata,
+    Column("subscription", String(200), primary_key=True),
+    Column("account", String(200), primary_key=True),
+    Column("effective_on", Date, primary_key=True),
+    Column("targets", JSON, nullable=False),
+    info=REBUILT,
+)
+"""The subscriptions' targets from their start and from each change on, from subscription.events."""
 
 plan_changes = Table(
     "plan_changes",

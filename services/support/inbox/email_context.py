@@ -21,7 +21,9 @@ from services.support.email.writing.compose_email import has_own_form
 from services.support.inbox.received_email import ReceivedEmail
 from services.support.notifications.recipients import list_ticket_emails
 from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.subscriptions.outages import KnownOutages
+from services.support.subscriptions.successors import find_current_subscription
 from services.support.tables import messages, tickets
 from services.support.tickets.people.participants import Participants, read_participants
 from services.support.tickets.people.recipient import BY_CUSTOMER, find_recipient
@@ -32,6 +34,7 @@ from services.support.tickets.people.staff_emails import (
     select_staff_emails,
 )
 from services.support.tickets.ticket_events import follow_move, get_ticket, lock_current_ticket
+from shared.calendar import local_date
 from shared.database import lock_name
 
 _TO_CUSTOMER = re.compile(r"<(?:acknowledgement|uncovered|reply|copy)\.(T-\d+)[.@]")
@@ -164,7 +167,9 @@ def read_referenced_tickets(
 def _predates_outage(connection: Connection, ticket: ReferencedTicket, at: int) -> bool:
     if ticket.status != "closed" or not (known := KnownOutages(connection)).raises_tickets:
         return False
-    outage = known.find_outage(get_ticket(connection, ticket.ticket).subscription, at)
+    subscription = get_ticket(connection, ticket.ticket).subscription
+    day = local_date(at, accepted_terms(connection).zone)
+    outage = known.find_outage(find_current_subscription(connection, subscription, day), at)
     return outage is not None and (ticket.closed_at or at) < outage.starts_at
 
 

@@ -12,6 +12,7 @@ from sqlalchemy import ColumnElement, Connection, Select, bindparam, case, func,
 from garant.client.support.contacts import RemainingQuota
 from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.subscriptions.plans import is_always_promised, plan_on, read_plans
+from services.support.subscriptions.successors import find_current_subscription
 from services.support.tables import quotas, subscriptions, work_entries
 from shared.calendar import local_date, term_of
 
@@ -89,13 +90,16 @@ def list_remaining_quotas(
 
 
 def work_has_quota(connection: Connection, subscription: str | None, ticket: str, entry: str) -> bool:
-    """Whether a support quota applies to a work entry, judged by the year in which the work was done."""
+    """Whether a support quota applies to a work entry, judged by the year in which the work was done. After
+    the end of the ticket's `subscription`, that is a year of its successor."""
     versions, c = accepted_terms(connection), work_entries.c
     if is_always_promised(versions, "quota"):
         return True
-    has_quota = read_quota_promises(connection, subscriptions.c.subscription == subscription)
-    done = connection.scalars(select(c.at).where(c.ticket == ticket, c.entry == entry))
-    return all(has_quota(subscription, local_date(at, versions.zone)) for at in done)
+    if (at := connection.scalar(select(c.at).where(c.ticket == ticket, c.entry == entry))) is None:
+        return True
+    day = local_date(at, versions.zone)
+    current = find_current_subscription(connection, subscription, day)
+    return read_quota_promises(connection, subscriptions.c.subscription == current)(current, day)
 
 
 def read_quota_promises(

@@ -10,7 +10,7 @@ from msgspec import UNSET
 from sqlalchemy import Connection, select, update
 
 from garant import events
-from services.support.tables import plan_changes, quotas, subscriptions
+from services.support.tables import plan_changes, quotas, subscriptions, target_changes
 from shared.database import insert_missing, upsert, upsert_all
 
 QuotaEvent = (
@@ -19,29 +19,34 @@ QuotaEvent = (
 
 
 def apply_subscription_event(connection: Connection, event: events.SubscriptionEvent) -> None:
-    """Store a subscription's account, start, end or plan from one event."""
+    """Store a subscription's account, start, end, plan or targets from one event."""
     apply_subscription_events(connection, [event])
 
 
 def apply_subscription_events(connection: Connection, batch: Sequence[events.SubscriptionEvent]) -> None:
-    """Apply subscription events in order, with one SQL statement for consecutive starts. Changes of price,
-    deployment or targets are ignored."""
+    """Apply subscription events in order, storing consecutive starts together. Changes of price or
+    deployment are ignored."""
     c = subscriptions.c
     for _, group in groupby(batch, type):
-        started = []
+        started, first_targets = [], []
         for event in group:
             whose: dict[str, Any] = {"subscription": event.subscription, "account": event.account}
             if isinstance(event, events.SubscriptionStarted):
                 start = {"language": event.language[:10], "starts_on": event.starts_on, "plan": event.plan}
                 started.append(whose | start)
+                first_targets.append(whose | {"effective_on": event.starts_on, "targets": event.targets})
             elif isinstance(event, events.SubscriptionCancelled):
                 cancelled = (c.subscription == event.subscription) & (c.account == event.account)
-                connection.execute(update(subscriptions).where(cancelled).values(ends_on=event.ends_on))
-            elif event.plan is not UNSET:
-                upsert(
-                    connection, plan_changes, whose | {"effective_on": event.effective_on, "plan": event.plan}
-                )
+                end = {"ends_on": event.ends_on, "successor": event.successor}
+                connection.execute(update(subscriptions).where(cancelled).values(end))
+            else:
+                whose["effective_on"] = event.effective_on
+                if event.plan is not UNSET:
+                    upsert(connection, plan_changes, whose | {"plan": event.plan})
+                if isinstance(event.targets, tuple):
+                    upsert(connection, target_changes, whose | {"targets": event.targets})
         insert_missing(connection, subscriptions, started)
+        insert_missing(connection, target_changes, first_targets)
 
 
 def apply_quota_events(connection: Connection, batch: Sequence[QuotaEvent]) -> None:

@@ -16,6 +16,7 @@ from services.support.contacts.contacts import get_contact
 from services.support.installation.profile.store import apply_profile
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
+from services.support.subscriptions.successors import FollowSuccessors, read_successors
 from services.support.tables import subscriptions
 from shared.calendar import local_date
 
@@ -59,7 +60,9 @@ def find_requester(
     zone = local_zone(connection, settings)
     if contact is not None:
         preferred = contact.subscription
-    subscription = choose_subscription(preferred, rows, local_date(received_at, zone))
+    day = local_date(received_at, zone)
+    follow = read_successors(connection, subscriptions.c.account == account, subscriptions.c.ends_on <= day)
+    subscription = choose_subscription(preferred, rows, day, follow)
     if contact is not None:
         return Requester(account, contact.contact, contact.language, subscription)
     language = next((row.language[:2].lower() for row in rows if row.subscription == subscription), "")
@@ -76,14 +79,16 @@ def choose_account(contact: Contact | None, domain_accounts: Sequence[str]) -> s
     return domain_accounts[0] if len(domain_accounts) == 1 else NO_CUSTOMER
 
 
-def choose_subscription(preferred: str | None, rows: Sequence[Row[Any]], day: date) -> str | None:
+def choose_subscription(
+    preferred: str | None, rows: Sequence[Row[Any]], day: date, follow: FollowSuccessors
+) -> str | None:
     """Choose from `rows` the subscription for a ticket received on `day`, or None if there are no rows. The
     order of choice is: `preferred` if it is active that day, the active one that began first, the one that
-    ended last, the next to begin."""
-    active = [one for one in rows if one.starts_on <= day and (one.ends_on is None or day < one.ends_on)]
-    if active:
-        active.sort(key=lambda one: (one.subscription != preferred, one.starts_on, one.subscription))
-        return str(active[0].subscription)
+    ended last, the next to begin. A successor has the place of the subscription that it continues."""
+    active = {one.subscription for one in rows if one.starts_on <= day < (one.ends_on or date.max)}
+    for row in sorted(rows, key=lambda one: (one.subscription != preferred, one.starts_on, one.subscription)):
+        if (current := follow(row.subscription, day)) in active:
+            return current
     ended = [(one.ends_on, one.subscription) for one in rows if one.ends_on and one.ends_on <= day]
     if ended:
         return str(max(ended)[1])

@@ -11,7 +11,9 @@ from services.support.email.reading.received_emails import with_files
 from services.support.email.sending.outbox import with_text
 from services.support.email.sending.packed_emails import read_emails
 from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import local_zone
 from services.support.subscriptions.remaining_quota import list_remaining_quotas
+from services.support.subscriptions.successors import find_current_subscription
 from services.support.tables import messages, outbox, outgoing_emails, ticket_events
 from services.support.tickets.notes import list_notes
 from services.support.tickets.people.participants import read_participants
@@ -21,6 +23,7 @@ from services.support.tickets.ticket_commands import list_work
 from services.support.tickets.ticket_events import get_ticket
 from services.support.tickets.undelivered_replies import waits_for_customer
 from services.support.tickets.viewers import list_viewers
+from shared.calendar import local_date
 
 
 def read_ticket(connection: Connection, ticket: str, now: int) -> Ticket:
@@ -46,7 +49,11 @@ def read_ticket_details(
         .order_by(messages.c.received_at, messages.c.message)
     )
     written = read_emails(connection, outgoing_emails.c.ticket == ticket, with_files=False)
-    whose = {"account": row.account, "subscription": row.subscription}
+    today = local_date(now, local_zone(connection, settings))
+    whose = {
+        "account": row.account,
+        "subscription": find_current_subscription(connection, row.subscription, today),
+    }
     quotas = [] if row.subscription is None else list_remaining_quotas(connection, now, **whose)
     values = {
         **_ticket_values(row, now),

@@ -15,6 +15,7 @@ from services.support.email.sending.outbox import UNDELIVERED
 from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.subscriptions.plans import is_always_promised
 from services.support.subscriptions.remaining_quota import list_remaining_quotas, read_quota_promises
+from services.support.subscriptions.successors import read_successors
 from services.support.tables import messages, outgoing_emails, subscriptions, tickets, work_entries
 from services.support.tickets.people.recipient import BY_CUSTOMER, find_recipient
 from services.support.tickets.reminders import is_set_aside
@@ -182,9 +183,14 @@ def _unclassified_work(connection: Connection) -> Sequence[Any]:
     if is_always_promised(versions, "quota"):
         return rows
     theirs = select(tickets.c.subscription).where(tickets.c.kind == "unclassified")
-    has_quota = read_quota_promises(connection, subscriptions.c.subscription.in_(theirs))
+    follow = read_successors(connection, subscriptions.c.subscription.in_(theirs))
+    accounts = select(tickets.c.account).where(tickets.c.kind == "unclassified")
+    has_quota = read_quota_promises(connection, subscriptions.c.account.in_(accounts))
     return [
         row
         for row in rows
-        if any(has_quota(row.subscription, local_date(at, versions.zone)) for at in (row.first, row.last))
+        if any(
+            has_quota(follow(row.subscription, day), day)
+            for day in (local_date(at, versions.zone) for at in (row.first, row.last))
+        )
     ]

@@ -148,7 +148,7 @@ def test_the_active_subscription_covers_a_ticket_else_the_last_one(
 ) -> None:
     names = ("subscription", "starts_on", "ends_on")
     rows: list[Any] = [SimpleNamespace(**dict(zip(names, one, strict=True))) for one in periods]
-    assert choose_subscription(preferred, rows, D) == chosen
+    assert choose_subscription(preferred, rows, D, lambda subscription, _: subscription) == chosen
 
 
 # Who is believed

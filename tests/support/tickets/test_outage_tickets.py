@@ -16,12 +16,14 @@ from garant.terms import BUILT_IN, BUILT_IN_SUPPORT, SupportTerms
 from garant.time import DAY, HOUR, MINUTE, format_instant
 from services.support.installation.profile.store import read_profile
 from services.support.subscriptions.outages import may_down_be_slower
+from services.support.subscriptions.store import apply_subscription_event
 from services.support.tables import SUPPORT_DATABASE, outgoing_emails, tickets
 from services.support.tickets.ticket_commands import record_response
 from services.support.tickets.ticket_events import lock_ticket
 from shared.database import migrate, open_engine, write_transaction
 from shared.database.schema import apply_migrations
 from tests.databases import KINDS, empty_url
+from tests.sla.story import cancelled, started
 from tests.stored_terms import store_terms
 from tests.support.helper import ANNA, OUR_ADDRESS, Inbox, add_customers, email, open_ticket
 from tests.support.tickets.test_acknowledgements import Log, at, plain_text
@@ -167,6 +169,18 @@ def test_a_reply_to_a_ticket_that_was_closed_before_the_outage_opens_a_new_one(i
     assert (severity(http, new), http.get(f"/tickets/{old}").json()["status"]) == ("down", "closed")
     http.post(f"/tickets/{new}/close", json={})
     assert write(inbox, f"Re: Export [{new}]", text="Thank you.") == new
+
+
+def test_a_reply_to_a_closed_ticket_of_a_predecessor_opens_a_new_one_in_an_outage(inbox, http, clock):
+    with write_transaction(inbox.engine) as connection:
+        apply_subscription_event(connection, started("S-0", targets=(), starts_on="2024-01-01"))
+    old = write(inbox, "Export")
+    assert http.post(f"/tickets/{old}/close", json={}).json()["subscription"] == "S-0"
+    with write_transaction(inbox.engine) as connection:
+        apply_subscription_event(connection, cancelled("2025-01-01", "S-0"))
+    inbox.wait(HOUR)
+    report(http, clock())
+    assert write(inbox, f"Re: Export [{old}]", text="Everything is down!") != old
 
 
 def test_a_released_email_of_a_machine_is_not_raised(inbox, http, clock):

@@ -23,7 +23,9 @@ from garant.time import Instant
 from services.support.email.writing.compose_email import AttachedFile
 from services.support.notifications.handover import hand_over
 from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import local_zone
 from services.support.subscriptions.remaining_quota import work_has_quota
+from services.support.subscriptions.successors import find_current_subscription
 from services.support.tickets import ticket_commands
 from services.support.tickets.api.large_requests import make_route_class
 from services.support.tickets.find_tickets import list_tickets
@@ -48,6 +50,7 @@ from services.support.tickets.ticket_events import (
 from services.support.tickets.ticket_queries import read_ticket, read_ticket_details
 from services.support.tickets.ticket_sender import add_sender_as_contact, describe_sender
 from services.support.tickets.viewers import list_viewers, report_viewer
+from shared.calendar import local_date
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.requests.support import tickets as bodies
 from shared.web.api import IdempotencyKey
@@ -121,7 +124,9 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             received_at = clock() if body.received_at is None else body.received_at
             requester = find_requester(connection, settings, body.account, contact, received_at)
             if body.subscription is not None:
-                requester = replace(requester, subscription=body.subscription)
+                day = local_date(received_at, local_zone(connection, settings))
+                current = find_current_subscription(connection, body.subscription, day)
+                requester = replace(requester, subscription=current)
             new = NewTicket(
                 requester,
                 body.severity,

@@ -1,0 +1,58 @@
+"""Which subscription continues one that has ended, by the same rule as in the SLA service."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable
+from datetime import date, timedelta
+
+from sqlalchemy import ColumnElement, Connection, select
+
+from services.support.tables import subscriptions, target_changes
+from shared.terms.plans import ByDate
+from shared.terms.successors import Service, list_successors
+
+type FollowSuccessors = Callable[[str | None, date], str | None]
+"""Returns the successor that has taken over from a subscription by a date, or else that subscription."""
+
+_DAY = timedelta(days=1)
+
+
+def read_successors(connection: Connection, *conditions: ColumnElement[bool]) -> FollowSuccessors:
+    """Reads the successors of the rows of `subscriptions` that meet the conditions."""
+    s, c = subscriptions.c, target_changes.c
+    is_ending = (*conditions, s.ends_on.is_not(None))
+    since = connection.scalar(select(s.ends_on).where(*is_ending).order_by(s.ends_on).limit(1))
+    if since is None:
+        return lambda subscription, _: subscription
+    rows = connection.execute(
+        select(s.account, s.subscription, s.starts_on, s.ends_on, s.successor, c.effective_on, c.targets)
+        .outerjoin(target_changes, (c.subscription == s.subscription) & (c.account == s.account))
+        .where(s.account.in_(select(s.account).where(*is_ending).correlate(None)))
+        .where((s.ends_on >= since) | (s.starts_on >= since - _DAY))
+    )
+    known: dict[str | None, tuple[str, Service]] = {}
+    candidates: dict[tuple[str, date], list[Service]] = defaultdict(list)
+    for account, name, starts_on, ends_on, successor, effective_on, targets in sorted(
+        rows, key=lambda row: row[1]
+    ):
+        if name not in known:
+            known[name] = account, Service(starts_on, ends_on, ByDate([starts_on], [()]), name, successor)
+            for day in (starts_on, starts_on + _DAY):
+                candidates[account, day].append(known[name][1])
+        known[name][1].targets.change(effective_on or starts_on, tuple(targets or ()))
+
+    def follow(subscription: str | None, day: date) -> str | None:
+        if subscription not in known:
+            return subscription
+        account, first = known[subscription]
+        found = list_successors(first, lambda ends_on: candidates[account, ends_on])
+        return next((name for name in reversed(found) if found[name] <= day), subscription)
+
+    return follow
+
+
+def find_current_subscription(connection: Connection, subscription: str | None, day: date) -> str | None:
+    """The successor that has taken over from `subscription` by `day`, or else that subscription."""
+    has_ended = subscriptions.c.subscription == subscription, subscriptions.c.ends_on <= day
+    return read_successors(connection, *has_ended)(subscription, day)
