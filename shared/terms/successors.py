@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
 from datetime import date, timedelta
+from functools import partial
 from typing import NamedTuple
 
 from shared.terms.plans import ByDate
@@ -14,6 +16,9 @@ class Service(NamedTuple):
     starts_on: date
     ends_on: date | None
     targets: ByDate[tuple[str, ...]]
+    subscription: str = ""
+    successor: str | None = None
+    """The successor that the latest cancellation names."""
 
 
 def successor_days(starts_on: date, ends_on: date | None) -> tuple[date, ...]:
@@ -32,6 +37,35 @@ def takes_over(old: Service, new: Service) -> bool:
         return False
     own, others = _targets_in_service(old), _targets_in_service(new)
     return bool(own & others) or not (own or others)
+
+
+def list_successors(first: Service, list_candidates: Callable[[date], Iterable[Service]]) -> dict[str, date]:
+    """Returns the ids of the successor of `first`, of that one's successor and so on, each with the day from
+    which it takes over. `list_candidates(ends_on)` must return the account's subscriptions that start on that
+    day or the day before, sorted by id.
+
+    A named successor wins, and is waited for until it has started. It is passed over if it was cancelled from
+    its first day without a successor of its own. Otherwise the first candidate that takes over is chosen.
+    """
+    found, old, since = dict[str, date](), first, date.min
+
+    def find_next(ends_on: date, fits: Callable[[Service], bool]) -> Service | None:
+        unseen = (one for one in list_candidates(ends_on) if one.subscription not in found)
+        return next((one for one in unseen if one.subscription != first.subscription and fits(one)), None)
+
+    while old.ends_on is not None:
+        new = find_next(old.ends_on, partial(_is_named_by, old)) if old.successor else None
+        if not old.successor or (new and new.ends_on == new.starts_on and not new.successor):
+            new = find_next(old.ends_on, partial(takes_over, old))
+        if new is None:
+            break
+        found[new.subscription] = since = max(since, old.ends_on)
+        old = new
+    return found
+
+
+def _is_named_by(old: Service, new: Service) -> bool:
+    return old.successor == new.subscription
 
 
 def _targets_in_service(service: Service) -> set[str]:

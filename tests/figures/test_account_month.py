@@ -15,9 +15,11 @@ from garant.errors import NotFound, Unavailable
 from garant.terms import BUILT_IN, Allowances, Cap, CreditTerms, FirstResponseTerms, Termination
 from garant.time import MINUTE, parse_instant
 from services.sla.figures.account_month import read_account_month
+from services.sla.figures.report_months import tally_account
 from tests.figures.replicas import replica_of
 from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
+from tests.oracle.random_successor_histories import successor_history
 from tests.oracle.random_v4_histories import v4_history
 from tests.sla import other_terms, support_story
 from tests.sla.story import (
@@ -196,6 +198,19 @@ def test_the_quota_lists_the_work_that_counts_up_to_the_end_of_the_month():
     assert (in_november.used_minutes, in_december.used_minutes, in_december.quota_minutes) == (30, 50, 300)
 
 
+def test_the_work_after_a_change_of_subscription_is_listed_under_the_successor():
+    story = support_story.subscribed().at("2026-11-02 09:00")
+    story.record(events.RulesCorrected(), opened("2026-11-02 09:00"), logged(30, "2026-11-02 10:00"))
+    story.at("2026-11-09 09:00").record(logged(20, "2026-11-09 09:00", entry="E-2"))
+    story.record(cancelled("2026-11-05"), started("S-2", starts_on="2026-11-05"))
+    work = {
+        one.subscription: [(each.ticket, each.minutes) for each in one.quotas[0].work]
+        for one in read(story).subscriptions
+    }
+    assert work == {"S-1": [("T-1", 30)], "S-2": [("T-1", 20)]}
+    assert tally_account(replica_of(story), "A-1", date(2026, 11, 1))[date(2026, 11, 1)].used_minutes == 50
+
+
 def test_each_ticket_of_the_month_has_what_became_of_its_first_response():
     story, at = support_story.subscribed().at("2026-11-02 09:00"), "2026-11-02 09:00"
     story.record(*(opened(at, ticket=f"T-{number}") for number in range(1, 5)))
@@ -260,8 +275,9 @@ def test_the_outages_of_a_closed_month_add_up_to_its_downtime(random_history, se
 
 
 @pytest.mark.parametrize("seed", [0, 1, *(pytest.param(one, marks=pytest.mark.slow) for one in range(2, 8))])
-def test_the_work_that_is_listed_adds_up_to_the_quota_that_is_used(seed):
-    story = story_of(plan_support_history(seed))
+@pytest.mark.parametrize("random_history", [plan_support_history, successor_history])
+def test_the_work_that_is_listed_adds_up_to_the_quota_that_is_used(random_history, seed):
+    story = story_of(random_history(seed))
     replica, years = replica_of(story), {}
     for subscription in story.projection.history.subscriptions.values():
         later = story.now + 400 * 24 * HOUR  # work can be dated ahead

@@ -9,6 +9,7 @@ from tests.oracle.model import emitted_events
 from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_histories import history, probe_history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
+from tests.oracle.random_successor_histories import successor_history
 from tests.oracle.random_support_histories import support_history
 from tests.oracle.random_v3_histories import v3_history
 from tests.oracle.random_v4_histories import v4_history
@@ -74,6 +75,11 @@ def compare_probe_history(seed: int) -> str | None:
 def compare_support_history(seed: int) -> str | None:
     """How they differ on `support_history(seed)`, or None."""
     return difference(support_history(seed))
+
+
+def compare_successor_history(seed: int) -> str | None:
+    """How they differ on `successor_history(seed)`, with restarts or without, or None."""
+    return difference(successor_history(seed), restarts=True)
 
 
 def compare_plan_history(seed: int) -> str | None:

@@ -5,7 +5,7 @@ from datetime import date
 from fractions import Fraction
 from typing import Any
 
-from tests.oracle.clock import ZURICH, day_start, local_date, parse
+from tests.oracle.clock import ZURICH, day_start, later, local_date, parse
 from tests.oracle.terms import BUILT_IN_TERMS, TERMS_EVENTS, Terms, read_terms
 
 Event = dict[str, Any]
@@ -75,6 +75,8 @@ class History:
     highest_prices: dict[Any, list[str]] = field(default_factory=dict)  # cached by `support`
     fees: dict[Any, Fraction] = field(default_factory=dict)  # cached by `fees`
     claims_ran_from: dict[Any, set[date]] = field(default_factory=dict)  # by subscription and closed month
+    marked_at: int | None = None  # when the first marker was recorded
+    decided: dict[str, date] = field(default_factory=dict)  # the end of the quota years that were over then
     reached: set[str] = field(default_factory=set)  # rules that had an effect: random histories need them all
 
     @property
@@ -165,7 +167,12 @@ def _is_valid_ticket_event(history: History, event: Event) -> bool:
 def record_event(history: History, event: Event, recorded_at: int) -> None:
     """Adds an accepted event."""
     kind = event["type"]
-    if kind in START_EVENTS:
+    if history.marked_at is None:
+        event = {name: value for name, value in event.items() if name != "successor"}
+    if kind == "RulesCorrected" and history.marked_at is None:
+        history.marked_at, today = recorded_at, history.local_date(recorded_at)
+        history.decided = {name: _end_of_past_years(history, name, today) for name in history.starts}
+    elif kind in START_EVENTS:
         history.starts[event["subscription"]] = event
     elif kind == "TicketOpened":
         history.tickets[event["ticket"]] = _ticket_with_coverage(history, event, recorded_at)
@@ -192,6 +199,13 @@ def record_event(history: History, event: Event, recorded_at: int) -> None:
     ):
         if kind in kinds:
             events_by_id.setdefault(event[key], []).append(event)
+
+
+def _end_of_past_years(history: History, subscription: str, today: date) -> date:
+    ends = [later(starts_on(history, subscription), 12 * number) for number in range(1, 20)]
+    if (end := ends_on(history, subscription)) is not None and end <= today:
+        return end
+    return max((end for end in ends if end <= today), default=date.min)
 
 
 def _ticket_with_coverage(history: History, event: Event, recorded_at: int) -> Ticket:

@@ -139,6 +139,11 @@ The worst target, usage and claims
     up to the close. In a period with a correction, every target counts. After the close, the date never
     moves back, even while the credit is 0.
 55. Under a claim of form 5, a published deadline never moves back, and a later one causes a revision of 0.
+Successors
+56. After the first RulesCorrected, work from the `ends_on` of its ticket's subscription on counts for the
+    successor, or for that one's successor. A quota year that was over at the marker gets no such work.
+57. A named successor must start on `ends_on` or the day before, and no other is chosen until it has started.
+    If it never runs and names no successor itself, or if none is named, the lowest id that fits is chosen.
 """
 
 from collections.abc import Iterable
@@ -224,8 +229,12 @@ class Oracle:
         if event["type"] in TICKET_EVENTS:
             emitted += self._apply_ticket_event(event["ticket"])
         affected = {name for one in effective for name in self._affected_subscriptions(one)}
-        for subscription in sorted(affected, key=self._sort_key):
-            if event["type"] not in TICKET_EVENTS or creditable_tickets(self.history, subscription):
+        may_succeed = self.history.starts if self.history.marked_at is not None else ()
+        for subscription in sorted({*affected, *may_succeed}, key=self._sort_key):
+            is_about_uptime = event["type"] not in TICKET_EVENTS or creditable_tickets(
+                self.history, subscription
+            )
+            if subscription in affected and is_about_uptime:
                 emitted += self._restate_uptime(subscription, now)
             emitted += self._restate_years(subscription, now)
         return emitted + self._pass_time(now, computed_at=now)

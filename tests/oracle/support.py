@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from tests.oracle.clock import later, next_day, parse, show
 from tests.oracle.history import History, Ticket, ends_on, in_force, starts_on, terms_of
+from tests.oracle.successors import charged_for_work
 from tests.oracle.support_hours import ELAPSED_TIME, MINUTE, OpenMinutes, hours_of_terms
 
 HOUR_MINUTES = 60
@@ -263,15 +264,21 @@ def _highest(history: History, subscription: str, first: date) -> list[str]:
 
 def work(history: History, subscription: str, first: date) -> dict[str, int]:
     """Minutes of each ticket that count in the year; no ticket with none."""
-    after, ends = year_after(history, subscription, first), ends_on(history, subscription)
+    after = year_after(history, subscription, first)
     minutes_by_ticket: dict[str, int] = {}
     for name, ticket in history.tickets.items():
-        if ticket.subscription != subscription or ticket.kind() != "account":
+        if ticket.subscription is None or ticket.kind() != "account":
             continue
         for minutes, at in ticket.entries().values():
             day = history.local_date(at)
-            if first <= day < after and (ends is None or day < ends) and minutes:
-                minutes_by_ticket[name] = minutes_by_ticket.get(name, 0) + minutes
+            if not (first <= day < after and minutes):
+                continue
+            if charged_for_work(history, ticket.subscription, day) != subscription:
+                continue
+            if ticket.subscription != subscription and day < history.decided.get(subscription, date.min):
+                history.reached.add("year that was over at the marker")
+                continue
+            minutes_by_ticket[name] = minutes_by_ticket.get(name, 0) + minutes
     return minutes_by_ticket
 
 

@@ -19,6 +19,7 @@ from tests.oracle.compare import (
     compare_plan_history,
     compare_plan_support_history,
     compare_probe_history,
+    compare_successor_history,
     compare_support_history,
     compare_v3_history,
     compare_v4_history,
@@ -28,6 +29,7 @@ from tests.oracle.history import Event
 from tests.oracle.model import Line, Oracle, end_of_history
 from tests.oracle.random_calendars import compare_support_hours
 from tests.oracle.random_exclusions import exclusion_history
+from tests.oracle.random_successor_histories import successor_history
 from tests.oracle.random_v3_histories import v3_history
 from tests.oracle.random_v4_histories import v4_history
 from tests.oracle.random_v5_histories import v5_history
@@ -74,6 +76,7 @@ EXCLUSION_RULES = {
     *(f"exclusion of {state}" for state in ("down", "up", "unmeasured", "requests")),
     *("exclusion in limited maintenance", "EventRejected"),
 }
+SUCCESSOR_RULES = {"named successor", "successor in two steps", "year that was over at the marker"}
 SAMPLES: dict[object, Sequence[int]] = {
     compare_exclusion_history: EXCLUSION_SAMPLE,
     compare_v3_history: V3_SAMPLE,
@@ -99,6 +102,7 @@ def pool() -> Iterator[ProcessPoolExecutor]:
     [
         (compare_history, 2_000),
         (compare_support_history, 2_000),
+        (compare_successor_history, 1_000),
         (compare_plan_history, 500),
         (compare_plan_support_history, 500),
         (compare_v3_history, 500),
@@ -164,6 +168,7 @@ def cases_of_years(emitted: list[Event]) -> Iterator[str]:
         (v4_history, V4_SAMPLE, V4_RULES),
         (v5_history, V5_SAMPLE, V5_RULES),
         (exclusion_history, EXCLUSION_SAMPLE, EXCLUSION_RULES),
+        (successor_history, range(0, 100, 10), SUCCESSOR_RULES),
     ],
 )
 def test_the_sample_reaches_each_rule_of_its_form(

@@ -108,6 +108,7 @@ def _encode_subscription(subscription: SubscriptionHistory) -> bytes:
         day: replace(year, used_minutes=0, minutes_by_ticket={}, warned_percents=[])
         for day, year in subscription.quota_years.items()
     }
+    subscription = replace(subscription, successors=None, predecessors=None)  # they follow from the work
     return encode_state(replace(subscription, evaluated_at=0, quota_years=years, worked_tickets={}))
 
 

@@ -260,8 +260,9 @@ def _quotas(history: History, subscription: SubscriptionHistory, month: date) ->
             continue
         work = []
         for ticket in (name for name, minutes in year.minutes_by_ticket.items() if minutes):
-            for name, entry in history.tickets[ticket].work.items():
-                counts_in, minutes = count_work(subscription, entry, history.terms)
+            state = history.tickets[ticket]
+            for name, entry in state.work.items():
+                counts_in, minutes = count_work(subscription, state.subscription, entry, history.terms)
                 done_on = calendar.local_date(entry.at, history.terms.zone)
                 if counts_in == starts_on and minutes and done_on < following:
                     work.append(Work(ticket=ticket, entry=name, done_on=done_on, minutes=minutes))

@@ -129,8 +129,9 @@ def _add_quota(months: Months, history: History, subscription: SubscriptionHisto
             included = so_far
         worked: Counter[date] = Counter()
         for ticket in (name for name, minutes in year.minutes_by_ticket.items() if minutes):
-            for entry in history.tickets[ticket].work.values():
-                counts_in, minutes = count_work(subscription, entry, history.terms)
+            state = history.tickets[ticket]
+            for entry in state.work.values():
+                counts_in, minutes = count_work(subscription, state.subscription, entry, history.terms)
                 if counts_in == starts_on and minutes:
                     worked[calendar.month_of(calendar.local_date(entry.at, history.terms.zone))] += minutes
         used = 0

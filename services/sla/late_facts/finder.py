@@ -169,8 +169,9 @@ class _Finder:
         # Here a withheld change counts from the day on which it was recorded, not from the next. Otherwise
         # each new price that is entered on the day of a renewal would be marked for that year's quota.
         own = [replace(one, recorded_at=one.recorded_at - DAY) for one in self._own]
+        rebuilt = rebuild_subscription(own, withheld, self._zone)
         return quota_fields(
-            rebuild_subscription(own, withheld, self._zone),
+            replace(rebuilt, predecessors=true.predecessors, decided_until=true.decided_until),
             true.quota_years,
             {name: one for name, one in worked.items() if one.covered},
             self._shared.terms_after(history.position, withheld),

@@ -114,7 +114,7 @@ class TicketFacts:
         return has_work or len({(one.late, one.ticket.covered) for one in replays}) > 1
 
     def _count_work(self, at: int) -> object:
-        return count_work(self._true, WorkEntry(1, at), self._shared.history.terms)
+        return count_work(self._true, self._true.subscription, WorkEntry(1, at), self._shared.history.terms)
 
 
 def replay_ticket(

@@ -24,6 +24,7 @@ from services.sla.projections.engine.held_corrections import HeldCorrections, He
 from services.sla.projections.engine.history import History, InvalidEvent, extend_digest
 from services.sla.projections.engine.quiet_targets import QuietTargets, unaffected_until
 from services.sla.projections.engine.short_outages import changes_nothing
+from services.sla.projections.engine.successors import Successors
 from services.sla.projections.engine.tickets import Tickets
 from services.sla.projections.engine.timers import DEADLINE, QUOTA, RESOLUTION, UPTIME, Timers
 from services.sla.projections.measures import subscriptions, timeline
@@ -71,7 +72,10 @@ class SlaProjection:
 
     def __init__(self, history: History) -> None:
         self.history = history
-        self._tickets = Tickets(history, self._schedule_deadline, self._lateness_changed)
+        self._successors = Successors(history)
+        self._tickets = Tickets(
+            history, self._schedule_deadline, self._lateness_changed, self._successors.link_if_worked
+        )
         self._cohorts = Cohorts()
         self._shared: dict[Any, Any] = {}
         """The cache shared by every `SubscriptionView`. Empty it whenever a timeline or the terms change."""
@@ -187,7 +191,7 @@ class SlaProjection:
         if self.history.rules_corrected:
             return ()
         self.history.rules_corrected = True
-        return ()
+        return self._link_earlier_successors()
 
     # Targets
 
@@ -353,14 +357,15 @@ class SlaProjection:
         _check_price(event.price)
         subscription = subscriptions.start_subscription(event)
         self.history.subscriptions[event.subscription] = subscription
-        return self._update_subscription(subscription, subscription.starts_on)
+        self._successors.add(subscription)
+        return self._update_with_successors(subscription, subscription.starts_on)
 
     def _subscription_changed(self, event: events.SubscriptionChanged) -> Sequence[EmittedEvent]:
         subscription = self._subscription(event.account, event.subscription)
         if isinstance(event.price, Amount):
             _check_price(event.price)
         subscriptions.change_subscription(subscription, event)
-        return self._update_subscription(subscription, event.effective_on)
+        return self._update_with_successors(subscription, event.effective_on)
 
     def _subscription_cancelled(self, event: events.SubscriptionCancelled) -> Sequence[EmittedEvent]:
         subscription = self._subscription(event.account, event.subscription)
@@ -370,7 +375,8 @@ class SlaProjection:
         if not ends:
             return ()  # a cancellation was withdrawn twice
         subscription.ends_on = event.ends_on
-        return self._update_subscription(subscription, min(ends))
+        subscription.successor = event.successor if event.ends_on and self.history.rules_corrected else None
+        return self._update_with_successors(subscription, min(ends))
 
     def _usage_charged(self, event: events.UsageCharged) -> Sequence[EmittedEvent]:
         subscription = self._subscription(event.account, event.subscription)
@@ -391,6 +397,8 @@ class SlaProjection:
             raise InvalidEvent(str(error)) from None
         self._shared = {}
         emitted: list[EmittedEvent] = [*self._notify_accounts(event)] if event.major else []
+        if history.terms.zone != zone:  # work near midnight can now lie after the end of its subscription
+            self._link_all_successors()
         for subscription in _in_order(history.subscriptions.values()):
             since = event.effective_on
             if history.terms.zone != zone:  # a new time zone moves the start of every date
@@ -433,6 +441,33 @@ class SlaProjection:
         self._schedule_uptime(view)
         self._schedule_quota(subscription)
         return emitted
+
+    def _update_with_successors(self, changed: SubscriptionHistory, since: date) -> list[EmittedEvent]:
+        """Like `_update_subscription`, but also recounts the quota of each subscription that has become a
+        successor through the change, or is none any more."""
+        affected, emitted = self._successors.update(changed), list[EmittedEvent]()
+        for name in sorted({changed.subscription, *affected}):
+            if name == changed.subscription:
+                emitted += self._update_subscription(changed, since)
+            if name in affected:
+                emitted += self._recount_quota(self.history.subscriptions[name])
+        return emitted
+
+    def _link_earlier_successors(self) -> list[EmittedEvent]:
+        """At the marker, lets the running quota years of successors count their predecessors' work."""
+        history = self.history
+        for subscription in history.subscriptions.values():
+            quota.keep_past_years(subscription, calendar.local_date(history.recorded_at, history.terms.zone))
+        return [event for one in self._link_all_successors() for event in self._recount_quota(one)]
+
+    def _link_all_successors(self) -> list[SubscriptionHistory]:
+        known = self.history.subscriptions
+        affected = {name for one in known.values() for name in self._successors.link_if_worked(one)}
+        return _in_order(known[name] for name in affected)
+
+    def _recount_quota(self, subscription: SubscriptionHistory) -> Sequence[EmittedEvent]:
+        history = self.history
+        return quota.update_quota(subscription, history.tickets, history.terms, date.min, history.recorded_at)
 
     def _lateness_changed(
         self, subscription: SubscriptionHistory, due_at: int, now: int

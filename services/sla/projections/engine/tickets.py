@@ -28,11 +28,13 @@ from shared import calendar
 
 
 class Tickets:
-    """Applies ticket events to the tickets of one journal partition. It has two callbacks:
+    """Applies ticket events to the tickets of one journal partition. It has three callbacks:
 
     - `schedule(ticket_id, ticket)` is called whenever a `timer_at` of the ticket may have changed.
     - `update_credits(subscription, due_at, now)` is called whenever the credit for the response deadline
       `due_at` may have changed. Both times are in ms.
+    - `link(subscription, times)` is called with the time (ms) of new work, and may set the subscription's
+      `successors`.
     """
 
     def __init__(
@@ -40,10 +42,12 @@ class Tickets:
         history: History,
         schedule: Callable[[str, TicketHistory], None] = lambda *_: None,
         update_credits: Callable[[SubscriptionHistory, int, int], Sequence[EmittedEvent]] = lambda *_: (),
+        link: Callable[[SubscriptionHistory, Sequence[int]], object] = lambda *_: None,
     ) -> None:
         self._history = history
         self._schedule = schedule
         self._update_credits = update_credits
+        self._link = link
         self._response_terms: dict[tuple[int, str | None, str, events.Deployment], ResponseTerms | None] = {}
         """The cache of `terms_of`, by the number of the terms' version, the plan, the zone and the
         deployment."""
@@ -187,7 +191,11 @@ class Tickets:
         self._history.tickets[event.ticket] = ticket
         if not ticket.covered or not ticket.work:
             return ()
-        return quota.reclassify_ticket(self._subscription(ticket), event.ticket, ticket, self._history.terms)
+        return [
+            emitted
+            for one in self._with_successors(ticket)
+            for emitted in quota.reclassify_ticket(one, event.ticket, ticket, self._history.terms)
+        ]
 
     def _record_work(self, event: events.WorkLogged | events.WorkCorrected) -> Sequence[EmittedEvent]:
         ticket = self._ticket(event)
@@ -204,8 +212,17 @@ class Tickets:
         self._history.tickets[event.ticket] = ticket
         if not ticket.covered:
             return ()
-        subscription = self._subscription(ticket)
-        return quota.record_work(subscription, event.ticket, ticket, before, after, self._history.terms)
+        self._link(self._subscription(ticket), (after.at,))
+        return [
+            emitted
+            for one in self._with_successors(ticket)
+            for emitted in quota.record_work(one, event.ticket, ticket, before, after, self._history.terms)
+        ]
+
+    def _with_successors(self, ticket: TicketHistory) -> list[SubscriptionHistory]:
+        """The subscriptions for which the work on a covered ticket can count, sorted by id."""
+        names = ticket.subscription, *(self._subscription(ticket).successors or ())
+        return [self._history.subscriptions[name] for name in sorted(names)]
 
     def _ticket(self, event: events.TicketEvent) -> TicketHistory:
         """Returns a copy of the event's ticket. Raises InvalidEvent."""

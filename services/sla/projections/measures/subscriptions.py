@@ -116,7 +116,8 @@ class SubscriptionHistory(Struct, gc=False):
     quota_years: dict[date, QuotaYear] = {}
     """The support quota of each subscription year that has begun, by the year's first day."""
     worked_tickets: dict[date, dict[str, None]] = {}
-    """The tickets with work done in a subscription year, by the year's first day."""
+    """The tickets with work done in a subscription year, by the year's first day. The tickets of
+    predecessors are included."""
     plans: PlanHistory = None
     quarter_credits: dict[date, GrantedCredit] | None = None
     """The credits for quarterly uptime, by the quarter's first day; None until the first is granted."""
@@ -127,6 +128,15 @@ class SubscriptionHistory(Struct, gc=False):
     """The credits for yearly uptime, by the year's first day; None until the first is granted."""
     usage: dict[date, Usage] | None = None
     """The usage fees, by the month's first day; None until the first is charged."""
+    successor: str | None = None
+    """The successor that the latest cancellation names."""
+    successors: tuple[str, ...] | None = None
+    """The successor, its successor and so on; None until work is done after the subscription's end."""
+    predecessors: dict[str, date] | None = None
+    """The subscriptions that have this one among their `successors`, each with the day from which the work on
+    its tickets counts here."""
+    decided_until: date | None = None
+    """The work of predecessors before this day does not count: its quota year was over at the marker."""
 
     def plan_on(self, day: date) -> str | None:
         """The name of the subscription's plan on `day`, even if the terms lack that plan; None for no

@@ -6,11 +6,13 @@ depend only on the history and the terms. When either differs from its published
 A year uses the terms and the plan of its first day, and is not opened if these have no quota. If a later
 change removes the quota of a year that is already open, its quota and used time are set to 0 and its warnings
 are withdrawn.
+
+After the marker, work on a ticket of a subscription that has ended counts for its successor.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from datetime import date, timedelta
 from functools import lru_cache
 
@@ -97,9 +99,46 @@ def redate_work(subscription: SubscriptionHistory, tickets: Mapping[str, TicketH
     Work near midnight can fall into another year. The caller must then call `update_quota` to recount it.
     """
     for name in [name for names in subscription.worked_tickets.values() for name in names]:
-        for entry in tickets[name].work.values():
-            starts_on = _year_of(subscription, calendar.local_date(entry.at, zone))
-            subscription.worked_tickets.setdefault(starts_on, {})[name] = None
+        _note_work(subscription, name, tickets[name], zone)
+
+
+def keep_past_years(subscription: SubscriptionHistory, today: date) -> None:
+    """Keeps the work of predecessors out of the quota years that are over `today`, the day of the marker."""
+    has_ended = _has_ended(subscription, today)
+    subscription.decided_until = subscription.ends_on if has_ended else _year_of(subscription, today)
+
+
+def take_over_work(
+    subscription: SubscriptionHistory,
+    predecessor: SubscriptionHistory,
+    since: date | None,
+    tickets: Mapping[str, TicketHistory],
+    zone: str,
+) -> bool:
+    """Lets the work on the predecessor's tickets count for `subscription` from the day `since`, or no longer
+    if that is None. Returns whether this is a change; the caller must then call `update_quota`."""
+    days = subscription.predecessors = subscription.predecessors or {}
+    before = days.pop(predecessor.subscription, None)
+    if since is not None:
+        days[predecessor.subscription] = since
+        for name, ticket in list_own_tickets(predecessor, tickets) if before is None else ():
+            _note_work(subscription, name, ticket, zone)
+    return since != before
+
+
+def list_own_tickets(
+    subscription: SubscriptionHistory, tickets: Mapping[str, TicketHistory]
+) -> Iterator[tuple[str, TicketHistory]]:
+    """Yields the tickets with work that were opened under the subscription, each with its id."""
+    for name in dict.fromkeys(name for names in subscription.worked_tickets.values() for name in names):
+        if (ticket := tickets[name]).subscription == subscription.subscription:
+            yield name, ticket
+
+
+def _note_work(subscription: SubscriptionHistory, name: str, ticket: TicketHistory, zone: str) -> None:
+    for entry in ticket.work.values():
+        starts_on = _year_of(subscription, calendar.local_date(entry.at, zone))
+        subscription.worked_tickets.setdefault(starts_on, {})[name] = None
 
 
 def reclassify_ticket(
@@ -129,14 +168,14 @@ def record_work(
 
     `before` is the entry before the correction, or None for a new entry.
     """
-    starts_on, minutes = count_work(subscription, after, terms)
+    starts_on, minutes = count_work(subscription, ticket.subscription, after, terms)
     subscription.worked_tickets.setdefault(starts_on, {})[name] = None
     if ticket.kind != "account":
         return []
     if before is None:
         return _add_minutes(subscription, starts_on, name, minutes, terms)
     added = {starts_on: minutes}
-    starts_on, minutes = count_work(subscription, before, terms)
+    starts_on, minutes = count_work(subscription, ticket.subscription, before, terms)
     added[starts_on] = added.get(starts_on, 0) - minutes
     return [
         event
@@ -145,13 +184,20 @@ def record_work(
     ]
 
 
-def count_work(subscription: SubscriptionHistory, entry: WorkEntry, terms: TermsVersions) -> tuple[date, int]:
+def count_work(
+    subscription: SubscriptionHistory, opened_under: str, entry: WorkEntry, terms: TermsVersions
+) -> tuple[date, int]:
     """Returns the first day of the quota year in which the work was done, and the minutes that count.
 
-    No minutes count for work after the end of the service window, or in a year without a quota.
+    No minutes count for work after the end of the service window, or in a year without a quota. If the ticket
+    was `opened_under` another subscription, its work counts only from the day on which this one took over.
     """
     day = calendar.local_date(entry.at, terms.zone)
     starts_on = _year_of(subscription, day)
+    if opened_under != subscription.subscription:
+        since = (subscription.predecessors or {}).get(opened_under, date.max)
+        if day < max(since, subscription.decided_until or since):
+            return starts_on, 0
     if _has_ended(subscription, day) or _terms_of(subscription, starts_on, terms) is None:
         return starts_on, 0
     return starts_on, entry.minutes
@@ -183,7 +229,7 @@ def _minutes_by_year(
     """Returns the minutes of quota that the ticket uses, by the first day of each year with work on it."""
     years: dict[date, int] = {}
     for entry in ticket.work.values():
-        starts_on, minutes = count_work(subscription, entry, terms)
+        starts_on, minutes = count_work(subscription, ticket.subscription, entry, terms)
         years[starts_on] = years.get(starts_on, 0) + (minutes if ticket.kind == "account" else 0)
     return years
 
