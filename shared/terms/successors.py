@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from datetime import date, timedelta
-from functools import partial
 from typing import NamedTuple
 
 from shared.terms.plans import ByDate
@@ -39,33 +38,31 @@ def takes_over(old: Service, new: Service) -> bool:
     return bool(own & others) or not (own or others)
 
 
-def list_successors(first: Service, list_candidates: Callable[[date], Iterable[Service]]) -> dict[str, date]:
+def list_successors(
+    first: Service, list_candidates: Callable[[date, str | None], Iterable[Service]]
+) -> dict[str, date]:
     """Returns the ids of the successor of `first`, of that one's successor and so on, each with the day from
-    which it takes over. `list_candidates(ends_on)` must return the account's subscriptions that start on that
-    day or the day before, sorted by id.
+    which it takes over. `list_candidates(ends_on, named)` must return the account's subscriptions that start
+    on that day or the day before, sorted by id. If `named` is an id, it must return no other subscription.
 
     A named successor wins, and is waited for until it has started. It is passed over if it was cancelled from
     its first day without a successor of its own. Otherwise the first candidate that takes over is chosen.
     """
     found, old, since = dict[str, date](), first, date.min
 
-    def find_next(ends_on: date, fits: Callable[[Service], bool]) -> Service | None:
-        unseen = (one for one in list_candidates(ends_on) if one.subscription not in found)
-        return next((one for one in unseen if one.subscription != first.subscription and fits(one)), None)
+    def list_unseen(ends_on: date, named: str | None) -> Iterator[Service]:
+        seen = {first.subscription, *found}
+        return (one for one in list_candidates(ends_on, named) if one.subscription not in seen)
 
     while old.ends_on is not None:
-        new = find_next(old.ends_on, partial(_is_named_by, old)) if old.successor else None
+        new = next(list_unseen(old.ends_on, old.successor), None) if old.successor else None
         if not old.successor or (new and new.ends_on == new.starts_on and not new.successor):
-            new = find_next(old.ends_on, partial(takes_over, old))
+            new = next((one for one in list_unseen(old.ends_on, None) if takes_over(old, one)), None)
         if new is None:
             break
         found[new.subscription] = since = max(since, old.ends_on)
         old = new
     return found
-
-
-def _is_named_by(old: Service, new: Service) -> bool:
-    return old.successor == new.subscription
 
 
 def _targets_in_service(service: Service) -> set[str]:

@@ -33,9 +33,8 @@ def read_successors(connection: Connection, *conditions: ColumnElement[bool]) ->
     )
     known: dict[str | None, tuple[str, Service]] = {}
     candidates: dict[tuple[str, date], list[Service]] = defaultdict(list)
-    for account, name, starts_on, ends_on, successor, effective_on, targets in sorted(
-        rows, key=lambda row: row[1]
-    ):
+    by_id = sorted(rows, key=lambda row: row.subscription)  # PostgreSQL would sort by its locale
+    for account, name, starts_on, ends_on, successor, effective_on, targets in by_id:
         if name not in known:
             known[name] = account, Service(starts_on, ends_on, ByDate([starts_on], [()]), name, successor)
             for day in (starts_on, starts_on + _DAY):
@@ -46,7 +45,11 @@ def read_successors(connection: Connection, *conditions: ColumnElement[bool]) ->
         if subscription not in known:
             return subscription
         account, first = known[subscription]
-        found = list_successors(first, lambda ends_on: candidates[account, ends_on])
+
+        def list_candidates(ends_on: date, named: str | None) -> list[Service]:
+            return [one for one in candidates[account, ends_on] if named in (None, one.subscription)]
+
+        found = list_successors(first, list_candidates)
         return next((name for name in reversed(found) if found[name] <= day), subscription)
 
     return follow

@@ -376,7 +376,7 @@ class SlaProjection:
         if not ends:
             return ()  # a cancellation was withdrawn twice
         subscription.ends_on = event.ends_on
-        subscription.successor = event.successor if event.ends_on and self.history.rules_corrected else None
+        subscription.successor = event.successor
         return self._update_with_successors(subscription, min(ends))
 
     def _usage_charged(self, event: events.UsageCharged) -> Sequence[EmittedEvent]:

@@ -6,7 +6,7 @@ thousands of subscriptions without making its events slow.
 
 from __future__ import annotations
 
-from bisect import insort
+from bisect import bisect_left, bisect_right, insort
 from collections import defaultdict
 from collections.abc import Iterable
 from datetime import date, timedelta
@@ -45,10 +45,11 @@ class Successors:
         subscriptions, new = self._history.subscriptions, _service(changed)
         affected = self.link_if_worked(changed)
         for name in self._linked.get(changed.account, ()):
-            chain = (subscriptions[one] for one in (name, *(subscriptions[name].successors or ())))
-            if any(
-                one is changed or one.successor == new.subscription or takes_over(_service(one), new)
-                for one in chain
+            chain = name, *(subscriptions[name].successors or ())
+            if new.subscription in chain or any(
+                one.successor == new.subscription or takes_over(_service(one), new)
+                for one in map(subscriptions.__getitem__, chain)
+                if one.ends_on and one.successor not in chain
             ):
                 affected |= self._link(subscriptions[name])
         return affected
@@ -69,8 +70,10 @@ class Successors:
     def _link(self, subscription: SubscriptionHistory) -> set[str]:
         known, tickets, zone = self._history.subscriptions, self._history.tickets, self._history.terms.zone
 
-        def list_candidates(ends_on: date) -> Iterable[Service]:
-            names = self._candidates.get((subscription.account, ends_on), ())
+        def list_candidates(ends_on: date, named: str | None) -> Iterable[Service]:
+            names = self._candidates.get((subscription.account, ends_on), [])
+            if named:
+                names = names[bisect_left(names, named) : bisect_right(names, named)]
             return (_service(known[name]) for name in names)
 
         found = list_successors(_service(subscription), list_candidates)
