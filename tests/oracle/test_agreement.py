@@ -76,9 +76,11 @@ EXCLUSION_RULES = {
     *(f"exclusion of {state}" for state in ("down", "up", "unmeasured", "requests")),
     *("exclusion in limited maintenance", "EventRejected"),
 }
+SUCCESSOR_SAMPLE = (1, 6, 12, 15, 19, 25, 29, 30, 31, 40, 44, 49)
 SUCCESSOR_RULES = {"named successor", "successor in two steps", "year that was over at the marker"}
 SAMPLES: dict[object, Sequence[int]] = {
     compare_exclusion_history: EXCLUSION_SAMPLE,
+    compare_successor_history: SUCCESSOR_SAMPLE,
     compare_v3_history: V3_SAMPLE,
     compare_v4_history: V4_SAMPLE,
     compare_v5_history: V5_SAMPLE,
@@ -168,7 +170,7 @@ def cases_of_years(emitted: list[Event]) -> Iterator[str]:
         (v4_history, V4_SAMPLE, V4_RULES),
         (v5_history, V5_SAMPLE, V5_RULES),
         (exclusion_history, EXCLUSION_SAMPLE, EXCLUSION_RULES),
-        (successor_history, range(0, 100, 10), SUCCESSOR_RULES),
+        (successor_history, SUCCESSOR_SAMPLE, SUCCESSOR_RULES),
     ],
 )
 def test_the_sample_reaches_each_rule_of_its_form(
