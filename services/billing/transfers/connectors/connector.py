@@ -75,7 +75,7 @@ class PlacedCredit(_Dated, frozen=True):
     - `problem` says what a person must do before the document is issued.
     - `needs_payout` is True if the document owes the customer money instead of lowering a debt (see
       `PaysOut`).
-    - `issued_at` and `document_date` are the document's time of issue and printed date, if known.
+    - `issued_at` and `document_date` are the document's time of issue and its date in the books, if known.
     """
 
     id: str

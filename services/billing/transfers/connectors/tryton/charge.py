@@ -85,10 +85,15 @@ def line_amount(line: Record) -> Decimal:
     return Decimal(str(line["quantity"])) * decode_amount(line["unit_price"])
 
 
+def booking_date(invoice: Record) -> date:
+    """Returns the date by which Tryton books and taxes an invoice, or `date.max` for an undated draft."""
+    return decode_date(invoice["accounting_date"] or invoice["invoice_date"], date.max)
+
+
 def _sort_nearest(invoices: Sequence[Record], day: date) -> list[Record]:
     """Sorts invoices by preference: those up to `day`, latest first, then later ones, earliest first. Each of
     the two groups is limited to about a year."""
-    dated = sorted((decode_date(one["invoice_date"], date.max), one["id"], one) for one in invoices)
+    dated = sorted((booking_date(one), one["id"], one) for one in invoices)
     before = [one for one in dated if one[0] <= day][::-1]
     after = [one for one in dated if one[0] > day]
     return [

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from datetime import date
 from typing import Any
 
 from pydantic import Field, SecretStr
@@ -11,12 +10,17 @@ from pydantic_settings import SettingsConfigDict
 
 from garant.money import Amount
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits, PlacedCredit
-from services.billing.transfers.connectors.tryton.charge import LINE, Charge, find_charge, line_amount
+from services.billing.transfers.connectors.tryton.charge import (
+    LINE,
+    Charge,
+    booking_date,
+    find_charge,
+    line_amount,
+)
 from services.billing.transfers.connectors.tryton.client import (
     Record,
     TrytonClient,
     decode_amount,
-    decode_date,
     encode_amount,
     encode_date,
     encode_instant,
@@ -72,7 +76,7 @@ class TrytonConnector:
 
     def find(self, credit: CreditLine) -> list[PlacedCredit]:
         fields = ["quantity", "unit_price", "amount", "origin", "invoice.state", "invoice.number"]
-        fields.append("invoice.invoice_date")
+        fields += ["invoice.invoice_date", "invoice.accounting_date"]
         of_credit = [["note", "=", credit.reference], ["invoice.state", "!=", "cancelled"]]
         return [self._to_placed(line) for line in self._client.search(LINE, of_credit, fields)]
 
@@ -82,7 +86,7 @@ class TrytonConnector:
         exact = line_amount(line)
         amount = Amount(-int(exact if exact % 1 == 0 else decode_amount(line["amount"])))
         if (invoice := line["invoice."])["state"] in _ISSUED:
-            day = invoice["invoice_date"] and decode_date(invoice["invoice_date"], date.min)
+            day = invoice["invoice_date"] and booking_date(invoice)
             return PlacedCredit(str(line["id"]), amount, invoice["number"], document_date=day)
         if (missed := self._read_missed(line)) is None:
             return PlacedCredit(str(line["id"]), amount)
