@@ -207,6 +207,9 @@ class MonthResponse(Answer):
         "for a quarter or a year"
     )
     terms: str = Field(description="The version of the terms that the month is judged by")
+    promised_percent: str | None = Field(
+        default=None, description="The uptime that those terms promise for the month, its quarter or its year"
+    )
     quarter: QuarterResponse | None = Field(
         default=None,
         description="The uptime of the whole quarter. Set only on a quarter's last month, if uptime is "

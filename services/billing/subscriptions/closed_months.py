@@ -117,6 +117,7 @@ def describe_months(connection: Connection, months: Sequence[Row[Any]]) -> list[
         subscription = subscriptions.get(row.subscription)
         promise = None if subscription is None else uptime_promise(subscription, row.month, versions)
         month = {name: value for name, value in row._mapping.items() if name not in LONGER_PERIODS}
+        month["promised_percent"] = promise and str(promise.target_percent)
         excluded_ms = row.excluded_ms or 0
         month["measured_ms"] += excluded_ms - left_out_ms(excluded_ms, promise)
         if subscription and (length := period_of_month(subscription, row.month, versions).length) != "month":

@@ -287,6 +287,15 @@ def test_the_last_month_of_a_longer_period_is_awaited_until_it_has_its_figures(b
     assert billing.read(is_last_month_closed, ended)
 
 
+def test_a_month_has_the_promise_of_its_first_day(http, billing):
+    start(http)
+    change(http, "2025-11-15", plan="gold")
+    for month in ("2025-11", "2025-12"):
+        close(billing, month)
+    months = http.get("/months?account=A-1&since=2025-11-01").json()
+    assert [one["promised_percent"] for one in months] == ["99.5", "99.9"]
+
+
 @ON_BOTH
 @pytest.mark.parametrize(
     ("plan", "month_ms", "quarter_ms"), [("out", 290, 890), ("up", 390, 990), ("quarterly", 390, 990)]
