@@ -181,13 +181,19 @@ def test_a_customer_s_page_says_when_the_budget_runs_out_and_what_that_costs(rea
     ) in read("/customers/A-3")
 
 
-def test_a_customer_s_page_has_the_promise_of_the_budget_or_else_of_any_target(read, served, answers):
-    month = {"subscription": "S-4", "month": "2026-10", "uptime_percent": "100.000", "met": True}
-    answers["months"] = [month | {"down_ms": 0, "revision": 1}]
-    answers["targets"][0]["promised_percent"] = "99.1"
-    assert "SLA: 99.5" in read("/customers/A-3")
-    served.replica.problem = "the journal is still being read"
-    assert "SLA: 99.1" in read("/customers/A-3")
+def test_a_customer_s_page_heads_each_month_with_the_promise_that_judged_it(read, answers):
+    month = {"subscription": "S-4", "uptime_percent": "99.200", "down_ms": 1, "revision": 1}
+    answers["months"] = [
+        month | {"month": "2026-06", "met": True, "promised_percent": "99"},
+        month | {"month": "2026-08", "met": True, "promised_percent": "99.0"},
+        month | {"month": "2026-09", "met": False, "promised_percent": "99.9"},
+        month | {"month": "2026-10", "met": None, "promised_percent": "99.9", "period": "quarter"},
+    ]
+    assert (
+        "Monthly uptime SLA: 99% Jun 99.200% Jul – Aug 99.200% "
+        "Monthly uptime SLA: 99.9% Sep 99.200% SLA breached "
+        "Monthly uptime SLA: 99.9% per quarter Oct 99.200%"
+    ) in read("/customers/A-3")
 
 
 def test_a_target_s_page_has_the_budgets_of_those_who_depend_on_it(read, served, answers):

@@ -29,9 +29,9 @@ from garant.client.billing.subscriptions import (
 from garant.client.billing.usage import LIST_USAGE
 from garant.client.sla import LIST_TARGET_STATES, TargetStateResponse
 from garant.client.status.account_month import GET_ACCOUNT_MONTH, LIST_CONSEQUENCES, AccountMonth
-from garant.client.status.budgets import LIST_ACCOUNT_BUDGETS, Budget
+from garant.client.status.budgets import LIST_ACCOUNT_BUDGETS
 from garant.client.status.late_facts import LIST_LATE_FACTS
-from garant.client.status.targets import GET_MEASURING, LIST_TARGETS
+from garant.client.status.targets import GET_MEASURING
 from garant.client.support.contacts import (
     GET_DOMAINS,
     LIST_CONTACTS,
@@ -201,7 +201,6 @@ def show(request: StaffRequest, account: str) -> Response:
         domains=domains(),
         tickets=tickets(),
         measuring=measuring(),
-        promised=_find_common_promise(request, sold(), budgets or []),
     )
 
 
@@ -236,19 +235,6 @@ def _read_down(request: RequestContext, targets: list[str] | None) -> list[Targe
 
 def _or_empty[T](wait: Callable[[], list[T] | None]) -> Callable[[], list[T]]:
     return lambda: wait() or []
-
-
-def _find_common_promise(
-    request: RequestContext, sold: list[SubscriptionResponse], budgets: list[Budget]
-) -> str | None:
-    """Returns the promised uptime of the subscriptions whose terms have no plans, for which billing names
-    none. The error budgets are tried first, because listing the targets is slow with thousands of them."""
-    without = {one.subscription for one in sold if "promised_percent" not in one.model_fields_set}
-    promised = next((one.target_percent for one in budgets if one.subscription in without), None)
-    if promised is None and without:
-        targets = request.start(lambda: request.status.call(LIST_TARGETS, limit=1))()
-        promised = targets[0].promised_percent if targets else None
-    return promised
 
 
 def _details(
