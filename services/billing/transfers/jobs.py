@@ -413,6 +413,8 @@ def credit_line(engine: Engine, transfer: Row[Any], zone: str, now: Instant) -> 
     locale = Locale(locale.language, locale.translations | locale.translations["transfers"], is_swiss)
     cause, period = credit["cause"], credit["period"]
     invoice_line = InvoiceLine("deduction", Amount(-transfer.amount), transfer.credit, cause, period)
+    # A webhook's id derives from `granted_text`, and earlier releases did not mention long outages in it.
+    credit["calculation"].pop("in_longer_cuts_ms", None)
     described = (
         describe_credit(invoice_line, one, locale, transfer.currency, zone) for one in (quoted, credit)
     )
