@@ -165,9 +165,11 @@ def write_invoice(
     zone: str,
     replaces: str | None = None,
     subscription_name: str = "",
+    starts_on: date = date.min,
 ) -> InvoiceDocument:
     """Builds the invoice document for a draft. `credits` is the result of `read_quoted_credits` for the
-    credits on the draft. Raises ValueError if the seller has no bank account for the currency."""
+    credits on the draft, and `starts_on` is the subscription's first day. Raises ValueError if the seller has
+    no bank account for the currency."""
     locale = invoice_locale(language, seller.has_swiss_vat, seller.country == "US")
     payment_account = seller.account_for(draft.currency)
     lines = describe_lines(draft, locale, credits, zone, subscription_name, account)
@@ -175,7 +177,8 @@ def write_invoice(
         iso_country(seller.country), iso_country(customer.country), customer.vat_number
     ) and (not seller.charges_no_tax or any(line.vat_percent == "0" for line in lines))
     no_tax_reason = seller.no_tax_reason if seller.charges_no_tax else UNSET
-    first_day, end = _find_settled_days(draft, zone) if draft.is_final else (draft.term_start, draft.term_end)
+    term = draft.term_start, draft.term_end
+    first_day, end = _find_settled_days(draft, zone, starts_on) if draft.is_final else term
     reference = payment_account and make_reference(payment_account, number, seller.reference_prefix)
     is_last = draft.is_last or draft.is_final
     carried_over = "note_may_lapse" if draft.may_lapse else "note_carried_over"
@@ -226,11 +229,11 @@ def write_invoice(
     )
 
 
-def _find_settled_days(draft: InvoiceDraft, zone: str) -> tuple[date, date]:
+def _find_settled_days(draft: InvoiceDraft, zone: str, starts_on: date) -> tuple[date, date]:
     """Returns the period of supply for a draft that has no billing period, such as a final invoice.
 
     The period spans the dates that the draft's lines refer to, and its end is exclusive. It is cut off at the
-    subscription's end, but is always at least one day long.
+    subscription's start and end, but is always at least one day long.
     """
     spans = []
     for line in draft.lines:
@@ -239,7 +242,8 @@ def _find_settled_days(draft: InvoiceDraft, zone: str) -> tuple[date, date]:
         elif line.period and (day := credit_day(line.period, zone)):
             spans.append(period_dates(line.period) or (day, day + _DAY))
     starts, ends = zip(*spans or [(draft.term_end - _DAY, draft.term_end)], strict=True)
-    return min(starts), max(min(max(ends), draft.term_end), min(starts) + _DAY)
+    first = max(min(*starts, draft.term_end - _DAY), starts_on)
+    return first, max(min(max(ends), draft.term_end), first + _DAY)
 
 
 def _vat_notes(
