@@ -130,7 +130,7 @@ class Billing:
         """Issues invoices as releases up to 0.6.0 did without a seller: no document, due date or email."""
         with patch.multiple(
             "services.billing.invoices.issue",
-            write_invoice=lambda *_: Mock(due_on=None),
+            write_invoice=lambda *_, **__: Mock(due_on=None),
             encode_with_brand=lambda *_: None,
             queue_email=Mock(),
         ):

@@ -138,6 +138,7 @@ def _issue_for_ended(engine: Engine, id: str, rules: InvoicingRules, clock: Cloc
             choose_language(parties.customer, subscription.started.language),
             read_quoted_credits(connection, [one.credit for one in credits], rules.zone),
             rules.zone,
+            starts_on=subscription.started.starts_on,
         )
         _store(connection, credit_what_is_left(invoice), id, now, parties.customer.email)
         for index, credit in enumerate(credits, 1):

@@ -237,6 +237,7 @@ def issue_for_parties(
         rules.zone,
         replaced.number if replaced else None,
         _name_subscription(connection, subscription, term[0]),
+        starts_on=started.starts_on,
     )
     queue_email(connection, number, parties.customer.email, now, document.account)
     of_term = invoices.c.subscription == subscription.id, invoices.c.term_start == term[0]

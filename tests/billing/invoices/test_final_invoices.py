@@ -123,6 +123,39 @@ def test_the_customer_can_read_and_pay_it(
     )
 
 
+def test_the_period_of_supply_begins_no_earlier_than_the_subscription(billing: Billing) -> None:
+    billing.start(starts_on="2025-11-12")
+    billing.issue("2025-11-12")
+    billing.change_price("2025-12-01", "1800.00")
+    billing.cancel("2026-01-01")
+    billing.book(credit("3.27", period="2025-11"))
+    final = billing.read(read_document, billing.issue_final().number)
+    assert (str(final.first_day), str(final.last_day)) == ("2025-11-12", "2025-12-31")
+
+
+@pytest.mark.parametrize(
+    ("cause", "period", "first", "last"),
+    [
+        ("uptime", "2025-11", "2025-11-12", "2025-11-30"),
+        ("uptime", "2025", "2025-11-12", "2025-12-19"),
+        ("response", "2025-11-03T08:00:00.000Z", "2025-11-12", "2025-11-12"),
+        ("response", "2025-12-22T08:00:00.000Z", "2025-12-19", "2025-12-19"),
+    ],
+)
+def test_a_credit_notes_period_of_supply_lies_within_the_days_in_service(
+    billing: Billing, tmp_path: Path, cause: str, period: str, first: str, last: str
+) -> None:
+    rules = rules_with_seller(tmp_path)
+    move_to(billing, "CH")
+    billing.start(starts_on="2025-11-12")
+    billing.issue("2025-11-12", rules)
+    billing.cancel("2025-12-20")
+    billing.book(credit("3.27", cause=cause, period=period))
+    close_month(billing, "2025-11")
+    note = issue_credit_note(billing, rules, "2025-12")
+    assert (str(note.first_day), str(note.last_day)) == (first, last)
+
+
 # Voiding
 
 
