@@ -1,5 +1,5 @@
-"""Reads the uptime and downtime figures that are printed beside a credit on invoices and credit notes, and
-sent to other billing systems.
+"""Reads the uptime and downtime figures that are printed beside a credit on invoices, credit notes and
+statements, and sent to other billing systems.
 
 A correction that does not change a credit's amount causes no new revision, so the figures in the last
 revision may be outdated. The figures of the closed months are always current, and are used where possible.
@@ -9,12 +9,17 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from datetime import date, timedelta
+from decimal import Decimal
 from typing import Any
 
 from msgspec import json
 from sqlalchemy import Connection, select
 
+from garant.terms import Tiers
 from services.billing.credits.search import read_last_revisions
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.plans import uptime_promise
+from services.billing.subscriptions.store import find_subscription
 from services.billing.tables import closed_months, ledger_entries
 from shared.calendar import local_date, month_of
 from shared.terms.credit_periods import credit_day, period_dates, period_length
@@ -25,13 +30,16 @@ def read_quoted_credits(
 ) -> dict[str, dict[str, Any]]:
     """Returns the last revision of each credit, with its uptime and downtime figures updated for printing.
 
-    An uptime credit gets the current uptime of its period. An outage credit cannot be updated, because no
-    event has the outage's current length. If the outage's month is open, the credit gets `as_of`, the date on
-    which the revision was booked. If the month is closed, the length (`down_ms`) is kept only if it equals
-    the month's total downtime.
+    An uptime credit gets the current uptime of its period, unless that uptime would choose another tier than
+    the one that was paid, as after a long outage that was entered late. The calculation then keeps its
+    figures and gets `as_of`, the date on which the revision was booked.
+
+    An outage credit cannot be updated, because no event has the outage's current length. If the outage's
+    month is open, the credit gets `as_of`. If the month is closed, the length (`down_ms`) is kept only if it
+    equals the month's total downtime.
     """
-    records, c, entry = read_last_revisions(connection, credits), closed_months.c, ledger_entries.c
-    for name, credit in records.items():
+    records, c = read_last_revisions(connection, credits), closed_months.c
+    for credit in records.values():
         calculation, period = credit["calculation"], credit["period"]
         if "down_ms" not in calculation and "uptime_percent" not in calculation:
             continue
@@ -45,10 +53,31 @@ def read_quoted_credits(
         ).first()
         if month and dates:
             figures = month._mapping if length == "month" else json.decode(month._mapping[length])
-            calculation["uptime_percent"] = figures["uptime_percent"]
+            if (percent := figures["uptime_percent"]) == calculation.get("uptime_percent"):
+                continue
+            if percent and _chooses_other_tier(connection, credit, month.month, Decimal(percent)):
+                calculation["as_of"] = _read_booking_date(connection, credit, zone)
+            else:  # no event says how much of the current downtime is in long outages
+                calculation |= {"uptime_percent": percent, "in_longer_cuts_ms": None}
         elif month and month.down_ms != calculation.get("down_ms"):
             calculation.pop("down_ms", None)
         elif not month and not dates:
-            booked = select(entry.booked_at).where(entry.credit == name, entry.revision == credit["revision"])
-            credit["as_of"] = local_date(connection.execute(booked).scalar_one(), zone)
+            credit["as_of"] = _read_booking_date(connection, credit, zone)
     return records
+
+
+def _chooses_other_tier(connection: Connection, credit: dict[str, Any], month: date, uptime: Decimal) -> bool:
+    """Whether the credit was paid by a tier that the terms of `month` do not give for `uptime` (percent)."""
+    if not (paid := credit["calculation"].get("below_percent")):
+        return False
+    subscription = find_subscription(connection, credit["subscription"])
+    promise = subscription and uptime_promise(subscription, month, accepted_terms(connection))
+    tiers = promise.credit.tiers if promise and isinstance(promise.credit, Tiers) else ()
+    return Decimal(paid) != min((one.below_percent for one in tiers if uptime < one.below_percent), default=0)
+
+
+def _read_booking_date(connection: Connection, credit: dict[str, Any], zone: str) -> date:
+    booked = select(ledger_entries.c.booked_at).filter_by(
+        credit=credit["credit"], revision=credit["revision"]
+    )
+    return local_date(connection.execute(booked).scalar_one(), zone)

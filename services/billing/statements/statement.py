@@ -27,7 +27,7 @@ from services.billing.credits.claims.store import list_early_claims
 from services.billing.credits.holds.evidence import read_credit_reviews
 from services.billing.credits.holds.unpromised import find_hidden_credits
 from services.billing.credits.ledger import read_entries
-from services.billing.credits.search import read_last_revisions
+from services.billing.credits.quoted_figures import read_quoted_credits
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.store import read_customer
 from services.billing.statements.credits import add_calculations, list_credits
@@ -113,7 +113,7 @@ def _add_ledger(
         entries = [one for one in read_entries(connection, *ids) if one.account == account]
         hidden = find_hidden_credits(connection, account)
         credits = list_credits([one for one in entries if one.credit not in hidden], month, today, zone)
-        add_calculations(credits, read_last_revisions(connection, [one.credit for one in credits]))
+        add_calculations(credits, read_quoted_credits(connection, [one.credit for one in credits], zone))
         if figures.signed_list:
             _check_same_totals(connection, figures.signed_list, credits)
         c = quarantine.c

@@ -26,10 +26,10 @@ def name_credit(
 ) -> tuple[str, str]:
     """Returns two texts for a credit, worded as on an invoice: what it is for, and what share of the fee it
     is. For a goodwill credit, the second text gives the reasons instead, which invoices leave out."""
-    # A correction that does not change the amount makes no revision, so these two fields may be stale.
-    calculation = {
-        name: one for name, one in calculation.items() if name not in ("uptime_percent", "down_ms")
-    }
+    # The statement's tables have the uptime and the downtime. Repeat the uptime only where it would mislead.
+    is_misleading = calculation.get("in_longer_cuts_ms") or "as_of" in calculation
+    left_out = ("down_ms",) if is_misleading else ("uptime_percent", "down_ms")
+    calculation = {name: one for name, one in calculation.items() if name not in left_out}
     _, cause, period = split_credit_id(credit)
     line = InvoiceLine("deduction", Amount(0), credit=credit, cause=cause, period=period)
     name, how = describe_credit(line, {"calculation": calculation}, locale, currency, zone)

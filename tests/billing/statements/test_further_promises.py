@@ -5,8 +5,9 @@ from msgspec.structs import replace
 from garant.events import TicketClosed
 from garant.terms import BUILT_IN, Severities, SeverityWords, Termination, Texts
 from tests.billing.credits.test_late_and_capped_credits import capped_terms, late
+from tests.billing.credits.test_quoted_figures import TIERED
 from tests.billing.statement_services import statement_services
-from tests.billing.statements.test_statements import read
+from tests.billing.statements.test_statements import close_november, read
 from tests.sla.other_terms import publish
 from tests.sla.projections.measures.test_failed_requests import counted
 from tests.sla.story import instant, started
@@ -45,6 +46,17 @@ def test_it_says_what_each_promise_came_to(billing, tmp_path_factory):
         "Resolved on time: 0 of 2.",
     ):
         assert part in text
+
+
+def test_it_has_the_uptime_that_chose_the_tier(billing, tmp_path_factory):
+    store_terms(billing.engine, TIERED, "t")
+    with statement_services(billing, tmp_path_factory.mktemp("support")) as services:
+        services.story.record(publish(TIERED))
+        services.subscribe(started())
+        outages = ("2026-11-10 08:00", "2026-11-11 14:00"), ("2026-11-20 08:00", "2026-11-20 13:00")
+        close_november(services, *outages)
+        text = read(services.http)
+    assert "95.138% instead of 99.9%; 99.305% without long outages" in text
 
 
 def test_it_has_a_tickets_first_deadline_and_its_changes_of_severity(billing, tmp_path_factory):

@@ -405,20 +405,31 @@ def describe_credit(
     elif (percent := calculation.get("uptime_percent")) and Decimal(percent) < Decimal(
         calculation["target_percent"]
     ):
-        uptime, target = map(locale.decimal, (percent, calculation["target_percent"]))
-        details.append(locale.text("uptime_missed", uptime=uptime, target=target))
+        details.append(_describe_uptime(calculation, locale))
     if "cap" in calculation:
         details.append(_describe_cap(calculation["cap"], currency, locale))
     elif rate := _describe_rate(calculation, period, currency, locale):
         details.append(rate)
     detail = locale.text("colon").join(details)
-    if as_of := credit.get("as_of"):
-        detail = locale.text("as_of", detail=detail, day=locale.day(as_of))
+    if as_of := credit.get("as_of", calculation.get("as_of")):
+        detail = locale.text("figures_as_of", detail=detail, day=locale.day(as_of))
     total = credit.get("total")
     if total is not None and total != format_amount(-line.amount):
         part = locale.text("part", amount=locale.money(total, currency))
         detail = f"{detail}, {part}" if detail else part
     return text, detail
+
+
+def _describe_uptime(calculation: Mapping[str, Any], locale: Locale) -> str:
+    """Returns the text that compares the uptime with its target. Long outages lower the uptime, but have
+    credits of their own. The text then says so, and adds the uptime without them if that chose a tier."""
+    uptime, target = (locale.decimal(calculation[name]) for name in ("uptime_percent", "target_percent"))
+    missed = locale.text("uptime_missed", uptime=uptime, target=target)
+    if not calculation.get("in_longer_cuts_ms"):
+        return missed
+    if of_tier := calculation.get("uptime_without_longer_cuts_percent"):
+        return locale.text("uptime_of_tier", missed=missed, uptime=locale.decimal(of_tier))
+    return locale.text("outages_apart", missed=missed)
 
 
 def _describe_cap(cap: Mapping[str, str], currency: str, locale: Locale) -> str:
