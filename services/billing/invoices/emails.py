@@ -4,6 +4,9 @@ An email is queued in the transaction that issues the document. Billing then pas
 service, which sends all of Garant's emails, and retries until support accepts it. Support recognises a retry
 by the document's number, so no customer gets an email twice. `undelivered.py` handles the emails that did not
 arrive.
+
+The email of a replacement or a credit note says which invoices are void. A void invoice's own email is
+cancelled if it still waits here or in support.
 """
 
 from __future__ import annotations
@@ -11,19 +14,20 @@ from __future__ import annotations
 import asyncio
 import time
 from base64 import b64encode
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 
 import structlog
-from sqlalchemy import ColumnElement, Connection, Engine, insert, select, union, update
+from sqlalchemy import ColumnElement, Connection, Engine, and_, func, insert, select, union, update
 
+from garant.choices import LANGUAGES, Language
 from garant.client.support.notifications import ERASE_INVOICE_EMAILS, QUEUE_INVOICE_EMAIL
 from garant.errors import InvalidRequest
 from garant.time import Instant
 from services.billing.invoices.documents.document import InvoiceDocument, money
 from services.billing.invoices.documents.pdf import render_pdf
-from services.billing.invoices.store import read_document
+from services.billing.invoices.store import Invoice, read_document, read_invoice
 from services.billing.invoices.undelivered import follow_deliveries
-from services.billing.tables import credit_notes, invoice_emails, invoices
+from services.billing.tables import credit_notes, invoice_emails, invoices, voids
 from shared.database import SENDING, read_transaction, write_transaction
 from shared.database.handover import keep_handing_over
 from shared.database.leader_election import leadership
@@ -39,6 +43,9 @@ _ADDRESS_LOST = "refused: the customer no longer has an email address"
 _CHECK_EVERY_S = 2.0
 _RETRY_S = 15.0
 _FOLLOW_EVERY_S = 30.0
+
+type _Document = InvoiceDocument | Invoice
+"""What an email is about: a document to attach, or an invoice that is void."""
 
 
 async def send_invoice_emails(
@@ -81,8 +88,8 @@ async def send_next(engine: Engine, support: SupportClient) -> bool:
     return True
 
 
-async def _hand_over(engine: Engine, support: SupportClient, email: InvoiceEmail | InvoiceDocument) -> None:
-    if isinstance(email, InvoiceDocument):
+async def _hand_over(engine: Engine, support: SupportClient, email: InvoiceEmail | _Document) -> None:
+    if not isinstance(email, InvoiceEmail):
         await support.call(ERASE_INVOICE_EMAILS, email.account)
         await asyncio.to_thread(_store_result, engine, email.number, {"problem": "forgotten"}, is_erased=True)
         return
@@ -95,7 +102,7 @@ async def _hand_over(engine: Engine, support: SupportClient, email: InvoiceEmail
     await asyncio.to_thread(_store_result, engine, email.number, changes)
 
 
-def _write_next(engine: Engine) -> InvoiceEmail | InvoiceDocument | None:
+def _write_next(engine: Engine) -> InvoiceEmail | _Document | None:
     """Builds the oldest queued email, or returns None if the queue is empty.
 
     If the customer's personal data was erased, returns the document instead. The caller must then ask support
@@ -110,17 +117,35 @@ def _write_next(engine: Engine) -> InvoiceEmail | InvoiceDocument | None:
             return None
         with setting_aside(_QUEUE, row.number):
             with read_transaction(engine) as connection:
-                document = read_document(connection, row.number)
+                voided = _list_voided(connection, row.number)
+                void = read_invoice(connection, row.number) if row.number in voided else None
+                document = void or read_document(connection, row.number)
             if row.recipient is None:
                 return document
+            if void and void.has_pdf:
+                _store_result(engine, row.number, {"problem": "cancelled"})
+                continue
             try:
-                return write_email(document, row.recipient, row.resent_at)
+                if isinstance(document, Invoice):
+                    return _write_void_notice(document, row.recipient, voided)
+                return write_email(document, row.recipient, row.resent_at, voided)
             except InvalidRequest as error:
                 log.error("billing.invoice-email.impossible", number=row.number, reason=str(error))
                 problem = "no-pdf"
             except Exception as error:
                 problem = f"refused: {report_failure(_QUEUE, row.number, error)}"
             _store_result(engine, row.number, {"problem": problem})
+
+
+def _list_voided(connection: Connection, number: str) -> list[str]:
+    """Returns the void invoices that the document `number` replaces or cancels, oldest first, and `number`
+    itself if it is void. Earlier replacements count too, because their emails may never have been sent."""
+    c, own = invoices.c, invoices.alias()
+    cancelled = select(credit_notes.c.invoice).where(credit_notes.c.number == number).scalar_subquery()
+    of_term = (own.c[name] == c[name] for name in ("subscription", "term_start", "term_end"))
+    query = select(c.number).join_from(invoices, voids).join(own, and_(*of_term, c.edition <= own.c.edition))
+    query = query.where(own.c.number == func.coalesce(cancelled, number))
+    return list(connection.scalars(query.order_by(c.edition)))
 
 
 def _store_result(engine: Engine, number: str, changes: dict[str, object], is_erased: bool = False) -> None:
@@ -135,9 +160,11 @@ def _store_result(engine: Engine, number: str, changes: dict[str, object], is_er
         connection.execute(change if is_erased else change.where(c.recipient.is_not(None)))
 
 
-def write_email(document: InvoiceDocument, recipient: str, resent_at: Instant | None = None) -> InvoiceEmail:
-    """Builds the request with which the support service emails a document, including the PDF. Raises
-    InvalidRequest if the PDF cannot be rendered."""
+def write_email(
+    document: InvoiceDocument, recipient: str, resent_at: Instant | None = None, voided: Sequence[str] = ()
+) -> InvoiceEmail:
+    """Builds the request with which the support service emails a document, including the PDF. The email names
+    the `voided` invoices. Raises InvalidRequest if the PDF cannot be rendered."""
     locale, currency = document.locale, document.currency
     is_payable = document.kind == "invoice" and document.total > 0
     credited = -sum(line.amount for line in document.lines if line.is_credit)
@@ -153,6 +180,22 @@ def write_email(document: InvoiceDocument, recipient: str, resent_at: Instant | 
         pdf=b64encode(render_pdf(document)),
         resent_at=resent_at,
         payment_instructions=(is_payable and document.payment_instructions) or None,
+        voided=list(voided),
+    )
+
+
+def _write_void_notice(invoice: Invoice, recipient: str, voided: list[str]) -> InvoiceEmail:
+    """Builds the email for the void of an invoice that has no PDF, and therefore gets no credit note."""
+    language: Language = next((one for one in LANGUAGES if one == invoice.language), "en")
+    return InvoiceEmail(
+        kind="credit-note",
+        number=invoice.number,
+        account=invoice.account,
+        to=recipient,
+        language=language,
+        total="",
+        pdf=b"",
+        voided=voided,
     )
 
 

@@ -32,6 +32,7 @@ def queue_invoice_email(
     id = f"{invoice.kind}/{key}"
     settings = apply_profile(connection, settings)
     values = invoice.model_dump(include={"number", "total", "due_on", "credited"})
+    values |= {"voided": invoice.voided, "has_pdf": bool(invoice.pdf)}
     values["instructions"] = (invoice.payment_instructions or "").splitlines()
     rendered = render_email(
         invoice.kind, invoice.language, vendor_values(settings) | values, longest_value=500
@@ -45,11 +46,13 @@ def queue_invoice_email(
         rendered,
         clock(),
         sender_name=settings.vendor,
-        attachments=(AttachedFile(f"{invoice.number}.pdf", invoice.pdf),),
+        attachments=(AttachedFile(f"{invoice.number}.pdf", invoice.pdf),) if invoice.pdf else (),
     )
     is_new = queue_email(connection, id, invoice.kind, email, account=invoice.account, contact=contact)
     if is_new and invoice.resent_at is not None:
         _cancel_earlier(connection, invoice.number, id)
+    for number in invoice.voided:
+        _cancel_earlier(connection, number, id)
     return InvoiceEmailState(id=id, state=get_email(connection, id).state)
 
 

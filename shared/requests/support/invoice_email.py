@@ -25,6 +25,9 @@ class InvoiceEmail(BaseModel):
     Amounts and dates are already formatted in the customer's language. `due_on` is empty if nothing is to be
     paid, and `credited` is empty if no credit was deducted. `resent_at` (ms) is when somebody asked to resend
     the document. The resent email is also sent only once, and replaces the earlier ones.
+
+    `voided` has the void invoices that the document replaces or cancels, oldest first. Their emails are
+    cancelled unless they have been sent. A credit note's email with an empty `pdf` only announces the void.
     """
 
     model_config = ConfigDict(extra="forbid", frozen=True)
@@ -40,6 +43,9 @@ class InvoiceEmail(BaseModel):
     pdf: Base64Bytes = Field(max_length=MAX_PDF_BYTES)
     resent_at: int | None = Field(default=None, ge=0, lt=2**63)
     payment_instructions: str | None = Field(default=None, max_length=500)
+    voided: list[Annotated[str, Field(pattern=NUMBER)]] = Field(
+        default=[], exclude_if=lambda voided: not voided
+    )
 
 
 class DeliveryQuery(PageById):

@@ -59,10 +59,10 @@ class Post:
             self.in_support(record_result, email, result, self.billing.clock())
         return emails
 
-    async def bounce(self):
-        """The relay accepts what billing has to send, and three days later it comes back."""
+    async def bounce(self, *earlier):
+        """The relay accepts what billing has to send. Three days later it comes back, as do `earlier`."""
         await self.exchange()
-        emails = self.relay(Accepted("queued"))
+        emails = [*earlier, *self.relay(Accepted("queued"))]
         await self.exchange()
         self.billing.clock.now += 72 * HOUR
         for email in emails:
@@ -199,8 +199,10 @@ async def test_a_bounce_that_support_has_lost_in_a_restore_stays_a_bounce(post, 
 @pytest.mark.slow
 async def test_of_a_void_invoice_only_the_credit_note_is_sent_again(post, billing, http, monkeypatch):
     monkeypatch.setattr(undelivered_invoices, "_PAGE", 1)
+    await post.exchange()
+    first = post.relay(Accepted("queued"))
     billing.void(NUMBER, rules=post.rules)
-    await post.bounce()
+    await post.bounce(*first)
     assert state(http) == (False, "bounced", ["2026-000002"])
     assert [one.id for one in post.in_support(read_undelivered)] == ["credit-note/2026-000002"]
     assert "is void" in http.post(f"/invoices/{NUMBER}/resend").json()["detail"]
