@@ -215,6 +215,12 @@ def credit_voided_invoice(
     _store(connection, credit_note, subscription.id, now, _find_email(connection, invoice.account))
 
 
+def announce_void(connection: Connection, number: str, account: str, now: Instant) -> None:
+    """Queues the email that tells the customer of a voided invoice that has no PDF, such as one that staff
+    entered after a restore. Such an invoice gets no credit note."""
+    queue_email(connection, number, _find_email(connection, account), now, account)
+
+
 def _find_email(connection: Connection, account: str) -> str:
     try:
         return read_customer(connection, account).email

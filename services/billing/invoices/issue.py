@@ -25,7 +25,7 @@ from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.ibans import record_ibans
 from services.billing.customers.seller.store import with_chosen_issuer
 from services.billing.customers.store import Parties, find_parties
-from services.billing.invoices.credit_notes import credit_voided_invoice
+from services.billing.invoices.credit_notes import announce_void, credit_voided_invoice
 from services.billing.invoices.documents.document import choose_language, write_invoice
 from services.billing.invoices.documents.printable import transliterate
 from services.billing.invoices.draft import InvoiceDraft
@@ -301,6 +301,8 @@ def void_invoice(
                 stored = select(invoices.c.document).where(invoices.c.number == number)
                 document = connection.execute(stored).scalar_one()
                 credit_voided_invoice(connection, subscription, document, local_date(now, rules.zone), now)
+            elif not replace:
+                announce_void(connection, number, invoice.account, now)
         if not replace or invoice.replaced_by is not None:
             return invoice.replaced_by if replace else None
         if is_after_end:
