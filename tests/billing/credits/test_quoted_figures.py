@@ -101,7 +101,7 @@ TIER = {"rule": "tiers", "target_percent": "99.9", "below_percent": "99.9", "per
 TIER |= {"uptime_without_longer_cuts_percent": "99.305"}
 WITHOUT_OUTAGE = TIER | {"uptime_percent": "99.305", "in_longer_cuts_ms": 0}
 WITH_OUTAGE = TIER | {"uptime_percent": "97.161", "in_longer_cuts_ms": 15 * HOUR}
-EXPLAINED = "97.161% instead of 99.9%; 99.305% without long outages, which are credited separately"
+EXPLAINED = "97.161% instead of 99.9%; long outages are credited separately, so 99.305% counts"
 RATE = "10 % of the monthly fee"
 
 
@@ -134,7 +134,7 @@ def test_a_credit_by_the_day_says_that_it_leaves_out_long_outages(billing, rules
     billing.book(credit("3.29", **MISSED, in_longer_cuts_ms=30 * HOUR))
     assert (
         quoted(billing, rules)
-        == "99.213% instead of 99.5%; long outages are credited separately: 1 day’s fee"
+        == "99.213% instead of 99.5%; long outages are credited separately; for the other downtime: 1 day’s fee"
     )
 
 
@@ -144,5 +144,5 @@ def test_another_system_gets_the_tiers_uptime_but_a_webhook_keeps_its_id(billing
     (transfer,) = billing.read(lambda connection: connection.execute(select(credit_transfers)).all())
     line, _ = credit_line(billing.engine, transfer, "UTC", billing.clock())
     text, granted_text = (" ".join(one.split()) for one in (line.text, line.granted_text))
-    assert "97.161 % instead of 99.9 %; 99.305 % without long outages" in text
+    assert "97.161 % instead of 99.9 %; long outages are credited separately, so 99.305 % counts" in text
     assert granted_text == f"Credit: uptime in November 2025 (97.161 % instead of 99.9 %: {RATE})"

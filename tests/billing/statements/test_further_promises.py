@@ -56,7 +56,7 @@ def test_it_has_the_uptime_that_chose_the_tier(billing, tmp_path_factory):
         outages = ("2026-11-10 08:00", "2026-11-11 14:00"), ("2026-11-20 08:00", "2026-11-20 13:00")
         close_november(services, *outages)
         text = read(services.http)
-    assert "95.138% instead of 99.9%; 99.305% without long outages" in text
+    assert "95.138% instead of 99.9%; long outages are credited separately, so 99.305% counts" in text
 
 
 def test_it_has_a_tickets_first_deadline_and_its_changes_of_severity(billing, tmp_path_factory):
