@@ -23,6 +23,7 @@ from services.billing.subscriptions.store import find_subscription
 from services.billing.tables import closed_months, ledger_entries
 from shared.calendar import local_date, month_of
 from shared.terms.credit_periods import credit_day, period_dates, period_length
+from shared.terms.rules import lowest_tier
 
 
 def read_quoted_credits(
@@ -72,8 +73,10 @@ def _chooses_other_tier(connection: Connection, credit: dict[str, Any], month: d
         return False
     subscription = find_subscription(connection, credit["subscription"])
     promise = subscription and uptime_promise(subscription, month, accepted_terms(connection))
-    tiers = promise.credit.tiers if promise and isinstance(promise.credit, Tiers) else ()
-    return Decimal(paid) != min((one.below_percent for one in tiers if uptime < one.below_percent), default=0)
+    if promise is None or not isinstance(promise.credit, Tiers):
+        return True
+    tier = lowest_tier(promise.credit, 100_000, int((100 - uptime) * 1_000))  # an uptime has three decimals
+    return tier is None or str(tier.below_percent) != paid
 
 
 def _read_booking_date(connection: Connection, credit: dict[str, Any], zone: str) -> date:
