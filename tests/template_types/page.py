@@ -56,6 +56,9 @@ class Loop[A]:
 
     def __init__(self, items: Iterable[A]) -> None: ...
 
+    def changed(self, *values: object) -> bool:
+        raise NotImplementedError
+
 
 class Group(tuple[_A, list[_B]]):
     grouper: _A
