@@ -68,15 +68,16 @@ def read_quoted_credits(
 
 
 def _chooses_other_tier(connection: Connection, credit: dict[str, Any], month: date, uptime: Decimal) -> bool:
-    """Whether the credit was paid by a tier that the terms of `month` do not give for `uptime` (percent)."""
-    if not (paid := credit["calculation"].get("below_percent")):
+    """Whether the credit was paid by a tier, and the terms of `month` give another rate for `uptime` (%)."""
+    if (calculation := credit["calculation"]).get("rule") != "tiers":
         return False
     subscription = find_subscription(connection, credit["subscription"])
-    promise = subscription and uptime_promise(subscription, month, accepted_terms(connection))
+    promise = uptime_promise(subscription, month, accepted_terms(connection)) if subscription else None
     if promise is None or not isinstance(promise.credit, Tiers):
         return True
     tier = lowest_tier(promise.credit, 100_000, int((100 - uptime) * 1_000))  # an uptime has three decimals
-    return tier is None or str(tier.below_percent) != paid
+    rate = "hours_of_fee" if "hours_of_fee" in calculation else "percent_of_fee"
+    return tier is None or getattr(tier, rate) != Decimal(calculation[rate])
 
 
 def _read_booking_date(connection: Connection, credit: dict[str, Any], zone: str) -> date:
