@@ -139,6 +139,7 @@ def _issue_for_ended(engine: Engine, id: str, rules: InvoicingRules, clock: Cloc
             choose_language(parties.customer, subscription.started.language),
             read_quoted_credits(connection, [one.credit for one in credits], rules.zone),
             rules.zone,
+            starts_on=subscription.started.starts_on,
         )
         _store(connection, credit_what_is_left(invoice), id, now, parties.customer.email)
         for index, credit in enumerate(credits, 1):
@@ -213,6 +214,12 @@ def credit_voided_invoice(
                 credit_note = less
                 _settle(connection, now, number, f"{number}/{credit.period}", credit)
     _store(connection, credit_note, subscription.id, now, _find_email(connection, invoice.account))
+
+
+def announce_void(connection: Connection, number: str, account: str, now: Instant) -> None:
+    """Queues the email that tells the customer of a voided invoice that has no PDF, such as one that staff
+    entered after a restore. Such an invoice gets no credit note."""
+    queue_email(connection, number, _find_email(connection, account), now, account)
 
 
 def _find_email(connection: Connection, account: str) -> str:

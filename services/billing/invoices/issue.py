@@ -26,7 +26,7 @@ from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.ibans import record_ibans
 from services.billing.customers.seller.store import with_chosen_issuer
 from services.billing.customers.store import Parties, find_parties
-from services.billing.invoices.credit_notes import credit_voided_invoice
+from services.billing.invoices.credit_notes import announce_void, credit_voided_invoice
 from services.billing.invoices.documents.document import choose_language, write_invoice
 from services.billing.invoices.documents.printable import transliterate
 from services.billing.invoices.draft import InvoiceDraft
@@ -247,6 +247,7 @@ def issue_for_parties(
         rules.zone,
         replaced.number if replaced else None,
         _name_subscription(connection, subscription, term[0]),
+        starts_on=started.starts_on,
     )
     queue_email(connection, number, parties.customer.email, now, document.account)
     of_term = invoices.c.subscription == subscription.id, invoices.c.term_start == term[0]
@@ -339,6 +340,8 @@ def store_void(
     if invoice.has_pdf and not is_replaced:
         document = connection.execute(select(invoices.c.document).filter_by(number=number)).scalar_one()
         credit_voided_invoice(connection, subscription, document, local_date(now, zone), now)
+    elif not is_replaced:
+        announce_void(connection, number, invoice.account, now)
 
 
 def _reopen_credits(connection: Connection, subscription: str, number: str, now: Instant) -> None:
