@@ -33,6 +33,7 @@ OpenItemKind = Literal[
 - credit: no invoice will settle the credit with the item's id, for the `reason` that `GET /unsettled` gives.
   It is settled like any credit, and not as an item.
 """
+KINDS_WITH_VAT: tuple[OpenItemKind, ...] = ("invoice-after-end", "refund", "refund-if-paid")
 
 
 class OpenItem(Answer):
