@@ -33,6 +33,7 @@ from garant.client.billing.invoices import (
     WAIVE_PRICE_RISES,
     DraftResponse,
 )
+from garant.client.billing.open_items import LIST_OPEN_ITEMS, SETTLE_OPEN_ITEMS, UNDO_ITEM_SETTLEMENT
 from garant.client.billing.subscriptions import GET_SUBSCRIPTION
 from garant.client.billing.transfers import LIST_TRANSFERS
 from garant.client.support.notifications import LIST_INVOICE_EMAILS
@@ -43,6 +44,7 @@ from services.console.pages.paging import cut_page
 from services.console.pages.pdf_response import pass_on_pdf
 from services.console.screens.credits.screen import read_reason
 from services.console.screens.reports.report import guess_csv_format
+from services.console.staff.open_items import open_item_tasks
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match, Screen
 from shared.calendar import local_date, month_of
@@ -247,10 +249,53 @@ def resend(request: StaffRequest, number: str) -> Response:
     return show_undelivered(request)
 
 
+@SCREEN.get("/open-items")
+def show_open_items(request: StaffRequest, account: str = "", after: str = "") -> Response:
+    """Lists the amounts that staff must settle by hand, of all customers or of one `account`."""
+    items = request.billing.call(
+        LIST_OPEN_ITEMS, account=account or None, after=after or None, limit=_SHOWN_MOST + 1
+    )
+    items, more = cut_page(items, _SHOWN_MOST, lambda last: {"account": account, "after": last.item})
+    values: dict[str, Any] = {"account": account, "after": after, "more": more}
+    return request.render("open_items.html", items=items, tasks=open_item_tasks(request, items), **values)
+
+
+@SCREEN.post("/open-items", Role.BILLING)
+def settle_open_items(request: StaffRequest, account: str = "", after: str = "") -> Response:
+    """Records the ticked items as done or waived, provided that each is still open with the amount shown."""
+    form = request.form
+    items = {name[5:]: amount for name, amount in form.values.items() if name.startswith("item:")}
+    outcome, reason = form.choice("outcome", ("done", "waived")), read_reason(form, "reason")
+    if not items:
+        form.refuse("", "items_none_ticked")
+    elif outcome == "done" and any(f"to-void:{item}" in form.values for item in items):
+        form.refuse("", "items_void_instead")
+    if not form.errors:
+        body = {"items": items, "outcome": outcome, "reason": reason, "author": request.person.id}
+        with form.sending():
+            with ignore_refusal(409):
+                request.billing.call(SETTLE_OPEN_ITEMS, body=body | {"key": f"console-{form.key}"})
+                request.announce("invoices")
+                url = f"/customers/{quote_path(account)}" if account else "/invoices/open-items"
+                return request.redirect(url, request.locale.text("items_recorded"))
+            form.values = {**form.values, "key": ""}  # the conflict may be an earlier use of this key
+            form.refuse("", "items_changed")
+    return show_open_items(request, account, after)
+
+
+@SCREEN.post("/open-items/{number}/undo", Role.BILLING)
+def undo_item_settlement(request: StaffRequest, number: int, account: str) -> Response:
+    """Takes back the record that an item was settled, and returns to the page of the customer `account`."""
+    request.billing.call(UNDO_ITEM_SETTLEMENT, number, body={"author": request.person.id})
+    request.announce("invoices")
+    return request.redirect(f"/customers/{quote_path(account)}", request.locale.text("item_undone"))
+
+
 @SCREEN.get("/{number}")
-def show_invoice(request: StaffRequest, number: str) -> Response:
-    """An invoice as it was issued."""
-    return _render(request, "invoice.html", invoice=request.billing.call(GET_INVOICE, number))
+def show_invoice(request: StaffRequest, number: str, after_end: bool = False) -> Response:
+    """An invoice as it was issued. `after_end` opens the form that voids it, without a replacement."""
+    invoice = request.billing.call(GET_INVOICE, number)
+    return _render(request, "invoice.html", invoice=invoice, after_end=after_end)
 
 
 @SCREEN.get("/{number}/pdf")

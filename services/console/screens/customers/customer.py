@@ -15,6 +15,7 @@ from starlette.exceptions import HTTPException
 from garant.client.billing.credits import GET_CREDIT_REVIEWS, LIST_CREDITS, LIST_EARLY_CLAIMS
 from garant.client.billing.customers import GET_CUSTOMER
 from garant.client.billing.invoices import LIST_DRAFTS, LIST_INVOICES, PendingInvoiceResponse
+from garant.client.billing.open_items import LIST_ITEM_SETTLEMENTS, LIST_OPEN_ITEMS
 from garant.client.billing.statements import LIST_STATEMENTS
 from garant.client.billing.subscriptions import (
     LIST_MONTHS,
@@ -47,6 +48,7 @@ from services.console.lookups.batch import Batch
 from services.console.lookups.budgets import NO_BUDGETS, BudgetWording
 from services.console.screens.customers.address import describe_vat
 from services.console.screens.customers.screen import SCREEN
+from services.console.staff.open_items import open_item_tasks
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import add_months, month_of
 from shared.figures.month_wording import name_period
@@ -130,6 +132,8 @@ def show(request: StaffRequest, account: str) -> Response:
         statements = _or_empty(billing.call(LIST_STATEMENTS, account, unless=_MISSING))
         early_claims = _or_empty(billing.call(LIST_EARLY_CLAIMS, account))
         usage = _or_empty(billing.read_all(LIST_USAGE, account=account))
+        open_items = _or_empty(billing.read_all(LIST_OPEN_ITEMS, account=account))
+        settlements = _or_empty(billing.read_all(LIST_ITEM_SETTLEMENTS, account=account))
         reviews = billing.call(GET_CREDIT_REVIEWS, account)
         wait_for_address = billing.call(GET_CUSTOMER, account, unless=_MISSING)
     with Batch(request, request.support) as support:
@@ -189,6 +193,8 @@ def show(request: StaffRequest, account: str) -> Response:
         late_facts=late_facts(),
         usage=usage(),
         deciding=_read_deciding_targets(request, account, present, months()),
+        open_items=open_item_tasks(request, open_items()),
+        settlements=settlements(),
         credits=credits(),
         early_claims=early_claims()[::-1][:_SHOWN_MOST],
         invoices=invoices(),
@@ -327,7 +333,9 @@ def _describe(request: RequestContext, event: SubscriptionEvent, currency: str) 
         return locale.text("did_change", day=locale.short_day(event.effective_on), changes=changes)
     if event.ends_on is None:
         return locale.text("did_resume")
-    return locale.text("did_cancel", day=locale.short_day(event.ends_on))
+    return locale.text(
+        "did_change_period" if event.successor else "did_cancel", day=locale.short_day(event.ends_on)
+    )
 
 
 def _list_changes(

@@ -13,10 +13,11 @@ from fastapi.responses import Response
 from garant.choices import LANGUAGES, TERM_MONTHS, Role
 from garant.client import RequestRefused
 from garant.client.billing.customers import PUT_CUSTOMER
-from garant.client.billing.invoices import GET_NEXT_INVOICE
+from garant.client.billing.invoices import GET_NEXT_INVOICE, InvoiceResponse
 from garant.client.billing.seller import GET_CURRENCIES
 from garant.client.billing.subscriptions import (
     CANCEL_SUBSCRIPTION,
+    CHANGE_BILLING_PERIOD,
     CHANGE_SUBSCRIPTION,
     CHECK_CANCELLATION,
     CHECK_CHANGE,
@@ -26,6 +27,7 @@ from garant.client.billing.subscriptions import (
     SET_PRODUCT,
     START_SUBSCRIPTION,
     WITHDRAW_CANCELLATION,
+    BillingPeriodChange,
     SubscriptionEventResponse,
     SubscriptionResponse,
 )
@@ -36,6 +38,7 @@ from garant.events.codec import decode_event, encode
 from garant.money import format_amount, parse_amount
 from services.console.pages.forms import name_choices
 from services.console.screens.customers.following_credits import describe_credits
+from services.console.screens.customers.late_invoices import read_invoices_to_void, void_invoices
 from services.console.screens.customers.new_ids import propose_subscription, read_ids, refuse_account
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of, comes_from_stripe
 from services.console.screens.customers.target_picker import TargetPicker
@@ -45,6 +48,7 @@ from shared.calendar import month_of
 from shared.targets.default_target import choose_default_target, needs_target
 from shared.terms.drafts.quota_currency import fetch_quota_mismatch
 from shared.terms.plan_names import fetch_plans
+from shared.user_input.period_prices import convert_price, is_far_from
 from shared.web.refusals import ignore_refusal
 
 DEPLOYMENTS = ("cloud", "on-premises")
@@ -292,6 +296,52 @@ def show_product(request: StaffRequest, subscription: str) -> Response:
     return request.render("product.html", subscription=_read_shown(request, subscription))
 
 
+@SCREEN.get("/subscriptions/{subscription}/billing-period")
+def show_billing_period(request: StaffRequest, subscription: str) -> Response:
+    """Shows the form that changes a subscription's billing period."""
+    return _render_billing_period(request, _read_shown(request, subscription))
+
+
+def _render_billing_period(
+    request: RequestContext,
+    before: SubscriptionResponse,
+    change: BillingPeriodChange | None = None,
+    previewed: str = "",
+) -> Response:
+    prices = {one: convert_price(before.price, before.term, one) for one in _TERMS if one != before.term}
+    values = {"equivalents": prices, "terms": name_choices(request.locale, "term", prices)}
+    return _render(
+        request, "billing_period.html", before.subscription, change=change, previewed=previewed, **values
+    )
+
+
+@SCREEN.post("/subscriptions/{subscription}/billing-period", Role.BILLING)
+def change_billing_period(request: StaffRequest, subscription: str) -> Response:
+    """Continues the subscription with another billing period, once the person has seen the preview of exactly
+    the entered values. The button `preview` changes nothing."""
+    form, locale, before = request.form, request.locale, _read_shown(request, subscription)
+    day, term = _day_after_start(request, "effective_on", before), form.choice("term", _TERMS)
+    price, change = read_price(request, before.currency), None
+    body: dict[str, Any] = {"effective_on": day, "term": term, "price": price}
+    entered = f"{day} {term} {price}"
+    if price and term and not form.errors:
+        with form.sending():
+            change = request.billing.call(CHANGE_BILLING_PERIOD, subscription, body=body | {"dry_run": True})
+        if is_far_from(price, equivalent := convert_price(before.price, before.term, term)):
+            typed, usual = (
+                locale.text(f"per_{term}", price=locale.money(one, before.currency))
+                for one in (price, equivalent)
+            )
+            form.ask("price", typed, "period_far_off", price=usual)
+    if change and "preview" not in form.values:
+        if form.values.get("previewed") != entered:
+            form.refuse("previewed", "period_check")
+        body["void_invoices"] = read_invoices_to_void(request, change.invoices)
+        if not form.errors and _record(request, before, CHANGE_BILLING_PERIOD, body):
+            return request.redirect(address_of(before.account), locale.text("period_changed"))
+    return _render_billing_period(request, before, change, entered)
+
+
 @SCREEN.get("/subscriptions/{subscription}/cancel")
 def show_cancellation(request: StaffRequest, subscription: str) -> Response:
     """Shows the form that cancels a subscription."""
@@ -300,13 +350,14 @@ def show_cancellation(request: StaffRequest, subscription: str) -> Response:
 
 @SCREEN.post("/subscriptions/{subscription}/cancel", Role.BILLING)
 def cancel(request: StaffRequest, subscription: str) -> Response:
-    """Ends the subscription at the beginning of a day, but asks first if credit would lapse. The button
-    `preview` changes nothing, and shows the credits that would lapse or change."""
+    """Ends the subscription at the beginning of a day, and voids the ticked invoices for later billing
+    periods. Asks first if there are such invoices, or if credit would lapse. The button `preview` changes
+    nothing, and also shows the credits that would change."""
     form, before = request.form, request.billing.call(GET_SUBSCRIPTION, subscription)
     ends_on, shown = _day_after_start(request, "ends_on", before), dict[str, Any]()
     if form.errors:
         return show_cancellation(request, subscription)
-    with suppress(RequestRefused):  # cancelling reports what is wrong
+    with ignore_refusal(409, 422):  # cancelling reports what is wrong
         shown["lapse"] = request.billing.call(CHECK_CANCELLATION, subscription, body={"ends_on": ends_on})
     lapse, expected = shown.get("lapse"), 0
     if lapse and lapse.forfeits and not lapse.successor:
@@ -317,14 +368,35 @@ def cancel(request: StaffRequest, subscription: str) -> Response:
         return _render(request, "cancel.html", subscription, **shown, **describe_credits(request, [event]))
     if lapse and (most := parse_amount(lapse.total) + expected):
         form.ask("ends_on", request.locale.money(format_amount(most), lapse.currency), "lapse_question")
+    numbers = read_invoices_to_void(request, lapse.invoices if lapse else [])
     if not form.errors and _record(request, before, CANCEL_SUBSCRIPTION, {"ends_on": ends_on}):
+        void_invoices(request, numbers, date.fromisoformat(ends_on))
         return request.redirect(address_of(before.account), request.locale.text("cancelled"))
     return _render(request, "cancel.html", subscription, **shown)
 
 
+@SCREEN.get("/subscriptions/{subscription}/resume")
+def show_resumption(request: StaffRequest, subscription: str) -> Response:
+    """Shows the form that undoes a change of the billing period."""
+    before = request.billing.call(GET_SUBSCRIPTION, subscription)
+    if not before.successor:
+        return request.redirect(address_of(before.account))
+    return request.render("resume.html", subscription=before, invoices=_successor_invoices(request, before))
+
+
+def _successor_invoices(request: RequestContext, before: SubscriptionResponse) -> list[InvoiceResponse]:
+    """Returns the valid invoices of the subscription's successor, if it has one."""
+    with ignore_refusal(409, 422):  # withdrawing reports what is wrong
+        if before.successor:
+            body = {"ends_on": str(before.ends_on)}
+            return request.billing.call(CHECK_CANCELLATION, before.successor, body=body).invoices
+    return []
+
+
 @SCREEN.post("/subscriptions/{subscription}/resume", Role.BILLING)
 def resume(request: StaffRequest, subscription: str) -> Response:
-    """Withdraws the cancellation."""
+    """Withdraws the cancellation. If it came from a change of the billing period, billing cancels the
+    successor from its first day, so the successor's ticked invoices are voided."""
     before = request.billing.call(GET_SUBSCRIPTION, subscription)
     message = request.locale.text("resumed")
     if before.ends_on is None:
@@ -332,14 +404,18 @@ def resume(request: StaffRequest, subscription: str) -> Response:
         done = request.who_and_when(last.author, last.recorded_at)
         message = request.locale.text("done_already", **done)
     else:
+        numbers = read_invoices_to_void(request, _successor_invoices(request, before))
+        if request.form.errors:
+            return show_resumption(request, subscription)
         request.billing.call(WITHDRAW_CANCELLATION, subscription, key=request.form.key)
+        void_invoices(request, numbers, before.ends_on)
     return request.redirect(address_of(before.account), message)
 
 
 def _record(
     request: RequestContext,
     before: SubscriptionResponse,
-    endpoint: Endpoint[SubscriptionResponse],
+    endpoint: Endpoint[Any],
     body: dict[str, Any],
 ) -> bool:
     """Sends a change or cancellation to billing, and returns whether it was saved. If a colleague has changed
@@ -355,7 +431,8 @@ def _record(
                 return False
             if refusal.status != 409 or form.key in str(refusal):
                 raise
-            last = _last_event(request, before)
+            if (last := _last_event(request, before)).sequence == body["last_event"]:
+                raise  # no colleague was first, so billing's own message explains the conflict
             done = request.who_and_when(last.author, last.recorded_at)
             form.refuse("", "changed_meanwhile", **done)
     return not form.errors

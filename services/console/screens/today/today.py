@@ -13,6 +13,7 @@ from garant.client import quote_path
 from garant.client.batch import BatchedResponse
 from garant.client.billing.credits import LIST_HELD_CREDITS, HeldCreditResponse
 from garant.client.billing.invoices import GET_HOLD, LIST_DRAFTS, PendingInvoiceResponse
+from garant.client.billing.open_items import LIST_OPEN_ITEMS
 from garant.client.billing.overview import GET_OVERVIEW, Overview
 from garant.client.billing.seller import GET_SELLER
 from garant.client.billing.transfers import LIST_TRANSFERS, TransferResponse
@@ -57,6 +58,7 @@ from services.console.screens.today.subscription_tasks import (
     unmeasured_tasks,
 )
 from services.console.staff.conditions import condition_tasks, read_conditions
+from services.console.staff.open_items import open_item_tasks
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
 from services.console.staff.task import Task
@@ -74,6 +76,7 @@ _SHOWN_MOST = 30
 _RESOLUTION_TONES = {"at-risk": "warn", "missed": "down"}
 _REJECTIONS_MOST = 10
 _CASES_MOST = 5
+_OPEN_ITEMS_MOST = 5
 _STUCK_MOST = 10
 """Only the oldest stuck replies are listed, so that they leave room for targets that are down."""
 
@@ -96,6 +99,7 @@ def show(request: StaffRequest) -> Response:
         billing_overview = billing.call(GET_OVERVIEW, targets_version=kept.dependents_version)
         seller = billing.call(GET_SELLER)
         hold = billing.call(GET_HOLD)
+        open_items = billing.request(LIST_OPEN_ITEMS, limit=_OPEN_ITEMS_MOST)
     with Batch(request, request.status) as status:
         targets_down = status.request(LIST_TARGETS, state="down", limit=_SHOWN_MOST)
         budget_causes = status.call(LIST_BUDGET_CAUSES, unless=NO_BUDGETS, **TIGHT, limit=_SHOWN_MOST)
@@ -109,6 +113,7 @@ def show(request: StaffRequest) -> Response:
         tickets[name], ticket_counts[name] = group.first, group.count
     emails, undelivered = quarantine() or [], undelivered_emails() or []
     held, held_count = _read_with_total(LIST_HELD_CREDITS, held_credits())
+    items, item_count = _read_with_total(LIST_OPEN_ITEMS, open_items())
     transfers, finals = waiting_transfers() or [], drafts() or []
     down, down_count = _read_with_total(LIST_TARGETS, targets_down())
     budgets, rejections = budget_causes(), open_rejections()
@@ -172,6 +177,7 @@ def show(request: StaffRequest) -> Response:
             *_undelivered(request, [email for email in undelivered if email.state != "waiting"]),
             *_emails(request, emails),
         ],
+        "settle": open_item_tasks(request, items),
     }
     today = request.locale.weekday_and_day(request.today)
     return request.render(
@@ -180,7 +186,7 @@ def show(request: StaffRequest) -> Response:
         counts={name: len(tasks) for name, tasks in groups.items()}
         | {"late": ticket_counts["late"], "mine": ticket_counts["mine"], "next": ticket_counts["others"]}
         | {"now": ticket_counts["urgent"] + down_count + len(troubles), "unmeasured": len(unmeasured)}
-        | {"decide": len(groups["decide"]) + held_count - len(held)},
+        | {"decide": len(groups["decide"]) + held_count - len(held), "settle": item_count},
         has_uncounted=_SHOWN_MOST in (len(transfers), len(finals)),
         steps=steps,
         region=region,
