@@ -11,7 +11,7 @@ import click
 
 from cli.commands import credit_batch
 from cli.commands.goodwill import give_goodwill, take_goodwill_back
-from cli.commands.invoice import print_invoices
+from cli.commands.open_items import print_open_items, print_settlements, settle_items
 from cli.commands.roll_forward import show_roll_forward
 from cli.terminal.options import account_option, author_option, json_option, required_key_option
 from cli.terminal.output import is_interactive, print_json, print_table
@@ -38,6 +38,7 @@ from garant.client.billing.credits import (
     HeldCreditResponse,
 )
 from garant.client.billing.invoices import LIST_UNSETTLED
+from garant.client.billing.open_items import LIST_ITEM_SETTLEMENTS, LIST_OPEN_ITEMS
 from garant.client.billing.paid_before import LIST_UNPAID_BEFORE, MARK_PAID_BEFORE, UnpaidCredit
 from garant.client.billing.transfers import LIST_TRANSFERS, RETRY_TRANSFERS
 from garant.errors import OperatorError
@@ -65,6 +66,7 @@ app.add_command(give_goodwill)
 app.add_command(take_goodwill_back)
 app.add_command(credit_batch.app)
 app.add_command(show_roll_forward)
+app.add_command(settle_items)
 
 
 @app.command("list")
@@ -479,19 +481,27 @@ def retry_credit_transfers(credit: str | None) -> None:
 
 
 @app.command("unsettled")
+@click.option("--recorded", is_flag=True, help="List the records of settled items instead, newest first.")
 @json_option
-def list_unsettled_credits(as_json: bool) -> None:
-    """List credits and invoices that must be settled manually.
+def list_unsettled_credits(as_json: bool, recorded: bool = False) -> None:
+    """List credits and other amounts that must be settled manually.
 
-    No future invoice settles them. Held credits come first.
+    No future invoice settles them. Held credits come first. The customer gets a positive amount, and owes a
+    negative amount.
     """
+    if recorded:
+        print_settlements(BILLING.read_all(LIST_ITEM_SETTLEMENTS), as_json)
+        return
+    items = BILLING.read_all(LIST_OPEN_ITEMS)
     pages = list(BILLING.read_pages(LIST_UNSETTLED))
     credits = [row for page in pages for row in page.credits]
     credits.sort(key=lambda row: row.reason not in ("over-limit", "claim"))
     invoices = [row for page in pages for row in page.invoices_after_end]
     if as_json:
-        print_json({"credits": credits, "invoices_after_end": invoices})
+        print_json({"credits": credits, "invoices_after_end": invoices, "open_items": items})
         return
+    credits = [row for row in credits if row.reason != "price-changed"]  # these are among the items
+    listed = {row.credit for row in credits}
     print_table(
         credits,
         account=lambda one: one.account,
@@ -501,11 +511,8 @@ def list_unsettled_credits(as_json: bool) -> None:
         currency=lambda one: one.currency,
         reason=lambda one: one.reason,
     )
-    if invoices:
-        click.echo(
-            "Invoices for terms after the end of the subscription (void them with `garant invoice void`):"
-        )
-        print_invoices(invoices)
+    if items := [one for one in items if one.item not in listed]:
+        print_open_items(items)
 
 
 @app.command("quarantine")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import suppress
 from operator import attrgetter
 from typing import Any
@@ -21,9 +22,11 @@ from cli.terminal.output import is_interactive, print_json, print_table
 from cli.terminal.typed_values import AMOUNT, CURRENCY, DATE
 from garant.choices import TERM_MONTHS
 from garant.client import BILLING, STATUS, RequestRefused
+from garant.client.billing.invoices import VOID_INVOICE, InvoiceResponse
 from garant.client.billing.seller import GET_CURRENCIES
 from garant.client.billing.subscriptions import (
     CANCEL_SUBSCRIPTION,
+    CHANGE_BILLING_PERIOD,
     CHANGE_SUBSCRIPTION,
     CHECK_CANCELLATION,
     CHECK_CHANGE,
@@ -35,6 +38,7 @@ from garant.client.billing.subscriptions import (
     SET_PRODUCT,
     START_SUBSCRIPTION,
     WITHDRAW_CANCELLATION,
+    BillingPeriodChange,
     CancellationPreview,
     SubscriptionResponse,
 )
@@ -42,9 +46,19 @@ from garant.client.status.expected_credits import fetch_expected_total
 from garant.money import format_amount
 from shared.clock import wall_clock
 from shared.targets.default_target import needs_target
+from shared.user_input.period_prices import convert_price, is_far_from
+from shared.web.refusals import ignore_refusal
 
 app = click.Group(help="Start, change and end subscriptions.")
 app.add_command(import_subscriptions)
+
+_void_option = click.option(
+    "--void-invoices/--keep-invoices",
+    "voids",
+    default=None,
+    help="Whether to void the invoices for billing periods after the end. Default: you are asked; a script "
+    "keeps them.",
+)
 
 
 @app.command("list")
@@ -248,36 +262,124 @@ def _print_credits(event: dict[str, Any]) -> None:
     click.echo("Nothing was changed.")
 
 
+@app.command("billing-period")
+@click.argument("subscription")
+@click.argument("effective_on", type=DATE, metavar="YYYY-MM-DD")
+@click.option("--term", type=click.Choice(list(TERM_MONTHS)), required=True, help="The new billing period.")
+@click.option("--price", type=AMOUNT, required=True, help="The price of one new billing period.")
+@click.option("--successor", help="The id under which it continues. Default: S-1 becomes S-1-2.")
+@_void_option
+@click.option("--allow-price", is_flag=True, help="Accept a price that is far from the old one, converted.")
+@click.option("--dry-run", is_flag=True, help="Change nothing; show what would follow.")
+@key_option
+def change_billing_period(
+    subscription: str, voids: bool | None, allow_price: bool, dry_run: bool, key: str | None, **body: Any
+) -> None:
+    """Change the billing period from a date on.
+
+    The subscription ends on that date and continues under a new id, and its unused days are deducted. To undo
+    this, run `garant subscription cancel SUBSCRIPTION --withdraw`.
+    """
+    before = BILLING.call(GET_SUBSCRIPTION, subscription)
+    change = BILLING.call(CHANGE_BILLING_PERIOD, subscription, body=body | {"dry_run": True}, key=key)
+    _print_period_change(change)
+    equivalent = convert_price(before.price, before.term, body["term"])
+    if is_far_from(body["price"], equivalent) and not allow_price:
+        doubt = (
+            f"{before.price} per {before.term} equals {equivalent} per {body['term']}, not {body['price']}"
+        )
+        if not (dry_run or is_interactive()):
+            raise click.UsageError(f"{doubt}. Correct --price, or add --allow-price.")
+        click.echo(f"warning: {doubt}.", err=True)
+    numbers = _choose_invoices(change.invoices, voids, dry_run)
+    if dry_run:
+        click.echo("Nothing was changed.")
+    elif not is_interactive() or click.confirm("Change the billing period?", abort=True):
+        body["void_invoices"] = numbers
+        _print(BILLING.call(CHANGE_BILLING_PERIOD, subscription, body=body, key=key).successor)
+        _report_invoices(change.invoices, numbers)
+
+
+def _print_period_change(change: BillingPeriodChange) -> None:
+    new, first = change.successor, change.first_invoice
+    price = f"{new.currency} {new.price} per {new.term}"
+    click.echo(f"From {new.starts_on}, it continues as {new.subscription}, at {price}.")
+    if change.unused_days:
+        fate = "deducted from the new invoices" if change.is_deducted else "to be refunded by hand"
+        click.echo(f"Unused days: {change.unused_days}, {change.unused_amount} plus any VAT, {fate}.")
+    click.echo(f"First invoice: {first.total if first else 'not issued by Garant'}.")
+    for day in change.dropped_prices:
+        click.echo(f"The price change scheduled for {day} is dropped.")
+
+
+def _choose_invoices(invoices: Sequence[InvoiceResponse], voids: bool | None, dry_run: bool) -> list[str]:
+    """Prints the invoices for time after a subscription's end, and returns the numbers of those to void. If
+    `voids` is None, a person at a terminal is asked about each invoice, and a script voids none."""
+    numbers, asks = [], voids is None and not dry_run and is_interactive()
+    for one in invoices:
+        about = f"Invoice {one.number} of {one.currency} {one.total} is for the period from {one.term_start}"
+        click.echo(f"{about}, after the end of {one.subscription}.", err=not dry_run)
+        if voids or (asks and click.confirm("Void it?", default=True, err=True)):
+            numbers.append(one.number)
+    return numbers
+
+
+def _report_invoices(invoices: Sequence[InvoiceResponse], voided: Sequence[str]) -> None:
+    for one in invoices:
+        note = f"warning: {one.number} stays payable without --void-invoices"
+        if one.number in voided:
+            note = f"voided: {one.number}; if it was paid, refund it"
+        click.echo(f"{note}. It is on the list of `garant credit unsettled`.", err=True)
+
+
 @app.command("cancel")
 @click.argument("subscription")
 @click.argument("ends_on", type=DATE, metavar="[YYYY-MM-DD]", required=False)
 @click.option("--withdraw", is_flag=True, help="Undo the cancellation: the subscription continues.")
 @click.option("--dry-run", is_flag=True, help="Change nothing; show the credits that would lapse or change.")
+@_void_option
 @key_option
 def cancel_subscription(
-    subscription: str, ends_on: str | None, withdraw: bool, key: str | None, dry_run: bool = False
+    subscription: str,
+    ends_on: str | None,
+    withdraw: bool,
+    key: str | None,
+    dry_run: bool = False,
+    voids: bool | None = None,
 ) -> None:
     """End a subscription on a date, or undo its cancellation.
 
     It ends at 00:00 of that date. Your terms may say that unused credit is then forfeited. The credit still
     stays owed if another subscription of the account starts on that date and shares a target with this one.
+
+    After a change of the billing period, --withdraw also cancels the successor from its first day.
     """
     if withdraw == (ends_on is not None):
         raise click.UsageError("Give the date on which it ends, or --withdraw.")
     if withdraw and dry_run:
         raise click.UsageError("--dry-run needs the date on which it ends.")
-    body = {"ends_on": ends_on}
+    before, preview = BILLING.call(GET_SUBSCRIPTION, subscription), None
+    ending = before.successor if withdraw else subscription
+    body = {"ends_on": ends_on or str(before.ends_on)}
+    with ignore_refusal(*(() if dry_run else (409, 422))):  # cancelling reports what is wrong
+        preview = BILLING.call(CHECK_CANCELLATION, ending, body=body) if ending else None
+    invoices = preview.invoices if preview else []
+    numbers = _choose_invoices(invoices, voids, dry_run)
+    if preview and dry_run:
+        click.echo(_describe_lapsing(subscription, preview))
+        ids = {"account": before.account, "subscription": subscription}
+        _print_credits({"type": "SubscriptionCancelled", **ids, **body})
+        return
     if withdraw:
         _print(BILLING.call(WITHDRAW_CANCELLATION, subscription, key=key))
-    elif dry_run:
-        click.echo(_describe_lapsing(subscription, BILLING.call(CHECK_CANCELLATION, subscription, body=body)))
-        ids = {"account": BILLING.call(GET_SUBSCRIPTION, subscription).account, "subscription": subscription}
-        _print_credits({"type": "SubscriptionCancelled", **ids, **body})
     else:
         _print(BILLING.call(CANCEL_SUBSCRIPTION, subscription, body=body, key=key))
-        with suppress(RequestRefused):  # the command has done its work, and must not fail now
-            if (preview := BILLING.call(CHECK_CANCELLATION, subscription, body=body)).lapsing:
-                click.echo(f"warning: {_describe_lapsing(subscription, preview)}", err=True)
+    for number in numbers:
+        BILLING.call(VOID_INVOICE, number, body={"reason": f"The subscription ends on {body['ends_on']}."})
+    _report_invoices(invoices, numbers)
+    with suppress(RequestRefused):  # the command has done its work, and must not fail now
+        if not withdraw and (preview := BILLING.call(CHECK_CANCELLATION, subscription, body=body)).lapsing:
+            click.echo(f"warning: {_describe_lapsing(subscription, preview)}", err=True)
 
 
 def _describe_lapsing(subscription: str, preview: CancellationPreview) -> str:
