@@ -405,7 +405,7 @@ def resume(request: StaffRequest, subscription: str) -> Response:
         message = request.locale.text("done_already", **done)
     else:
         numbers = read_invoices_to_void(request, _successor_invoices(request, before))
-        if request.form.errors:
+        if request.form.errors or request.form.values.get("successor") != before.successor:
             return show_resumption(request, subscription)
         request.billing.call(WITHDRAW_CANCELLATION, subscription, key=request.form.key)
         void_invoices(request, numbers, before.ends_on)
