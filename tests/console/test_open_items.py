@@ -137,6 +137,7 @@ def test_the_billing_period_changes_after_a_preview_and_is_undone(billing, page)
     assert find_accessibility_problems(page) == []
     page.get_by_role("button", name="Undo the change of billing period").click()
     expect(page.get_by_text("Subscription resumed.")).to_be_visible()
+    expect(page.get_by_role("button", name="Undo cancellation")).to_have_count(0)  # both would run
     assert void_invoices() == [FEBRUARY, first.number]
 
 
