@@ -21,6 +21,7 @@ from services.billing.restore.invoices import is_restore_unconfirmed
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.statements.emails.store import count_outdated
 from services.billing.stripe_sync.store import describe_sync
+from services.billing.subscriptions.mismatches import list_mismatches, read_histories
 from services.billing.subscriptions.store import read_subscription_pages
 from services.billing.subscriptions.usage.missing import HAS_USAGE, list_missing_usage
 from services.billing.summaries import read_summaries
@@ -68,12 +69,14 @@ def find_conditions(
         for credit, amount in list_wrongly_lapsed(connection, rules, today):
             owed = f"{credit.currency} {format_amount(amount)}"
             found.append(("credit_wrongly_lapsed", ConditionCase(subject=credit.credit, detail=owed)))
-        if items := list_open_items(connection, rules):
+        if items := list_open_items(connection, rules, today, connector):
             found.append(("open_items", ConditionCase(value=len(items), stage=len(items))))
         key = today, rules.credits_only, connection.scalar(_MONTHS_REVISED)
         found += _ledger_cases.setdefault(engine, ChangeCache()).read(
             connection, clock(), key, lambda: list(_find_ledger_cases(connection, rules, today))
         )
+        for id, mismatch in list_mismatches(connection, read_histories(connection)):
+            found.append(("subscription_mismatched", ConditionCase(subject=id, detail=mismatch.describe())))
         outdated, latest_at = count_outdated(connection)
         if outdated:  # new cases notify staff again, but at most once an hour
             found.append(("statements_outdated", ConditionCase(value=outdated, stage=latest_at // HOUR)))

@@ -34,6 +34,7 @@ from garant.time import Instant
 from services.billing.credits.batch_lines import restore_line
 from services.billing.credits.claims.deadlines import read_renewal
 from services.billing.credits.goodwill import restore_goodwill
+from services.billing.credits.holds.store import store_histories
 from services.billing.credits.holds.unconfirmed import mark_unchecked
 from services.billing.credits.ledger import ReceivedCredit, book_credits, publish_restored, reverse_write_offs
 from services.billing.credits.limits import CreditLimits
@@ -71,6 +72,7 @@ from services.billing.tables import (
     terms_records,
     unbooked_events,
 )
+from services.billing.transfers.webhook_upserts import read_webhook_upserts
 from shared.clock import wall_clock
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.database.consumer_offsets import partition_name, read_offsets
@@ -250,15 +252,19 @@ def _catch_up(kafka: KafkaSettings, engine: Engine, settings: BillingSettings, c
     itself. Billing's regular consumer reads them again later, and finds them already stored."""
     if settings.rules.credits_only:
         store_published(engine, _read_unconsumed(kafka, engine, SUBSCRIPTION_EVENTS), clock)
+    # Before any credit is booked or deducted. If billing stores all producers' events, it has ignored none.
+    published = [] if settings.rules.credits_only else list(read_topic(kafka, SUBSCRIPTION_EVENTS))
+    store_histories(engine, published, clock)
     with read_transaction(engine) as connection:
         c = unbooked_events.c
         first = connection.execute(select(c.sequence).order_by(c.sequence).limit(1)).scalar()
         rules = with_chosen_issuer(connection, settings.rules)
         is_restored = read_counter(connection, counters, UNFINISHED)
+        upserts = settings.upserts(read_webhook_upserts(connection))
     if first is not None or is_restored:  # held credits and write-offs have no events
         book_lost_credits(engine, _read_unconsumed(kafka, engine, CREDITS), settings.limits, clock, rules)
         if first is not None and rules.credits_only:
-            restore_transfers(engine, first, round(settings.issue_every_s * 1_000), clock, settings.upserts)
+            restore_transfers(engine, first, round(settings.issue_every_s * 1_000), clock, upserts)
         with write_transaction(engine) as connection:
             connection.execute(delete(counters).filter_by(name=UNFINISHED))
 
