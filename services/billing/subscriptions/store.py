@@ -97,8 +97,8 @@ def append_event(
     if last_event is not None:
         _check_last_event(connection, event.subscription, last_event)
     before = fold_events(earlier) if earlier else None
-    if before and before.successor and isinstance(event, SubscriptionCancelled) and not is_published:
-        event = _keep_or_undo_change(connection, before, event, clock)
+    if before and isinstance(event, SubscriptionCancelled) and not is_published:
+        event = _follow_change_of_period(connection, before, event, clock)
     after = apply_event(before, event)
     if after == before and idempotency_key is None and not _has_ignored_event(connection, event):
         return after, False  # the end date is unchanged, or there is no cancellation to withdraw
@@ -118,15 +118,19 @@ def append_event(
     return after, after != before
 
 
-def _keep_or_undo_change(
+def _follow_change_of_period(
     connection: Connection, before: Subscription, event: SubscriptionCancelled, clock: Clock
 ) -> SubscriptionCancelled:
-    """Handles a cancellation of a subscription whose billing period was changed, so that it never runs beside
-    its successor. A withdrawal undoes the change: the successor is cancelled from its first day. Returns the
-    event to record. Raises Conflict for another end date, or if the successor was changed in turn."""
+    """Keeps a subscription and its successor from running side by side, and returns the cancellation to
+    record. Withdrawing the predecessor's cancellation undoes the change of billing period: the successor is
+    cancelled from its first day. Raises Conflict for any other move of the date between the two."""
     if event.ends_on == before.ends_on:
-        return replace(event, successor=before.successor)
-    lock_name(connection, before.successor or "")
+        return replace(event, successor=event.successor or before.successor)
+    is_undone = before.started.predecessor and before.ends_on == before.started.starts_on
+    if is_undone and not read_predecessors(connection, before):
+        raise Conflict(f"the change to {before.id} was undone; change the billing period again")
+    if before.successor:
+        lock_name(connection, before.successor)
     for successor in read_successors(connection, before)[:1]:
         if successor.successor:
             raise Conflict(

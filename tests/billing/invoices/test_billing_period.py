@@ -144,6 +144,8 @@ def test_withdrawing_the_cancellation_undoes_the_change(monthly):
     assert monthly.invoices_after_end() == [yearly.number]
     monthly.void(yearly.number)
     assert lines(monthly.issue("2026-04-01")[0]) == [("fee", "400.00"), (JANUARY, "-20.00")]
+    with pytest.raises(Conflict, match="the change to S-1-2 was undone"):
+        monthly.cancel(None, "S-1-2")
     with pytest.raises(Conflict, match="key"):
         monthly.change_period("2026-03-05", key="K-1")
     assert monthly.change_period("2026-04-10").successor.subscription == "S-1-3"
