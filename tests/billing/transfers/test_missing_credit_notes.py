@@ -36,7 +36,10 @@ def call(webhook):  # noqa: F811
 
 @ON_BOTH
 async def test_a_deduction_is_listed_from_the_end_until_its_credit_note_is_recorded(
-    billing, call, missing, webhook  # noqa: F811
+    billing,
+    call,
+    missing,
+    webhook,  # noqa: F811
 ):
     billing.book(credit("5.00"))
     await call(ACCEPTED)
