@@ -167,7 +167,9 @@ def show_next_invoice(subscription: str, as_json: bool) -> None:
     if as_json:
         print_json(draft)
     elif draft is None:
-        click.echo(f"{subscription} ends before another term begins: no next invoice")
+        click.echo(
+            f"{subscription} has no next invoice: it ends first, or another system issues the invoices"
+        )
     else:
         print_invoice_or_draft(draft)
 

@@ -33,8 +33,8 @@ def _advise(item: OpenItem) -> str:
         return f"{advice}; then garant credit settle ({item.reason})"
     if item.settled != "0.00":
         return f"{advice}: it is the difference from the {item.settled} that was settled"
-    if item.kind == "not-invoiced":
-        return f"garant invoice void {item.document} --replace, or {advice}"
+    if item.kind == "not-invoiced" and not item.reason:
+        return f"garant invoice void {item.document} --replace --reason TEXT, or {advice}"
     return f"{advice}, if the invoice was paid" if item.kind == "refund-if-paid" else advice
 
 
@@ -55,8 +55,9 @@ def settle_items(
 ) -> None:
     """Record that open items were refunded, charged or waived.
 
-    Give each item with its amount, as `garant credit unsettled` lists them. If an item is no longer open with
-    that amount, nothing is recorded. `garant credit unsettled --recorded` lists the records.
+    Give each item with its amount, as `garant credit unsettled` lists them, and add --reason and --key. If an
+    item is no longer open with that amount, nothing is recorded.
+    `garant credit unsettled --recorded` lists the records.
     """
     if undo and not items:
         BILLING.call(UNDO_ITEM_SETTLEMENT, undo, body={"author": author})

@@ -23,6 +23,7 @@ from cli.terminal.typed_values import AMOUNT, CURRENCY, DATE
 from garant.choices import TERM_MONTHS
 from garant.client import BILLING, STATUS, RequestRefused
 from garant.client.billing.invoices import VOID_INVOICE, InvoiceResponse
+from garant.client.billing.open_items import LIST_OPEN_ITEMS
 from garant.client.billing.seller import GET_CURRENCIES
 from garant.client.billing.subscriptions import (
     CANCEL_SUBSCRIPTION,
@@ -201,8 +202,19 @@ def change_subscription(
     if dry_run:
         _print_credits(BILLING.call(CHECK_CHANGE, subscription, body=body))
     else:
-        _print(BILLING.call(CHANGE_SUBSCRIPTION, subscription, body=body, key=key))
+        _print(changed := BILLING.call(CHANGE_SUBSCRIPTION, subscription, body=body, key=key))
+        if price is not None:
+            _warn_of_open_items(changed)
     _warn_of_entry(subscription, body, effective_on)
+
+
+def _warn_of_open_items(changed: SubscriptionResponse) -> None:
+    with suppress(RequestRefused):  # the command has done its work, and must not fail now
+        items = BILLING.read_all(LIST_OPEN_ITEMS, account=changed.account)
+        if any(one.subscription == changed.subscription for one in items):
+            click.echo(
+                "warning: `garant credit unsettled` lists an amount that no invoice will settle.", err=True
+            )
 
 
 def _ask_for_targets_date(subscription: str, change: dict[str, Any]) -> str | None:
@@ -327,9 +339,9 @@ def _choose_invoices(invoices: Sequence[InvoiceResponse], voids: bool | None, dr
 def _report_invoices(invoices: Sequence[InvoiceResponse], voided: Sequence[str]) -> None:
     for one in invoices:
         note = f"warning: {one.number} stays payable without --void-invoices"
-        if one.number in voided:
-            note = f"voided: {one.number}; if it was paid, refund it"
-        click.echo(f"{note}. It is on the list of `garant credit unsettled`.", err=True)
+        click.echo(f"voided: {one.number}" if one.number in voided else note, err=True)
+    if invoices:
+        click.echo("`garant credit unsettled` lists what is left to void or refund.", err=True)
 
 
 @app.command("cancel")
@@ -375,7 +387,8 @@ def cancel_subscription(
     else:
         _print(BILLING.call(CANCEL_SUBSCRIPTION, subscription, body=body, key=key))
     for number in numbers:
-        BILLING.call(VOID_INVOICE, number, body={"reason": f"The subscription ends on {body['ends_on']}."})
+        reason = f"The subscription ends on {body['ends_on']}."
+        BILLING.call(VOID_INVOICE, number, body={"reason": reason, "after_end": True})
     _report_invoices(invoices, numbers)
     with suppress(RequestRefused):  # the command has done its work, and must not fail now
         if not withdraw and (preview := BILLING.call(CHECK_CANCELLATION, subscription, body=body)).lapsing:

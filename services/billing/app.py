@@ -29,6 +29,7 @@ from services.billing.credits.holds.unconfirmed import OutageCheck
 from services.billing.credits.roll_forward.api import roll_forward_routes
 from services.billing.customers.name_handover import hand_over_names
 from services.billing.customers.parties import InvoicingRules
+from services.billing.customers.seller.issuer_times import note_issuer
 from services.billing.customers.seller.jobs import IbanWatch
 from services.billing.customers.seller.store import with_chosen_issuer
 from services.billing.gauges import update_ledger_gauges, update_outbox_gauges
@@ -74,6 +75,7 @@ from shared.database import (
     open_engine,
     read_transaction,
     wall_clock,
+    write_transaction,
 )
 from shared.database.event_outbox import publish_outbox
 from shared.database.leader_election import leadership
@@ -186,6 +188,8 @@ async def _run(
         if not rules.credits_only:
             with read_transaction(engine) as database:
                 refuse_open_batches(database, "settle or cancel it with GARANT_BILLING_INVOICED_BY=api first")
+        with write_transaction(engine) as database:
+            note_issuer(database, clock(), credits_only=with_chosen_issuer(database, current()).credits_only)
 
     async def start() -> None:
         await outages.ask()  # a restored database may not know of a monitor yet

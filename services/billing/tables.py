@@ -279,11 +279,19 @@ issuers = Table(
     metadata,
     Column("sequence", _Number, primary_key=True),
     Column("invoiced_here", Boolean, nullable=False),
-    Column("chosen_at", _INSTANT),
     info=PRIMARY,
 )
-"""The history of the choice whether Garant or another system issues the invoices. The last row applies.
-`chosen_at` is NULL in the rows of release 0.6.0 and earlier."""
+"""The history of the choice whether Garant or another system issues the invoices. The last row applies."""
+
+issuer_times = Table(
+    "issuer_times",
+    metadata,
+    Column("sequence", _Number, primary_key=True),
+    Column("since", BigInteger, nullable=False),
+    Column("credits_only", Boolean, nullable=False),
+    info=PRIMARY,
+)
+"""Since when Garant or another system (`credits_only`) has issued the invoices, by choice or by a setting."""
 
 iban_changes = Table(
     "iban_changes",

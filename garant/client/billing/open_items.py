@@ -24,8 +24,10 @@ OpenItemKind = Literal[
 - invoice-after-end: the invoice `document` is for a billing period after the subscription's end, and is still
   payable. Staff void it, or waive the item if it is to stand.
 - refund: the credit note `document` promises to refund the credit that was left at the end.
-- refund-if-paid: the invoice `document` was voided with a credit note, and the customer may have paid it.
-- not-invoiced: the invoice `document` was voided without a replacement, so its days in service are uncharged.
+- refund-if-paid: the invoice `document` is void, and the customer may have paid it. If the `reason` is
+  "replaced", the amount is what exceeds the replacement.
+- not-invoiced: the invoice `document` is void and has no replacement, so its days are uncharged. If the
+  `reason` is "switched", Garant cannot invoice them since a switch of issuer, and there may be no invoice.
 - charged-twice: the subscription's successor charges days for which the customer has already paid.
 - invoiced-elsewhere: the price changed in billing periods that another system had invoiced.
 - price-changed: an invoice from Garant would have settled this, but another system issues the invoices now.
@@ -47,7 +49,7 @@ class OpenItem(Answer):
     document: str | None = Field(default=None, description="The number of the invoice or credit note")
     first_day: date | None = Field(default=None, description="The first date that the amount is for")
     end: date | None = Field(default=None, description="The first date after those that the amount is for")
-    reason: str | None = Field(default=None, description="Why a credit is unsettled")
+    reason: str | None = Field(default=None, description="A code that refines the `kind`")
     settled: MoneyText = Field(
         description="What staff have recorded as done so far. If it is not zero, the item has changed since, "
         "and `amount` is the difference"

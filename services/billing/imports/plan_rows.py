@@ -281,7 +281,7 @@ def _plan_end(plan: RowPlan, today: date) -> None:
     if ends_on == before.ends_on or (ends_on is None and not plan.row.continues):
         return
     try:
-        if before.successor or (before.started.predecessor and before.ends_on == before.started.starts_on):
+        if before.successor or (before.started.predecessor and before.never_runs):
             raise InvalidRequest(f"{before.id} ends with a change of billing period; keep its end date")
         plan.add(SubscriptionCancelled(result.account, before.id, ends_on))
     except InvalidRequest as error:

@@ -25,7 +25,7 @@ from services.billing.invoices.final_invoices import find_final_invoice
 from services.billing.invoices.import_holds import ImportHold, read_holds
 from services.billing.invoices.issue import issue_for_parties
 from services.billing.invoices.preview import draft_for_parties, preview_for_parties
-from services.billing.invoices.schedule import HELD, MAX_TERMS_AT_ONCE, read_uninvoiced_terms
+from services.billing.invoices.schedule import HELD, MAX_TERMS_AT_ONCE, is_continued, read_uninvoiced_terms
 from services.billing.invoices.store import lock_invoices
 from services.billing.invoices.waiting_terms import sum_fees
 from services.billing.subscriptions.state import Subscription, Term
@@ -120,7 +120,7 @@ class _Forecast(Struct):
             self._issue(one)
         if term is not None:
             yield self._describe(self._draft(term), "later")
-        elif self.has_history:
+        elif self.has_history and not is_continued(self.connection, self.subscription):
             yield from self._list_after_end()
 
     def _list_after_end(self) -> Iterator[PlannedInvoice]:

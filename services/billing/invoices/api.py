@@ -172,7 +172,9 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
     @routes.post("/invoices/{number}/void")
     def void(number: AnyId, body: VoidInvoice) -> VoidedResponse:
         """Voids an invoice, so that the credits that it used are open again."""
-        replacement = void_invoice(engine, number, body.reason, rules, clock, replace=body.replace)
+        replacement = void_invoice(
+            engine, number, body.reason, rules, clock, replace=body.replace, after_end=body.after_end
+        )
         return VoidedResponse(voided=number, replaced_by=replacement)
 
     return routes

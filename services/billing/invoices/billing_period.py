@@ -17,6 +17,7 @@ from garant.errors import Conflict, InvalidRequest
 from garant.events import SubscriptionCancelled, SubscriptionStarted, start_event_type
 from garant.money import Amount, format_amount, parse_amount
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
+from services.billing.invoices.import_holds import read_holds
 from services.billing.invoices.invoiced_terms import read_invoiced_terms
 from services.billing.invoices.issue import issue_term, store_void
 from services.billing.invoices.preview import preview_invoice
@@ -85,6 +86,10 @@ def _plan_start(
         raise InvalidRequest(f"{before.id} has that billing period already; change its price instead")
     if connection.scalar(select(stripe_subscriptions.c.account).filter_by(subscription=before.id)):
         raise InvalidRequest(f"{before.id} comes from Stripe; change its billing period there")
+    if any(hold.waiting_terms(before) for hold in read_holds(connection, [before.id]).values()):
+        raise Conflict(
+            f"first say whether the imported billing periods of {before.id} were invoiced elsewhere"
+        )
     numbered = (f"{first_id[:90]}-{number}" for number in count(2))
     id = request.successor or before.successor
     return start_event_type(request.term)(

@@ -127,7 +127,7 @@ def _write_next(engine: Engine) -> InvoiceEmail | _Document | None:
                 continue
             try:
                 if isinstance(document, Invoice):
-                    return _write_void_notice(document, row.recipient, voided)
+                    return _write_void_notice(document, row.recipient, row.resent_at, voided)
                 return write_email(document, row.recipient, row.resent_at, voided)
             except InvalidRequest as error:
                 log.error("billing.invoice-email.impossible", number=row.number, reason=str(error))
@@ -184,7 +184,9 @@ def write_email(
     )
 
 
-def _write_void_notice(invoice: Invoice, recipient: str, voided: list[str]) -> InvoiceEmail:
+def _write_void_notice(
+    invoice: Invoice, recipient: str, resent_at: Instant | None, voided: list[str]
+) -> InvoiceEmail:
     """Builds the email for the void of an invoice that has no PDF, and therefore gets no credit note."""
     language: Language = next((one for one in LANGUAGES if one == invoice.language), "en")
     return InvoiceEmail(
@@ -195,6 +197,7 @@ def _write_void_notice(invoice: Invoice, recipient: str, voided: list[str]) -> I
         language=language,
         total="",
         pdf=b"",
+        resent_at=resent_at,
         voided=voided,
     )
 

@@ -29,8 +29,8 @@ CHANGED_AND_CANCELLED = (
     .where(_event.event.contains(SubscriptionChanged.__name__) | _event.event.contains('"successor"'))
     .intersect(select_with_event(SubscriptionCancelled))
 )
-"""The query for the subscriptions that were cancelled, and `may_be_repriced`. Only these subscriptions can
-get a final invoice."""
+"""The query for the cancelled subscriptions that have had a change or a successor. Only these subscriptions
+can get a final invoice."""
 
 
 class FinalInvoice(Struct, frozen=True):

@@ -20,7 +20,7 @@ from services.billing.customers.vat import VatRate, rate_on
 from services.billing.invoices.documents.document import decode_document
 from services.billing.invoices.draft import InvoiceDraft
 from services.billing.subscriptions.state import Subscription, Term
-from services.billing.tables import invoice_lines, invoices, voids
+from services.billing.tables import invoice_lines, invoices, subscriptions, voids
 
 # Every draft runs this, and building a statement takes longer than running it.
 _FEES = (
@@ -99,11 +99,12 @@ def read_charged_rates(
 
 def with_vat_number(connection: Connection, seller: Seller, draft: InvoiceDraft) -> Seller:
     """Returns the seller to print on the document for `draft`. A document that refunds VAT must show a VAT
-    number. If the seller no longer has one, the number is taken from the subscription's earlier invoices."""
+    number. If the seller no longer has one, the number is taken from the customer's earlier invoices."""
     if seller.vat_number or not draft.vat:
         return seller
     c = invoices.c
-    documents = select(c.document).where(c.subscription == draft.subscription, c.document.is_not(None))
+    account = select(subscriptions.c.account).filter_by(subscription=draft.subscription).scalar_subquery()
+    documents = select(c.document).where(c.account == account, c.document.is_not(None))
     texts = connection.execute(documents.order_by(c.issued_at.desc())).scalars().all()
     numbers = (decode_document(text).seller.vat_number for text in texts)
     return seller.model_copy(update={"vat_number": next(filter(None, numbers), "")})

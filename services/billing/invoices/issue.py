@@ -14,7 +14,7 @@ import structlog
 from msgspec import structs
 from sqlalchemy import Connection, Engine, func, insert, select
 
-from garant.errors import InvalidRequest
+from garant.errors import Conflict, InvalidRequest
 from garant.time import MINUTE, Instant
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.events import record_use
@@ -284,7 +284,14 @@ def _store_lines(connection: Connection, number: str, draft: InvoiceDraft, now: 
 
 
 def void_invoice(
-    engine: Engine, number: str, reason: str, rules: InvoicingRules, clock: Clock, *, replace: bool = False
+    engine: Engine,
+    number: str,
+    reason: str,
+    rules: InvoicingRules,
+    clock: Clock,
+    *,
+    replace: bool = False,
+    after_end: bool = False,
 ) -> str | None:
     """Voids an invoice, so that the credits that it deducted are open again. An invoice that is void already
     is not voided a second time.
@@ -295,13 +302,18 @@ def void_invoice(
     and deducts the credits that are open now.
 
     Raises NotFound for an unknown invoice. Raises InvalidRequest if no replacement is possible: the
-    subscription now ends before the billing period, or a final invoice is no longer needed.
+    subscription now ends before the billing period, or a final invoice is no longer needed. With
+    `after_end`, raises Conflict unless the billing period is after the subscription's end.
     """
     with write_transaction(engine) as connection:
         owners = lock_with_predecessors(connection, read_invoice(connection, number).subscription)
         lock_invoices(connection)
         invoice = read_invoice(connection, number)  # read it again, now that the locks are held
         subscription = read_subscription(connection, invoice.subscription)
+        if after_end and not invoice.is_after_end(subscription):
+            raise Conflict(
+                f"{subscription.id} runs in the billing period of {number}, so that was not voided"
+            )
         if invoice.voided_at is None:
             store_void(connection, invoice, owners, reason, rules.zone, clock(), is_replaced=replace)
         if not replace or invoice.replaced_by is not None:

@@ -10,7 +10,7 @@ from services.billing.credits.balances import PRICE, CreditBalance, LedgerEntry
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
 from services.billing.invoices.price_settlement import is_waiver, read_price_changes
-from services.billing.invoices.schedule import next_term
+from services.billing.invoices.schedule import is_continued, next_term
 from services.billing.subscriptions.store import read_subscription
 from shared.database import Clock, lock_name, write_transaction
 
@@ -40,6 +40,10 @@ def waive_price_rises(
             raise InvalidRequest(
                 f"{subscription} still gets an invoice for the term from {term[0]}; "
                 "only what a final invoice would charge can be waived"
+            )
+        if not credits_only and is_continued(connection, current):
+            raise InvalidRequest(
+                f"{subscription} continues as {current.successor}, whose next invoice settles it"
             )
         entries = read_entries(connection, subscription)
         rises = [one for one in read_price_changes(connection, current, entries) if one.is_rise]

@@ -234,7 +234,7 @@ def _describe_pending(
     uninvoiced: Sequence[_Uninvoiced],
     held: Collection[str],
 ) -> Iterator[PendingInvoice]:
-    before = _read_replaced(connection, [(one, terms[0]) for one, terms, _ in uninvoiced])
+    before = _read_predecessors(connection, [(one, terms[0]) for one, terms, _ in uninvoiced])
     awaited = find_awaited_months(connection, [(one, terms[0]) for one, terms, _ in uninvoiced])
     last_months = (
         find_awaited_months(
@@ -266,7 +266,7 @@ def _describe_pending(
         yield invoice if final is None else _as_final(invoice, final, rules)
 
 
-def _read_replaced(
+def _read_predecessors(
     connection: Connection, invoices: Sequence[tuple[Subscription, Term]]
 ) -> dict[str, Subscription]:
     """Returns the predecessor of each successor whose first billing period is among `invoices`, by the

@@ -35,6 +35,9 @@ _Key = tuple[str, int | None]
 """Identifies an email by its document's number and its `resent_at`."""
 
 _email = invoice_emails.c
+_VOID_WITH_PDF = select(invoices.c.number).join(voids).where(invoices.c.due_on.is_not(None))
+_VOID_WITHOUT_PDF = select(invoices.c.account).join(voids).where(invoices.c.due_on.is_(None))
+"""The email of such an invoice announces the void, so it must arrive like any other."""
 _HAS_FAILED = _email.problem != literal_column("'no-address'")
 """The SQL condition of the partial index on failed emails. A query includes this condition so that the
 database can use the index and skip all other emails."""
@@ -131,7 +134,7 @@ def list_undelivered(connection: Connection, after: str = "", limit: int | None 
     query = (
         select(documents, _email.problem)
         .join(invoice_emails, _email.number == documents.c.number)
-        .where(_HAS_FAILED, has_failed, _email.number > after, _email.number.not_in(select(voids.c.number)))
+        .where(_HAS_FAILED, has_failed, _email.number > after, _email.number.not_in(_VOID_WITH_PDF))
     )
     return connection.execute(query.order_by(_email.number).limit(limit)).all()
 
@@ -145,12 +148,13 @@ def resend_document(engine: Engine, number: str, clock: Clock) -> str:
     address.
     """
     with write_transaction(engine) as connection:
-        account = read_document(connection, number).account
+        account = connection.scalar(_VOID_WITHOUT_PDF.where(invoices.c.number == number))
+        account = account or read_document(connection, number).account
         is_this = _email.number == number
         email = connection.execute(select(invoice_emails).where(is_this).with_for_update()).one_or_none()
         if email is None:
             raise NotFound(f"{number} has no email; get it with `garant invoice show {number} --pdf FILE`")
-        if connection.execute(select(voids.c.number).where(voids.c.number == number)).first():
+        if connection.scalar(_VOID_WITH_PDF.where(invoices.c.number == number)):
             raise InvalidRequest(f"{number} is void; send the invoice or credit note that followed it")
         recipient = read_customer(connection, account).email
         if not recipient:

@@ -6,7 +6,6 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date
-from itertools import takewhile
 from typing import Any
 from weakref import WeakKeyDictionary
 
@@ -19,12 +18,11 @@ from garant.events import SubscriptionCancelled, SubscriptionChanged
 from garant.money import Amount
 from services.billing.credits.balances import PRICE, UnsettledCredit
 from services.billing.customers.parties import InvoicingRules
-from services.billing.invoices.import_holds import read_holds
-from services.billing.invoices.invoiced_terms import read_terms_of_all
-from services.billing.invoices.schedule import read_uninvoiced_terms
+from services.billing.customers.seller.issuer_times import read_other_times
 from services.billing.invoices.store import REPLACED_BY, Invoice
 from services.billing.invoices.unsettled import list_unsettled
-from services.billing.open_items.uncharged import Handover, Invoicing, find_differences
+from services.billing.open_items.invoicing import read_invoicing
+from services.billing.open_items.uncharged import find_differences
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import find_successor, read_subscription_pages, select_with_event
@@ -34,7 +32,6 @@ from services.billing.tables import (
     invoice_starts,
     invoices,
     is_among,
-    issuers,
     item_settlements,
     subscription_events,
     subscriptions,
@@ -76,7 +73,7 @@ def list_open_items(
 
     def key() -> object:
         for_connector = connector and (today, read_webhook_upserts(connection))
-        return rules, _read_other_since(connection, rules), for_connector
+        return rules, read_other_times(connection, credits_only=rules.credits_only), for_connector
 
     def read(among: Among) -> dict[str, list[Item]]:
         missing = list_missing_credit_notes(connection, connector, rules.zone, today, among)
@@ -125,7 +122,7 @@ def _subtract(item: Item, records: Sequence[Row[Any]]) -> Item:
     """Returns the part of an item that its `records` leave open. No money moved for a waived amount, so a
     waiver can only bring the item closer to zero."""
     done = sum(one.amount for one in records if one.outcome == "done")
-    rest = item.amount - done
+    rest = item.amount - done if item.kind in _REVERSIBLE else max(item.amount - done, 0)
     waived = sum(one.amount for one in records if one.outcome == "waived" and one.amount * rest > 0)
     return replace(item, amount=Amount(rest - min(waived, rest, key=abs)), settled=Amount(done))
 
@@ -146,35 +143,41 @@ def _describe_invoice(invoice: Invoice) -> Item:
 
 
 def _list_refunds(connection: Connection, among: Among) -> Iterator[Item]:
-    """Yields an item for each credit note, and for each void that has neither a credit note nor a
-    replacement."""
-    note, c = credit_notes.c, invoices.c
-    notes = select(*note["account", "subscription", "total", "currency", "invoice", "number"])
-    voided = select(*c["account", "subscription", "total", "currency"], c.number.label("invoice"), c.number)
-    is_bare = REPLACED_BY.is_(None), ~select(note.number).where(note.invoice == c.number).exists()
-    for query in (
-        notes.where(is_among(note.subscription, among)),
-        voided.join(voids).where(is_among(c.subscription, among), *is_bare),
+    """Yields an item for each credit note that refunds credit, and for each void invoice. A payment for a
+    void invoice counts towards its replacement, so only what exceeds the replacement is to be refunded."""
+    note, c, replacements = credit_notes.c, invoices.c, invoices.alias()
+    notes = select(*note["account", "subscription", "total", "currency", "number"])
+    for account, id, total, currency, number in connection.execute(
+        notes.where(note.invoice.is_(None), is_among(note.subscription, among))
     ):
-        for account, id, total, currency, invoice, number in connection.execute(query):
-            kind: OpenItemKind = "refund-if-paid" if invoice else "refund"
-            document = invoice or number
-            yield Item(f"{id}/refund/{document}", kind, account, id, total, currency, document)
+        yield Item(f"{id}/refund/{number}", "refund", account, id, total, currency, number)
+    voided = select(c.account, c.subscription, func.coalesce(note.total, c.total), c.currency, c.number)
+    voided = voided.add_columns(replacements.c.total).select_from(invoices).join(voids)
+    voided = voided.outerjoin(credit_notes, note.invoice == c.number)
+    voided = voided.outerjoin(replacements, replacements.c.number == REPLACED_BY)
+    for account, id, total, currency, number, new in connection.execute(
+        voided.where(is_among(c.subscription, among))
+    ):
+        amount, reason = Amount(max(total - (new or 0), 0)), None if new is None else "replaced"
+        yield Item(
+            f"{id}/refund/{number}", "refund-if-paid", account, id, amount, currency, number, reason=reason
+        )
 
 
 def _list_differences(connection: Connection, rules: InvoicingRules, among: Among) -> Iterator[Item]:
-    """Yields the results of `find_differences` as items. A subscription has one item of each kind, but one
-    for each voided invoice."""
+    """Yields the results of `find_differences` as items."""
     handed_over = select(invoice_starts.c.subscription)
     changed = select_with_event(SubscriptionChanged).where(
         subscription_events.c.subscription.in_(handed_over)
     )
     voided = select(invoices.c.subscription).join(voids)
-    queries = select_with_event(SubscriptionCancelled), changed, voided
+    other_times, c = read_other_times(connection, credits_only=rules.credits_only), subscription_events.c
+    before_switch = select(c.subscription).where(c.recorded_at <= max(other_times, default=(0, 0))[0])
+    queries = select_with_event(SubscriptionCancelled), changed, voided, before_switch
     ids = connection.scalars(union(*(one.where(is_among(one.selected_columns[0], among)) for one in queries)))
     for page in read_subscription_pages(connection, ids.all()):
         successors = _find_successors(connection, page)
-        invoicing = _read_invoicing(
+        invoicing = read_invoicing(
             connection, {**page, **{one.id: one for one in successors.values()}}, rules
         )
         for id, subscription in page.items():
@@ -182,18 +185,15 @@ def _list_differences(connection: Connection, rules: InvoicingRules, among: Amon
             if successor := successors.get(id):
                 moved_on = successor.started.starts_on
                 is_moved_here |= not invoicing[successor.id].is_elsewhere(moved_on)
-            elif subscription.successor:  # it never ran, but the customer was promised the prepaid days
-                moved_on = subscription.ends_on
-            items: dict[str, Item] = {}
+            account, currency = subscription.payer
             for one in find_differences(subscription, invoicing[id], moved_on, is_moved_here):
-                is_void = one.kind == "not-invoiced"
-                name = f"{id}/{one.kind}/{one.first_day}" if is_void else f"{id}/days/{one.kind}"
-                number = invoicing[id].invoiced[one.first_day].number if is_void else None
-                account, currency = subscription.payer
-                new = Item(name, one.kind, account, id, Amount(0), currency, number, one.first_day)
-                so_far = items.get(name, new)
-                items[name] = replace(so_far, amount=Amount(so_far.amount + one.amount), end=one.end)
-            yield from items.values()
+                about = account, id, Amount(one.amount), currency, None, one.first_day, one.end
+                item = Item(f"{id}/{one.kind}/{one.term[0]}", one.kind, *about)
+                if one.kind == "not-invoiced":
+                    void = invoicing[id].invoiced.get(one.term[0])
+                    reason = "switched" if rules.credits_only or not void else None
+                    item = replace(item, document=void.number if void else None, reason=reason)
+                yield item
 
 
 def _find_successors(connection: Connection, page: Mapping[str, Subscription]) -> dict[str, Subscription]:
@@ -203,60 +203,3 @@ def _find_successors(connection: Connection, page: Mapping[str, Subscription]) -
     with_several = set(connection.scalars(accounts.group_by(c.account).having(func.count() > 1)))
     found = {one.id: find_successor(connection, one) for one in ended if one.started.account in with_several}
     return {id: one for id, one in found.items() if one}
-
-
-def _read_invoicing(
-    connection: Connection, some: Mapping[str, Subscription], rules: InvoicingRules
-) -> dict[str, Invoicing]:
-    invoiced, uninvoiced = read_terms_of_all(connection, some), read_uninvoiced_terms(connection, some)
-    holds, other_since = read_holds(connection, some), _read_other_since(connection, rules)
-    starts = select(invoice_starts).where(invoice_starts.c.subscription.in_(some)).order_by("sequence")
-    starts_of = _group(connection.execute(starts))
-    c = subscription_events.c
-    events = select(c.subscription, c.recorded_at).where(c.subscription.in_(some)).order_by(c.sequence)
-    changes, ends = (
-        _group(connection.execute(events.where(c.event.startswith(f'{{"type":"{kind.__name__}"'))))
-        for kind in (SubscriptionChanged, SubscriptionCancelled)
-    )
-    found = {}
-    for id in some:
-        handovers, is_restored = list[Handover](), False
-        for row in starts_of[id]:
-            if row.invoice_from is not None:
-                # Staff may decide long after an import, and the other system knows nothing from meanwhile.
-                at = 0 if id in holds and not handovers else row.set_at
-                handovers.append(Handover(row.invoice_from, None if is_restored else at))
-            is_restored = row.invoice_from is None
-        terms = invoiced.get(id, {})
-        last = max(terms, default=date.min)
-        again = takewhile(last.__ge__, (start for start, _ in uninvoiced[id]))
-        found[id] = Invoicing(
-            terms,
-            () if rules.credits_only else set(again),
-            handovers,
-            [row.recorded_at for row in changes[id]],
-            max((row.recorded_at for row in ends[id]), default=0),
-            other_since,
-            rules.zone,
-        )
-    return found
-
-
-def _group(rows: Iterable[Row[Any]]) -> defaultdict[str, list[Row[Any]]]:
-    groups = defaultdict[str, list[Row[Any]]](list)
-    for row in rows:
-        groups[row.subscription].append(row)
-    return groups
-
-
-def _read_other_since(connection: Connection, rules: InvoicingRules) -> int | None:
-    """Returns since when another system has issued the invoices (ms), or None if Garant issues them. If the
-    switch was not recorded, as when a setting makes it, Garant's last invoice counts."""
-    if not rules.credits_only:
-        return None
-    c = issuers.c
-    last_here = select(func.coalesce(func.max(c.sequence), 0)).where(c.invoiced_here).scalar_subquery()
-    chosen_at = connection.scalar(
-        select(c.chosen_at).where(c.sequence > last_here).order_by(c.sequence).limit(1)
-    )
-    return chosen_at or connection.scalar(select(func.max(invoices.c.issued_at))) or 0

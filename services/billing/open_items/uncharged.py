@@ -14,7 +14,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from garant.client.billing.open_items import OpenItemKind
-from garant.events import SubscriptionChanged
 from garant.money import Amount, round_half_up
 from services.billing.invoices.invoiced_terms import InvoicedTerm
 from services.billing.invoices.price_settlement import price_difference
@@ -23,10 +22,11 @@ from shared.calendar import day_start, local_date
 
 
 class Difference(Struct, frozen=True):
-    """What the days from `first_day` to `end` (exclusive) were charged too much, in hundredths without VAT.
-    The amount is negative if they were charged too little."""
+    """The amount by which the days from `first_day` to `end` (exclusive) of the billing period `term` were
+    overcharged, in hundredths without VAT. It is negative if they were undercharged."""
 
     kind: OpenItemKind
+    term: Term
     amount: int
     first_day: date
     end: date
@@ -42,19 +42,24 @@ class Handover(Struct, frozen=True):
 
 
 class Invoicing(Struct, frozen=True):
-    """Who has invoiced which billing periods of a subscription.
-
-    `invoiced` has Garant's invoices, and `to_come` the periods among them that Garant will invoice again.
-    `changed_at` has the time (ms) at which each of the subscription's changes was recorded, and `ended_at`
-    that of its end. `other_since` is since when another system has issued all invoices, if one does.
-    """
+    """Who has invoiced which billing periods of a subscription. Times are in ms."""
 
     invoiced: Mapping[date, InvoicedTerm]
+    """The periods that have an invoice from Garant, by their first date."""
     to_come: Collection[date]
+    """The first dates of the periods whose void invoice Garant will replace automatically."""
     handovers: Sequence[Handover]
+    undecided_through: date
+    """The day of the subscription's import, while staff have not said who invoices the periods up to it."""
+    started_at: int
+    """When the subscription's start was recorded."""
     changed_at: Sequence[int]
+    """When each of the subscription's `changes` was recorded."""
     ended_at: int
-    other_since: int | None
+    """When the subscription's present end date was recorded."""
+    other_times: Sequence[tuple[int, int]]
+    """When another system issued all invoices."""
+    credits_only: bool
     zone: str
 
     def find_handover(self, start: date) -> Handover | None:
@@ -63,10 +68,29 @@ class Invoicing(Struct, frozen=True):
             return None
         return next(one for one in self.handovers if start < one.invoice_from)
 
+    def was_other(self, at: int) -> bool:
+        return any(since < at < until for since, until in self.other_times)
+
+    def is_left_behind(self, start: date) -> bool:
+        """Whether the billing period from `start` was Garant's to invoice, and had no invoice yet when
+        another system took over."""
+        due_at, handover = max(day_start(start, self.zone), self.started_at), self.find_handover(start)
+        switched_at = next((since for since, _ in self.other_times if since >= due_at), None)
+        if switched_at is None or self.was_other(due_at) or start in self.invoiced:
+            return False
+        if handover is None:
+            return self.credits_only and start > self.undecided_through
+        return (handover.at or 0) > switched_at
+
     def is_elsewhere(self, start: date) -> bool:
-        """Whether another system invoices the billing period that begins on `start`."""
-        is_left = self.other_since is not None and start not in self.invoiced
-        return is_left or self.find_handover(start) is not None
+        """Whether another system invoices the billing period in service that begins on `start`."""
+        is_other = (self.credits_only and start not in self.invoiced) or self.find_handover(start) is not None
+        return is_other and not self.is_left_behind(start)
+
+    def is_elsewhere_after_end(self, start: date) -> bool:
+        """Whether another system had invoiced the billing period from `start` when the end was recorded."""
+        has_begun = start <= local_date(self.ended_at, self.zone) and not self.is_left_behind(start)
+        return has_begun and (self.was_other(self.ended_at) or self.find_handover(start) is not None)
 
 
 def find_differences(
@@ -74,58 +98,66 @@ def find_differences(
 ) -> Iterator[Difference]:
     """Yields the differences of each billing period. `moved_on` is the first date of the subscription's
     successor, if it has one. `is_moved_here` is False if the move took place in another billing system."""
-    ended_on = local_date(invoicing.ended_at, invoicing.zone)
-    handed_over = (one.invoice_from for one in invoicing.handovers)
-    last = max(ended_on, moved_on or ended_on, *invoicing.invoiced, *handed_over)
-    for term in takewhile(lambda term: term[0] <= last, replace(subscription, ends_on=None).terms()):
-        start, invoiced = term[0], invoicing.invoiced.get(term[0])
+    unended = replace(subscription, ends_on=None)
+    times = (invoicing.ended_at, *(since for since, _ in invoicing.other_times))
+    days = (
+        *(local_date(at, invoicing.zone) for at in times),
+        *(one.invoice_from for one in invoicing.handovers),
+    )
+    last = max(moved_on or date.min, *invoicing.invoiced, *days)
+    for term in takewhile(lambda term: term[0] <= last, unended.terms()):
+        (start, end), invoiced = term, invoicing.invoiced.get(term[0])
         runs, twice = subscription.runs_on(start), 0
-        if invoiced is None:
-            # After the end, the other system has invoiced what had begun when the end was entered.
-            if not ((runs or start <= ended_on) and invoicing.is_elsewhere(start)):
+        is_void = invoiced is not None and invoiced.is_void and start not in invoicing.to_come
+        if runs and (is_void or invoicing.is_left_behind(start)):
+            fee = invoiced.fee if invoiced else subscription.price_on(start)
+            cost = _cost_from(subscription, term, fee, start)
+            cost -= _cost_from(subscription, term, fee, moved_on) if moved_on else 0
+            yield Difference("not-invoiced", term, -cost, start, min(end, moved_on or end))
+        elif invoiced is None:
+            if not (invoicing.is_elsewhere(start) if runs else invoicing.is_elsewhere_after_end(start)):
                 continue
-            known, real = _split_changes(subscription, invoicing, term)
-            if runs and known != real:
-                yield from _compare_prices(real, known, term)
+            missed = _list_missed_changes(subscription, invoicing, term)
+            if runs and (rise := _sum_effects(subscription, missed, term, start)):
+                first = max(start, min(subscription.changes[index].effective_on for index in missed))
+                yield Difference(
+                    "invoiced-elsewhere", term, -rise, first, min(end, subscription.ends_on or end)
+                )
             if moved_on and is_moved_here:
-                twice = _cost_from(replace(known, ends_on=None), term, Amount(0), moved_on)
-        elif runs and invoiced.is_void and start not in invoicing.to_come:
-            cost = _cost_from(subscription, term, invoiced.fee, start)
-            cost -= _cost_from(subscription, term, invoiced.fee, moved_on) if moved_on else 0
-            yield Difference("not-invoiced", -cost, start, min(term[1], moved_on or date.max))
+                twice = _cost_from(unended, term, Amount(0), moved_on) - _sum_effects(
+                    unended, missed, term, moved_on
+                )
         elif runs and not invoiced.is_void and moved_on and not subscription.successor:
             twice = _cost_from(subscription, term, invoiced.fee, moved_on)
         if moved_on and twice:
-            yield Difference("charged-twice", twice, max(start, moved_on), term[1])
+            yield Difference("charged-twice", term, twice, max(start, moved_on), end)
 
 
-def _split_changes(
-    subscription: Subscription, invoicing: Invoicing, term: Term
-) -> tuple[Subscription, Subscription]:
-    """Returns the subscription as the other system has charged it in `term`, and as it should have. Both lack
-    the changes from the time since that system has issued all invoices, because those are its own task."""
+def _list_missed_changes(subscription: Subscription, invoicing: Invoicing, term: Term) -> list[int]:
+    """Returns the indexes of the price changes that came too late for the other system's invoice of `term`.
+    A change from a time in which that system issued all invoices is its own task, and is left out."""
     if (handover := invoicing.find_handover(term[0])) is None:
-        return subscription, subscription
-    known, real = list[SubscriptionChanged](), list[SubscriptionChanged]()
-    for change, at in zip(subscription.changes, invoicing.changed_at, strict=True):
-        if change.effective_on < term[1] and (invoicing.other_since is None or at <= invoicing.other_since):
-            real.append(change)
+        return []
+    missed = []
+    for index, (change, at) in enumerate(zip(subscription.changes, invoicing.changed_at, strict=True)):
+        if isinstance(change.price, Amount) and change.effective_on < term[1]:
             was_in_time = handover.at is None or at < day_start(term[0], invoicing.zone)
-            if at < (handover.at or 0) or (was_in_time and change.effective_on <= term[0]):
-                known.append(change)
-    return replace(subscription, changes=tuple(known)), replace(subscription, changes=tuple(real))
+            is_known = at < (handover.at or 0) or (was_in_time and change.effective_on <= term[0])
+            if not (is_known or invoicing.was_other(at)):
+                missed.append(index)
+    return missed
 
 
-def _compare_prices(subscription: Subscription, known: Subscription, term: Term) -> Iterator[Difference]:
-    """Yields the difference between the `known` prices and the real ones, over the days in service."""
-    end = min(term[1], subscription.ends_on or date.max)
-    charged, cost = (price_difference(one, term, Amount(0), end) for one in (known, subscription))
-    if charged != cost:
-        days = sorted(
-            {term[0], *(one.effective_on for one in subscription.changes if one.effective_on > term[0])}
+def _sum_effects(subscription: Subscription, indexes: Sequence[int], term: Term, since: date) -> int:
+    """Returns by how much the changes at `indexes`, each when it was recorded, raised the cost of the billing
+    period's days in service from `since` on."""
+
+    def cost(changes: int) -> int:
+        return _cost_from(
+            replace(subscription, changes=subscription.changes[:changes]), term, Amount(0), since
         )
-        first = next(day for day in days if known.price_on(day) != subscription.price_on(day))
-        yield Difference("invoiced-elsewhere", charged - cost, first, end)
+
+    return sum(cost(index + 1) - cost(index) for index in indexes)
 
 
 def _cost_from(subscription: Subscription, term: Term, fee: Amount, since: date) -> int:

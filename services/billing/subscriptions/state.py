@@ -51,6 +51,10 @@ class Subscription(Struct, frozen=True):
         """Whether a billing period may cost more or less than its invoice charged."""
         return bool(self.changes) or self.had_successor
 
+    @property
+    def never_runs(self) -> bool:
+        return self.ends_on == self.started.starts_on
+
     def is_continued_by(self, other: Subscription) -> bool:
         """Whether `other` was started by changing this subscription's billing period, and that still holds.
         Its invoices then settle what is open on this subscription."""

@@ -11,7 +11,6 @@ from datetime import date
 from itertools import groupby, islice
 from typing import Any
 
-from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, Row, Select, bindparam, func, insert, or_, select
 
 from garant.errors import Conflict, NotFound
@@ -22,6 +21,7 @@ from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.plans import assigns_plan, check_plan
 from services.billing.subscriptions.products import read_product, store_products
 from services.billing.subscriptions.state import Subscription, apply_event, fold_events
+from services.billing.subscriptions.successors import plan_events
 from services.billing.tables import (
     EVENT_OUTBOX,
     IS_NOT_USAGE,
@@ -57,7 +57,8 @@ def record_event(
     caller has seen. `is_published` means that the event is already on Kafka, so its plan is not checked.
 
     Raises Conflict if the key or id was used with other values, or an event is newer than `last_event`.
-    Raises NotFound if the subscription was never started, and the errors of `apply_event` and `check_plan`.
+    Raises NotFound if the subscription was never started, and the errors of `apply_event`, `check_plan` and
+    `plan_events`.
     """
     with write_transaction(engine) as connection:
         return append_event(
@@ -76,7 +77,9 @@ def append_event(
     product: str = "",
 ) -> tuple[Subscription, bool]:
     """Does the work of `record_event` within the caller's transaction."""
-    lock_name(connection, event.subscription)
+    known = None if is_published else find_subscription(connection, event.subscription)
+    neighbours = (known.started.predecessor, known.successor) if known else ()
+    lock_names(connection, [event.subscription, *filter(None, neighbours)])
     earlier = read_events(connection, event.subscription)
     if _is_repeated(connection, event, earlier, idempotency_key):
         starts = connection.execute(_STARTS.where(_start.subscription == event.subscription))
@@ -97,8 +100,11 @@ def append_event(
     if last_event is not None:
         _check_last_event(connection, event.subscription, last_event)
     before = fold_events(earlier) if earlier else None
-    if before and isinstance(event, SubscriptionCancelled) and not is_published:
-        event = _follow_change_of_period(connection, before, event, clock)
+    following: list[SubscriptionEvent] = []
+    if before and not is_published:
+        predecessor = next(reversed(read_predecessors(connection, before)), None)
+        successor = next(iter(read_successors(connection, before)), None)
+        event, *following = plan_events(before, event, predecessor, successor)
     after = apply_event(before, event)
     if after == before and idempotency_key is None and not _has_ignored_event(connection, event):
         return after, False  # the end date is unchanged, or there is no cancellation to withdraw
@@ -109,6 +115,8 @@ def append_event(
             insert(subscriptions).values(subscription=event.subscription, account=event.account)
         )
     EVENT_OUTBOX.add(connection, event, clock, idempotency_key, is_published, subscription=event.subscription)
+    for other in following:
+        append_event(connection, other, clock)
     if invoice_from is not None:
         _store_invoice_from(connection, event.subscription, invoice_from, clock)
     if before is None and not is_published:
@@ -116,34 +124,6 @@ def append_event(
     if product:
         store_products(connection, {event.subscription: product})
     return after, after != before
-
-
-def _follow_change_of_period(
-    connection: Connection, before: Subscription, event: SubscriptionCancelled, clock: Clock
-) -> SubscriptionCancelled:
-    """Keeps a subscription and its successor from running side by side, and returns the cancellation to
-    record. Withdrawing the predecessor's cancellation undoes the change of billing period: the successor is
-    cancelled from its first day. Raises Conflict for any other move of the date between the two."""
-    if event.ends_on == before.ends_on:
-        return replace(event, successor=event.successor or before.successor)
-    is_undone = before.started.predecessor and before.ends_on == before.started.starts_on
-    if is_undone and not read_predecessors(connection, before):
-        raise Conflict(f"the change to {before.id} was undone; change the billing period again")
-    if before.successor:
-        lock_name(connection, before.successor)
-    for successor in read_successors(connection, before)[:1]:
-        if successor.successor:
-            raise Conflict(
-                f"{successor.id} continues as {successor.successor}; first undo that change of billing period"
-            )
-        if event.ends_on is not None and successor.ends_on != successor.started.starts_on:
-            raise Conflict(
-                f"{before.id} continues as {successor.id}; cancel that subscription, or first undo the "
-                "change of billing period"
-            )
-        never_ran = SubscriptionCancelled(event.account, successor.id, successor.started.starts_on)
-        append_event(connection, never_ran, clock)
-    return event
 
 
 def _check_last_event(connection: Connection, subscription: str, seen: int) -> None:
@@ -270,7 +250,7 @@ def read_subscription_pages(connection: Connection, ids: Sequence[str]) -> Itera
 def find_successor(connection: Connection, subscription: Subscription) -> Subscription | None:
     """The subscription to which the customer moves when `subscription` ends; None if there is none."""
     for one in read_successors(connection, subscription):
-        if one.runs_on(one.started.starts_on):
+        if not one.never_runs:
             return one
     if not subscription.successor_days:
         return None

@@ -9,6 +9,7 @@ from sqlalchemy import Connection, Engine, insert
 
 from garant.errors import Conflict
 from services.billing.customers.parties import InvoicingRules
+from services.billing.customers.seller.issuer_times import note_issuer
 from services.billing.customers.seller.store import with_chosen_issuer
 from services.billing.invoices.schedule import list_uninvoiced_terms
 from services.billing.invoices.store import lock_invoices
@@ -40,7 +41,9 @@ def switch_issuer(engine: Engine, rules: InvoicingRules, clock: Clock, *, invoic
                 raise Conflict(
                     f"credit of {min(lapsing)} would lapse; first issue its last invoice, or settle it"
                 )
-        connection.execute(insert(issuers).values(invoiced_here=invoiced_here, chosen_at=clock()))
+        connection.execute(insert(issuers).values(invoiced_here=invoiced_here))
+        for credits_only in (rules.credits_only, not invoiced_here):
+            note_issuer(connection, clock(), credits_only=credits_only)
 
 
 def _take_over(connection: Connection, today: date, now: int) -> None:

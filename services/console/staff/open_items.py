@@ -31,16 +31,18 @@ def _describe(request: RequestContext, item: OpenItem, name: str) -> Task:
         action, url = "reclaim" if is_owed else "refund", f"/credits/{quote(item.item, safe='/:')}"
     elif item.kind == "invoice-after-end":
         action, url = "void", f"{invoice}?after_end=true"
-    elif item.kind == "not-invoiced" and is_owed and not parse_amount(item.settled):
+    elif item.kind == "not-invoiced" and is_owed and not (item.reason or parse_amount(item.settled)):
         action, url = "replace", invoice
     elif item.kind == "refund-if-paid" and not is_owed:
         action = "refund_if_paid"
     amount = locale.money(item.amount.removeprefix("-"), item.currency)
     amount = locale.text("item_with_vat" if item.kind in KINDS_WITH_VAT else "item_plus_vat", amount=amount)
-    why = locale.text(f"item_why_{item.reason if item.kind == 'credit' else item.kind}", number=item.document)
-    if parse_amount(item.settled):
-        settled = locale.money(item.settled.removeprefix("-"), item.currency)
-        why += " " + locale.text("item_difference", amount=settled)
+    day = item.first_day and locale.short_day(item.first_day)
+    why = locale.text(f"item_why_{item.reason or item.kind}", number=item.document, day=day)
+    if parse_amount(item.settled):  # the first reason may no longer hold
+        why = locale.text(
+            "item_difference", amount=locale.money(item.settled.removeprefix("-"), item.currency)
+        )
     details = [name, why]
     if item.first_day and item.end:
         details.insert(1, f"{locale.short_day(item.first_day)} – {locale.short_day(item.end - timedelta(1))}")

@@ -68,6 +68,9 @@ class VoidInvoice(RequestBody):
 
     reason: Reason
     replace: bool = False
+    after_end: bool = Field(
+        default=False, description="Void it only if the subscription ends before its billing period begins"
+    )
 
 
 class WaiveRise(RequestBody):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import date, timedelta
 from fractions import Fraction
@@ -27,10 +28,17 @@ class Remembered:
     ends_on: date | None = None
     end_entered_on: date = date.min
     is_changed_in_one_step: bool = False
+    is_undone: bool = False
+    """Whether it came from a change in one step, and was then cancelled from its first day."""
     invoice_from: date = date.min
-    elsewhere: dict[date, Prices] = field(default_factory=dict)
-    """The prices that another system has charged, by the first day of the billing period."""
-    prices_at_switch: Prices = field(default_factory=list)
+    left_behind: set[date] = field(default_factory=set)
+    """The billing periods that were Garant's to invoice, and had no invoice when another system took over."""
+    begun_elsewhere: set[date] = field(default_factory=set)
+    """The billing periods that fell due while another system issued the invoices."""
+    was_ended_elsewhere: bool = False
+    """Whether another system issued the invoices when the end was entered."""
+    elsewhere: dict[date, dict[date, int]] = field(default_factory=dict)
+    """The price at which another system has charged each day, by the first day of the billing period."""
 
     def runs_on(self, day: date) -> bool:
         return self.starts_on <= day < (self.ends_on or date.max)
@@ -48,9 +56,11 @@ class Remembered:
             yield start, end
             start = end
 
-    def cost(self, start: date, end: date, prices: Prices, after_end: Prices) -> Fraction:
-        """What a billing period costs: `prices` for the days in service, and `after_end` for the others."""
-        days = days_of(start, end)
-        return Fraction(
-            sum(price_on(prices if self.runs_on(day) else after_end, day) for day in days), len(days)
-        )
+    def list_prices(self, start: date, end: date) -> dict[date, int]:
+        return {day: price_on(self.prices, day) for day in days_of(start, end)}
+
+    def cost(self, start: date, end: date, after_end: Mapping[date, int]) -> Fraction:
+        """What a billing period costs: its prices for the days in service, and `after_end` for the others."""
+        prices = self.list_prices(start, end)
+        total = sum(price if self.runs_on(day) else after_end.get(day, 0) for day, price in prices.items())
+        return Fraction(total, len(prices))

@@ -6,17 +6,22 @@ from datetime import date
 
 import pytest
 from msgspec import structs
+from sqlalchemy import insert
 
 from garant.errors import Conflict, InvalidRequest
 from garant.events import SubscriptionChanged
 from garant.money import Amount
 from garant.time import HOUR, parse_instant
 from services.billing.invoices.credit_notes import issue_credit_notes
-from services.billing.invoices.issue import issue_due_invoices
+from services.billing.invoices.issue import issue_due_invoices, void_invoice
 from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.invoices.store import list_invoices, read_document
 from services.billing.subscriptions.store import read_subscription, read_subscriptions, record_event
+from services.billing.tables import import_holds
+from shared.database import write_transaction
 from tests.billing.helper import ON_BOTH, RULES, credit, lines, started
+from tests.billing.invoice_kinds import SELLER
+from tests.billing.seller import move_to, rules_with_seller
 
 JANUARY = "S-1/uptime/2026-01"
 
@@ -188,3 +193,55 @@ def test_a_cancelled_subscription_or_the_same_period_is_refused(monthly):
     monthly.cancel("2026-12-01")
     with pytest.raises(Conflict, match="first withdraw the cancellation"):
         monthly.change_period("2026-03-05")
+
+
+def test_a_later_change_of_the_predecessor_goes_on_and_its_later_price_is_refused(monthly):
+    monthly.change_period("2026-07-01")
+    record_event(
+        monthly.engine, SubscriptionChanged("A-1", "S-1", date(2026, 4, 1), targets=("T-2",)), monthly.clock
+    )
+
+    assert monthly.read(read_subscription, "S-1-2").targets_on(date(2026, 7, 1)) == ("T-2",)
+    with pytest.raises(Conflict, match="change that one's price"):
+        monthly.change_price("2026-08-01", "500.00")
+
+
+def test_a_customer_whose_successor_never_runs_leaves_and_gets_no_days_back(monthly):
+    monthly.change_period("2026-03-05")
+    monthly.cancel("2026-03-05", "S-1-2")
+
+    assert monthly.read(read_subscription, "S-1").successor is None
+    assert monthly.unsettled() == monthly.open_items() == []
+
+
+def test_a_rise_that_the_successor_charges_cannot_be_waived_as_a_final_invoice(monthly):
+    monthly.change_price("2026-02-01", "900.00")
+    monthly.change_period("2026-03-05")
+    with pytest.raises(InvalidRequest, match="continues as S-1-2"):
+        monthly.waive()
+
+
+def test_imported_periods_must_be_decided_first(billing):
+    billing.start()
+    with write_transaction(billing.engine) as connection:
+        connection.execute(insert(import_holds).values(subscription="S-1", imported_on=date(2026, 1, 15)))
+    with pytest.raises(Conflict, match="invoiced elsewhere"):
+        billing.change_period("2026-02-01", term="month")
+
+
+def test_an_invoice_is_not_voided_as_late_once_the_cancellation_is_withdrawn(monthly):
+    with pytest.raises(Conflict, match="so that was not voided"):
+        void_invoice(monthly.engine, "2026-000003", "it ends", RULES, monthly.clock, after_end=True)
+
+
+def test_unused_days_carry_the_vat_and_vat_number_of_their_invoice(billing, tmp_path):
+    move_to(billing, "CH")
+    billing.start(price="365.00", starts_on="2026-01-01")
+    billing.issue("2026-01-01", rules_with_seller(tmp_path))
+    unregistered = rules_with_seller(tmp_path, SELLER.replace("CHE-107.787.577 MWST", '""'))
+    billing.change_period("2026-12-01", term="month", price="40.00", rules=unregistered)
+
+    (invoice,) = billing.issue("2026-12-01", unregistered)
+
+    assert [(one.amount, one.vat_percent) for one in invoice.lines[:2]] == [(40_00, None), (-31_00, "8.1")]
+    assert billing.read(read_document, invoice.number).seller.vat_number.startswith("CHE-107.787.577")

@@ -15,6 +15,7 @@ from collections import Counter
 from contextlib import ExitStack, suppress
 from datetime import date, timedelta
 from fractions import Fraction
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -35,7 +36,7 @@ from services.billing.invoices.issue import issue_final_invoice
 from services.billing.invoices.price_settlement import is_waiver, read_price_changes
 from services.billing.invoices.price_waivers import waive_price_rises
 from services.billing.invoices.settlements import settle_credit
-from services.billing.invoices.store import Invoice, list_invoices
+from services.billing.invoices.store import Invoice, list_invoices, read_invoice
 from services.billing.open_items.items import Item, list_open_items
 from services.billing.open_items.store import undo_item_settlement
 from services.billing.restore.invoices import confirm_restore
@@ -48,7 +49,7 @@ from shared.calendar import day_start, local_date
 from shared.database import write_transaction
 from tests.billing.helper import RULES, billing_database, credit, started
 from tests.billing.invoice_kinds import SELLER
-from tests.billing.invoices.remembered_subscription import Remembered, price_on
+from tests.billing.invoices.remembered_subscription import Remembered, days_of, price_on
 from tests.billing.restores import Restorable
 from tests.billing.seller import move_to, rules_with_seller
 from tests.databases import SetClock
@@ -67,7 +68,6 @@ DAYS = st.tuples(st.integers(0, TERMS - 1), st.sampled_from([0, 9, 20]))
 CHOICE = st.integers(0, 7)
 PERIODS = {1: "month", 3: "quarter", 6: "half-year", 12: "year"}
 MONTHS = st.sampled_from(list(PERIODS))
-FREE = [(date.min, 0)]
 OF_DAYS = ("not-invoiced", "charged-twice", "invoiced-elsewhere", "price-changed")
 """The kinds of open item that correct what was charged for some days."""
 
@@ -141,9 +141,9 @@ class CustomerPays(RuleBasedStateMachine):
 
     def leave_to_other_system(self, one: Remembered, until: date) -> None:
         one.invoice_from = until
-        for start, _ in one.terms(until - timedelta(days=1)):
-            if not self.invoices_of(one, start):
-                one.elsewhere.setdefault(start, list(one.prices))
+        for start, end in one.terms(until - timedelta(days=1)):
+            if not self.invoices_of(one, start) and start not in one.left_behind:
+                one.elsewhere.setdefault(start, one.list_prices(start, end))
 
     def date_of(self, day: tuple[int, int]) -> date:
         chosen = self.starts[day[0]] + timedelta(days=day[1] * (self.starts[1] - START).days // 31)
@@ -153,10 +153,12 @@ class CustomerPays(RuleBasedStateMachine):
     def change_price(self, day: tuple[int, int], price: int) -> None:
         since = self.date_of(day)
         self.it.change_price(str(since), format_amount(price), self.current.id)
-        self.current.prices.append(change := (since, price))
-        for start, prices in self.current.elsewhere.items():
-            if self.today < start and since <= start:  # in time for the other system's invoice
-                prices.append(change)
+        before = list(self.current.prices)
+        self.current.prices.append((since, price))
+        for start, charged in self.current.elsewhere.items():
+            if not self.is_issuer or (self.today < start and since <= start):  # the other system hears of it
+                for one in charged:
+                    charged[one] += price_on(self.current.prices, one) - price_on(before, one)
         self.is_waiver_whole = not self.waived
 
     @rule(day=DAYS)
@@ -170,19 +172,25 @@ class CustomerPays(RuleBasedStateMachine):
         self.end_on(None)
 
     def end_on(self, day: date | None) -> None:
+        if self.current.is_undone:  # billing refuses to resume it
+            return
         self.it.cancel(day and str(day), self.current.id)
+        for later, earlier in pairwise(reversed(self.line)):
+            if not (earlier.is_changed_in_one_step and day == later.starts_on):
+                break
+            earlier.is_changed_in_one_step, later.is_undone = False, True  # the customer leaves after all
         self.note_end(day)
 
     def note_end(self, day: date | None, *, in_one_step: bool = False) -> None:
         if day != self.ends_on:
-            self.current.end_entered_on = self.today
+            self.current.end_entered_on, self.current.was_ended_elsewhere = self.today, not self.is_issuer
         self.current.ends_on, self.current.is_changed_in_one_step = day, in_one_step
         self.is_waiver_whole = not self.waived
 
     @rule(day=DAYS, months=MONTHS, price=PRICES, how=st.sampled_from(["void", "keep", "two steps"]))
     def change_period(self, day: tuple[int, int], months: int, price: int, how: str) -> None:
         before, since = self.current, self.date_of(day)
-        if months == before.months or not (self.is_issuer or since > self.today):
+        if months == before.months or self.current.is_undone:
             return
         if how == "two steps":
             self.end_on(since)
@@ -220,13 +228,18 @@ class CustomerPays(RuleBasedStateMachine):
                 settle_credit(it.engine, "S-1", *deducted, document=f"OTHER-{one.number}")
                 self.paid_out += one.amount
         for one in self.subscriptions:
-            one.prices_at_switch = list(one.prices)
+            due = {start for start, _ in one.terms(self.today) if not self.invoices_of(one, start)}
+            if takes_over:
+                one.begun_elsewhere |= due - one.left_behind
+            else:
+                one.left_behind |= due - one.begun_elsewhere - one.elsewhere.keys()
             begun = [
                 end for start, end in one.terms(self.today) if takes_over and self.is_to_invoice(one, start)
             ]
             if begun:
                 self.leave_to_other_system(one, begun[-1])
         switch_issuer(it.engine, it.rules, it.clock, invoiced_here=takes_over)
+        it.clock.now += HOUR
         it.rules = structs.replace(it.rules, credits_only=not takes_over)
         it.dump()  # Kafka does not have the choice
 
@@ -415,6 +428,10 @@ class CustomerPays(RuleBasedStateMachine):
         is_open = all(last.number in self.voided_after_end for last in self.invoices_of(one, start)[-1:])
         return is_open and one.runs_on(start) and start >= one.invoice_from
 
+    def is_left_behind(self, one: Remembered, start: date) -> bool:
+        is_lost = start in one.left_behind and not self.invoices_of(one, start)
+        return is_lost and (start < one.invoice_from or not self.is_issuer)
+
     def count_days(self, one: Remembered) -> tuple[Fraction, Fraction]:
         """What the billing periods that have been invoiced should cost, and what another system charged.
 
@@ -426,22 +443,28 @@ class CustomerPays(RuleBasedStateMachine):
         ]
         moves_on = one.is_changed_in_one_step or bool(following)
         moves_here = one.is_changed_in_one_step or any(
-            self.invoices_of(other, other.starts_on) or (self.is_issuer and not other.elsewhere)
+            self.invoices_of(other, other.starts_on)
+            or self.is_left_behind(other, other.starts_on)
+            or (self.is_issuer and other.starts_on not in other.elsewhere)
             for other in following
         )
         due = elsewhere = Fraction(0)
         for start, end in one.terms(max(self.starts[-1], self.today)):
             invoices = self.invoices_of(one, start)
             if invoices and one.runs_on(start) and not (self.is_issuer and self.is_to_invoice(one, start)):
-                due += one.cost(start, end, one.prices, FREE if moves_on else [(start, fee_of(invoices[-1]))])
-            is_left = not invoices and (start in one.elsewhere or not self.is_issuer)
-            if is_left and (one.runs_on(start) or start <= one.end_entered_on):
-                charged, real = one.elsewhere.get(start, one.prices), one.prices
-                if start in one.elsewhere and not self.is_issuer:  # later changes are that system's task
-                    real = one.prices_at_switch
-                    charged = [price for price in charged if any(price is other for other in real)]
-                elsewhere += one.cost(start, end, charged, charged)
-                due += one.cost(start, end, real, FREE if moves_here else charged)
+                fee = dict.fromkeys(days_of(start, end), fee_of(invoices[-1]))
+                due += one.cost(start, end, {} if moves_on else fee)
+            if self.is_left_behind(one, start):
+                is_left, fee = False, dict.fromkeys(days_of(start, end), price_on(one.prices, start))
+                due += one.cost(start, end, {} if moves_on else fee) if one.runs_on(start) else 0
+            elif one.runs_on(start):
+                is_left = start in one.elsewhere or not self.is_issuer
+            else:
+                is_left = start <= one.end_entered_on and (start in one.elsewhere or one.was_ended_elsewhere)
+            if is_left and not invoices:
+                charged = one.elsewhere.get(start) or one.list_prices(start, end)
+                elsewhere += Fraction(sum(charged.values()), len(charged))
+                due += one.cost(start, end, {} if moves_here else charged)
         return due, elsewhere
 
     def check_days(self) -> None:
@@ -452,9 +475,12 @@ class CustomerPays(RuleBasedStateMachine):
         for invoice in valid:
             if self.is_after_end(invoice) and fee_of(invoice):
                 assert documents["invoice-after-end", invoice.number] == (invoice.total or fee_of(invoice))
-        for number, (invoice, total) in self.credit_notes.items():
-            if total and (invoice or number in {one.number for one in self.it.read(list_credit_notes)}):
-                assert ("refund-if-paid" if invoice else "refund", invoice or number) in documents
+        for note in self.it.read(list_credit_notes):
+            if note.total and not (note.invoice and self.it.read(read_invoice, note.invoice).replaced_by):
+                assert (
+                    documents["refund-if-paid" if note.invoice else "refund", note.invoice or note.number]
+                    == note.total
+                )
         for one in self.subscriptions:
             entries = [entry for entry in self.it.read(read_entries, one.id) if entry.cause == "price"]
             if any(map(is_waiver, entries)):

@@ -3,10 +3,12 @@
 from email import message_from_bytes, policy
 
 import pytest
+from sqlalchemy import update
 
 from garant.choices import LANGUAGES
 from services.billing.invoices.emails import cancel_emails, write_email
 from services.billing.invoices.store import read_document
+from services.billing.tables import invoice_emails
 from services.support.email.sending.outbox import get_email
 from services.support.email.sending.smtp_client import Accepted
 from shared.database import write_transaction
@@ -114,6 +116,20 @@ async def test_the_void_of_an_invoice_without_a_pdf_is_announced_once(post, bill
     assert (subject, files) == (f"Invoice {invoice.number} is void", [])
     assert "We will refund any payment" in text
     assert "Attached" not in text
+
+
+async def test_the_notice_of_a_void_is_listed_and_sent_again_if_it_bounces(post, billing, http):
+    await receive(post)
+    (invoice,) = billing.issue_without_seller("2026-01-01")
+    billing.void(invoice.number, rules=post.rules)
+    await receive(post)
+    with write_transaction(billing.engine) as connection:
+        connection.execute(update(invoice_emails).filter_by(number=invoice.number).values(problem="bounced"))
+    assert [one["number"] for one in http.get("/undelivered-invoices").json()] == [invoice.number]
+
+    assert http.post(f"/invoices/{invoice.number}/resend").status_code == 202
+
+    assert [subject for subject, _, _ in await receive(post)] == [f"Invoice {invoice.number} is void"]
 
 
 async def test_a_void_is_not_announced_to_an_erased_customer(post, billing, http):

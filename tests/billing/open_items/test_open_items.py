@@ -8,15 +8,18 @@ import pytest
 from msgspec import structs
 
 from garant.errors import Conflict, InvalidRequest
+from garant.events import SubscriptionCancelled
 from garant.time import HOUR, parse_instant
+from services.billing.customers.seller.issuer_times import note_issuer
 from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.open_items.store import undo_item_settlement
 from services.billing.subscriptions.store import record_event, set_invoice_from
 from services.billing.transfers.switch_issuer import switch_issuer
+from shared.database import write_transaction
 from tests.billing.helper import ON_BOTH, RULES, credit, lines, started
 
 OTHER_SYSTEM = structs.replace(RULES, credits_only=True)
-TWICE = ("S-1/days/charged-twice", "charged-twice", "348.39")
+TWICE = ("S-1/charged-twice/2026-03-01", "charged-twice", "348.39")
 
 
 def start(billing, id="S-1", invoice_from=None, **fields):
@@ -108,7 +111,25 @@ def test_a_period_whose_invoice_is_void_is_listed_until_it_is_invoiced_again(mon
     monthly.change_price("2026-02-15", "428.00")
     assert monthly.open_items()[0] == ("S-1/not-invoiced/2026-02-01", "not-invoiced", "-414.00")
     monthly.void("2026-000002", replace=True)
-    assert [kind for _, kind, _ in monthly.open_items()] == ["refund-if-paid"]
+    assert monthly.open_items() == []
+
+
+def test_what_exceeds_a_replacement_is_to_be_refunded_if_it_was_paid(monthly):
+    monthly.book(credit("20.00"))
+    monthly.void("2026-000003", replace=True)
+    assert monthly.open_items() == [("S-1/refund/2026-000003", "refund-if-paid", "20.00")]
+
+
+@ON_BOTH
+def test_periods_that_had_begun_without_an_invoice_stay_listed_after_a_switch_and_back(monthly):
+    monthly.clock.now = parse_instant("2026-04-01T06:00:00.000Z")
+    switch(monthly, invoiced_here=False)
+    monthly.clock.now = parse_instant("2026-05-10T06:00:00.000Z")
+    start(monthly, "S-2", account="A-2")  # the other system invoices its past
+    april = [("S-1/not-invoiced/2026-04-01", "not-invoiced", "-400.00")]
+    assert monthly.open_items(OTHER_SYSTEM) == april
+    switch(monthly, invoiced_here=True)
+    assert monthly.open_items() == april
 
 
 def test_the_refund_that_a_credit_note_promises_is_listed(monthly):
@@ -134,13 +155,13 @@ def test_a_credit_that_cannot_be_taken_back_is_listed_and_settled_as_a_credit(mo
 def test_a_price_change_in_a_period_that_was_invoiced_elsewhere_is_listed(billing, day, amount):
     start(billing, price="365.00", invoice_from="2027-01-01")
     billing.change_price(day, "730.00")
-    assert billing.open_items() == [("S-1/days/invoiced-elsewhere", "invoiced-elsewhere", amount)]
+    assert billing.open_items() == [("S-1/invoiced-elsewhere/2026-01-01", "invoiced-elsewhere", amount)]
     assert lines(billing.issue("2027-01-01")[0]) == [("fee", "730.00")]
 
     switch(billing, invoiced_here=False)
     billing.change_price("2026-12-01", "1000.00")  # this is the other system's to charge
     assert billing.open_items(OTHER_SYSTEM)[0] == (
-        "S-1/days/invoiced-elsewhere",
+        "S-1/invoiced-elsewhere/2026-01-01",
         "invoiced-elsewhere",
         amount,
     )
@@ -162,7 +183,7 @@ def test_unused_days_that_were_invoiced_elsewhere_are_listed_instead_of_deducted
         False,
         "40.00",
     )
-    assert billing.open_items() == [("S-1/days/charged-twice", "charged-twice", "184.00")]
+    assert billing.open_items() == [("S-1/charged-twice/2026-01-01", "charged-twice", "184.00")]
 
 
 def test_a_move_that_the_other_system_invoiced_is_not_listed(billing):
@@ -189,3 +210,51 @@ def test_switching_the_issuer_lists_pending_adjustments_and_they_are_settled_onc
     assert monthly.open_items(OTHER_SYSTEM) == []
     switch(monthly, invoiced_here=True)
     assert lines(monthly.issue("2026-04-01")[0]) == [("fee", price)]
+
+
+def test_a_switch_by_a_setting_keeps_what_was_listed(billing):
+    for credits_only in (False, True):  # as each start of billing does
+        billing.clock.now += HOUR
+        with write_transaction(billing.engine) as connection:
+            note_issuer(connection, billing.clock(), credits_only=credits_only)
+        if not credits_only:
+            start(billing, price="365.00", invoice_from="2027-01-01")
+            billing.change_price("2026-07-01", "730.00")
+    assert [amount for _, _, amount in billing.open_items(OTHER_SYSTEM)] == ["-184.00"]
+
+
+def test_a_price_change_from_the_other_systems_time_stays_its_task_after_a_switch_back(billing):
+    start(billing, price="365.00", invoice_from="2027-01-01")
+    switch(billing, invoiced_here=False)
+    billing.change_price("2026-07-01", "730.00")
+    switch(billing, invoiced_here=True)
+    assert billing.open_items() == []
+    billing.change_price("2026-12-01", "1095.00")
+    assert [amount for _, _, amount in billing.open_items()] == ["-31.00"]
+
+
+def test_a_switch_invents_no_refund_for_a_period_that_nobody_invoiced(monthly):
+    monthly.clock.now = parse_instant("2026-04-01T12:00:00.000Z")
+    monthly.change_period("2026-04-01")
+    switch(monthly, invoiced_here=False)
+    assert monthly.open_items(OTHER_SYSTEM) == [("S-1-2/not-invoiced/2026-04-01", "not-invoiced", "-4000.00")]
+
+
+def test_repeating_a_cancellation_months_later_changes_no_amount(monthly):
+    switch(monthly, invoiced_here=False)
+    monthly.clock.now = parse_instant("2026-04-05T12:00:00.000Z")
+    monthly.change_period("2026-04-05", rules=OTHER_SYSTEM)
+    monthly.clock.now = parse_instant("2026-07-05T12:00:00.000Z")
+    record_event(monthly.engine, SubscriptionCancelled("A-1", "S-1", date(2026, 4, 5)), monthly.clock, "K-9")
+    assert monthly.open_items(OTHER_SYSTEM) == [("S-1/charged-twice/2026-04-01", "charged-twice", "346.67")]
+
+
+def test_a_waiver_does_not_hide_the_days_of_another_period(monthly):
+    monthly.cancel("2026-03-05")
+    start(monthly, "S-2", starts_on="2026-03-05")
+    monthly.settle_items(TWICE, outcome="waived")
+    monthly.cancel("2026-03-05", "S-2")
+    monthly.cancel("2026-09-10")
+    monthly.issue("2026-09-01")
+    start(monthly, "S-3", starts_on="2026-09-10")
+    assert monthly.open_items() == [("S-1/charged-twice/2026-09-01", "charged-twice", "280.00")]

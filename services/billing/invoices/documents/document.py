@@ -367,6 +367,8 @@ def describe_lines(
             is_plain = change.first_day == change.unused_from and line.amount < 0
             days = f"{locale.day(change.first_day)} – {locale.day(change.end - _DAY)}"
             text = locale.text("line_unused" if is_plain else "line_unused_and_price")
+            if line.amount != change.amount:
+                days += ", " + locale.text("part", amount=money(locale, abs(change.amount), draft.currency))
             lines.append(_line(line, text, f"{days} · {line.predecessor or draft.subscription}"))
         elif line.kind == "price-settlement" and line.period:
             text = locale.text("line_price_rise" if line.amount > 0 else "line_price_fall")

@@ -1,5 +1,5 @@
 """The records of open items that were settled, the invoice lines that settle a predecessor's billing period,
-and the time at which the issuer of invoices was chosen."""
+and the times at which the issuer of invoices changed."""
 
 import sqlalchemy as sa
 from alembic import op
@@ -41,7 +41,12 @@ def upgrade() -> None:
     for action, row in (("insert", "NEW"), ("update", "NEW"), ("delete", "OLD")):
         log = f"INSERT INTO change_log (subscription, nonce) VALUES ({row}.subscription, {nonce})"  # noqa: S608
         _create_trigger(f"item_settlements_log_{action}", action, "item_settlements", lock + log)
-    op.add_column("issuers", sa.Column("chosen_at", sa.BigInteger()))
+    op.create_table(
+        "issuer_times",
+        sa.Column("sequence", sa.BigInteger().with_variant(sa.Integer(), "sqlite"), primary_key=True),
+        sa.Column("since", sa.BigInteger(), nullable=False),
+        sa.Column("credits_only", sa.Boolean(), nullable=False),
+    )
     op.add_column("invoice_lines", sa.Column("predecessor", sa.String(200)))
     is_set = sa.text("predecessor IS NOT NULL")
     op.create_index(

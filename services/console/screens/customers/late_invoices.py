@@ -21,5 +21,5 @@ def void_invoices(request: RequestContext, numbers: Sequence[str], ends_on: date
     """Voids invoices without a replacement. If a call fails, billing lists the rest as open items."""
     reason = request.locale.text("void_reason", day=request.locale.short_day(ends_on))
     for number in numbers:
-        request.billing.call(VOID_INVOICE, number, body={"reason": reason})
+        request.billing.call(VOID_INVOICE, number, body={"reason": reason, "after_end": True})
         request.announce("invoices", number)
