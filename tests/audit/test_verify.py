@@ -196,6 +196,7 @@ def test_differences_are_explained_and_known_ones_are_left_out(
 ADVICE_WITHOUT_COMMAND = {
     "unexplained-invoice": "Compare it with the customer's copy",
     "doubled-subscription": "end the old one",
+    "mismatched-subscription": "Enter the right price or end",
     "late-subscription": "Enter the missing days",
     "missing-state": "correct the downtime: docs/how-to/verify.md",
     "missing-event": "publish everything again: docs/how-to/verify.md",

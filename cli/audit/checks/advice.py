@@ -85,9 +85,8 @@ WHAT_TO_DO = {
     ),
     "mismatched-subscription": (
         "Another producer has published this value, and billing has ignored it. Credits that rest on it are "
-        "held. Enter the right value from that day, even if billing has it already: garant subscription "
-        "change, or garant subscription cancel. If the start or the billing period differs, end the "
-        "subscription on its first day, and start a new one."
+        "held. Enter the right price or end on the customer's page, even if billing has it already. If the "
+        "start or the billing period differs, end the subscription on its first day, and start a new one."
     ),
     "changed-price": (
         "Credits follow another price than the customer pays at Stripe. In the console, open Customers, "
