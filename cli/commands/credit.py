@@ -51,7 +51,7 @@ _REVIEWS = {
     "unconfirmed": "the credit would be smaller without outages that only another monitor has reported. "
     "Confirm them on the credit's page in the console, or with `garant target correct TARGET down`.",
     "mismatched": "the credit rests on a price or date that another producer has published, and that billing "
-    "does not have. `garant verify` shows both values, and how to put them right.",
+    "does not have. `garant verify` shows both values. If they agree now and the hold stays, release it.",
     "unpromised": "the credit follows from the built-in terms, which you have not chosen. If you promised "
     "them, `garant terms keep` ends this hold. Otherwise `garant credit decline` writes it off.",
     "imported": "the credit comes from imported history. If you have paid it, run `garant credit "

@@ -21,7 +21,7 @@ from services.billing.restore.invoices import is_restore_unconfirmed
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.statements.emails.store import count_outdated
 from services.billing.stripe_sync.store import describe_sync
-from services.billing.subscriptions.mismatches import list_mismatches, read_histories
+from services.billing.subscriptions.mismatches import list_mismatches, read_published_histories
 from services.billing.subscriptions.store import read_subscription_pages
 from services.billing.subscriptions.usage.missing import HAS_USAGE, list_missing_usage
 from services.billing.summaries import read_summaries
@@ -75,7 +75,7 @@ def find_conditions(
         found += _ledger_cases.setdefault(engine, ChangeCache()).read(
             connection, clock(), key, lambda: list(_find_ledger_cases(connection, rules, today))
         )
-        for id, mismatch in list_mismatches(connection, read_histories(connection)):
+        for id, mismatch in list_mismatches(connection, read_published_histories(connection)):
             found.append(("subscription_mismatched", ConditionCase(subject=id, detail=mismatch.describe())))
         outdated, latest_at = count_outdated(connection)
         if outdated:  # new cases notify staff again, but at most once an hour

@@ -12,12 +12,13 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 import structlog
 from aiokafka import AIOKafkaConsumer, TopicPartition
 from aiokafka.errors import KafkaError
+from kafka.errors import KafkaError as BlockingKafkaError
 from prometheus_client import Counter
 from sqlalchemy import Engine
 
@@ -27,15 +28,19 @@ from garant.events.origin import Origin
 from services.billing import metrics
 from services.billing.credits.claims.deadlines import read_renewal
 from services.billing.credits.holds.imported import mark_imported
-from services.billing.credits.holds.store import credit_of_period, store_closed_months, store_histories
+from services.billing.credits.holds.store import (
+    credit_of_period,
+    store_closed_months,
+    store_published_histories,
+)
 from services.billing.credits.holds.unconfirmed import OutageCheck
 from services.billing.credits.ledger import ReceivedCredit, book_credits
 from services.billing.credits.limits import CreditLimits
 from services.billing.subscriptions.closed_months import decode_closed_month
-from services.billing.subscriptions.published import changes_histories, store_published, store_published_usage
+from services.billing.subscriptions.published import HistoryCollector, store_published, store_published_usage
 from services.billing.subscriptions.quota_warnings import decode_warning, store_warning
 from services.billing.tables import positions
-from shared.database import Clock, read_transaction, write_transaction
+from shared.database import Clock, write_transaction
 from shared.database.consumer_offsets import advance_offsets, consume_topics, partition_name
 from shared.database.long_lists import MAX_IN_QUERY
 from shared.kafka.blocking_reader import BrokerUnreachable, read_topic, to_record
@@ -94,7 +99,8 @@ class _Consumer:
     ) -> None:
         self._broker, self._kafka, self._engine = connection.broker, connection.kafka, engine
         self._clock, self._limits, self._outages, self._reread = clock, limits, outages, reread
-        self._compared: dict[int, int] = {}
+        self._histories = HistoryCollector(engine)
+        self._compared: dict[int, int] | None = None
 
     async def handle_batch(self, batch: Batch, consumer: AIOKafkaConsumer) -> None:
         """Stores the events of a batch, and then the consumer's offsets."""
@@ -123,22 +129,15 @@ class _Consumer:
         """Brings `published_histories` up to the end of subscription.events. Waiting for the consumer would
         be too late: a credit can arrive before the event that caused it. Retries until the broker answers."""
         name, count = self._kafka.topic(SUBSCRIPTION_EVENTS), self._kafka.partitions(SUBSCRIPTION_EVENTS)
-        found = await _read_ends(consumer, [TopicPartition(name, number) for number in range(count)])
-        ends = {one.partition: end for one, end in found.items()}
-        while self._compared != ends:
-            try:
-                await asyncio.to_thread(self._store_histories)
-                self._compared = ends
-            except BrokerUnreachable as error:
-                log.warning("billing.subscriptions.waiting", error=str(error))
-                await asyncio.sleep(1)
+        partitions, waiting = [TopicPartition(name, n) for n in range(count)], "billing.subscriptions.waiting"
+        found = await _retry(waiting, lambda: consumer.end_offsets(partitions))
+        if (ends := {one.partition: end for one, end in found.items()}) != self._compared:
+            await _retry(waiting, lambda: asyncio.to_thread(self._store_new_histories))
+            self._compared = ends
 
-    def _store_histories(self) -> None:
-        new = list(read_topic(self._kafka, SUBSCRIPTION_EVENTS, self._compared or None))
-        with read_transaction(self._engine) as connection:
-            is_changed = changes_histories(connection, new)
-        if is_changed:
-            store_histories(self._engine, list(read_topic(self._kafka, SUBSCRIPTION_EVENTS)), self._clock)
+    def _store_new_histories(self) -> None:
+        histories = self._histories.add(list(read_topic(self._kafka, SUBSCRIPTION_EVENTS, self._compared)))
+        store_published_histories(self._engine, histories, self._clock, are_all=self._compared is None)
 
     def _store_offsets(self, offsets: dict[str, int]) -> None:
         with write_transaction(self._engine) as connection:
@@ -209,7 +208,9 @@ class _Consumer:
                     imported.append(credit_of_period(event))
         if imported:  # first, because a restated month can lift its credit's hold for unmeasured time
             await asyncio.to_thread(self._mark_imported, imported)
-        ends = await _read_ends(consumer, list(by_partition)) if by_partition else {}
+        if not by_partition:
+            return
+        ends = await _retry("billing.months.waiting", lambda: consumer.end_offsets(list(by_partition)))
         for one, closed in by_partition.items():
             name = partition_name(CREDITS.name, one.partition)
             if self._outages is not None:
@@ -248,13 +249,11 @@ def _report(
     spans.record_consumed("billing", cause, record.timestamp, event, result=result)
 
 
-async def _read_ends(
-    consumer: AIOKafkaConsumer, partitions: list[TopicPartition]
-) -> dict[TopicPartition, int]:
-    """Returns the end offset of each partition. Retries until the broker answers."""
+async def _retry[T](event: str, ask: Callable[[], Awaitable[T]]) -> T:
+    """Repeats `ask` until the broker answers, and logs each failure as `event`."""
     while True:
         try:
-            return dict(await consumer.end_offsets(partitions))
-        except KafkaError as error:
-            log.warning("billing.months.waiting", error=str(error))
+            return await ask()
+        except (KafkaError, BlockingKafkaError, BrokerUnreachable) as error:
+            log.warning(event, error=str(error))
             await asyncio.sleep(1)

@@ -388,7 +388,7 @@ def _book(
     results: list[BookingResult] = []
     balances: list[CreditBalance] = []
     new: list[_Checked] = []
-    for one, review in zip(received, find_review_reasons(connection, credits, now=now), strict=True):
+    for one, review in zip(received, find_review_reasons(connection, credits), strict=True):
         credit, content, keys = one.credit, one.content, _unique_keys(one.credit)
         earlier = [records[key] for key in keys if key in records and None not in key]
         of_credit = entries[credit.subscription, credit.credit]

@@ -34,7 +34,7 @@ from garant.time import Instant
 from services.billing.credits.batch_lines import restore_line
 from services.billing.credits.claims.deadlines import read_renewal
 from services.billing.credits.goodwill import restore_goodwill
-from services.billing.credits.holds.store import store_histories
+from services.billing.credits.holds.store import store_published_histories
 from services.billing.credits.holds.unconfirmed import mark_unchecked
 from services.billing.credits.ledger import ReceivedCredit, book_credits, publish_restored, reverse_write_offs
 from services.billing.credits.limits import CreditLimits
@@ -57,7 +57,7 @@ from services.billing.restore.write_offs import restore_write_offs
 from services.billing.runtime.clock_jumps import accept_clock
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions.accepted_terms import accepted_terms
-from services.billing.subscriptions.published import merge_by_time, store_published
+from services.billing.subscriptions.published import HistoryCollector, merge_by_time, store_published
 from services.billing.subscriptions.store import find_held_subscriptions
 from services.billing.subscriptions.usage.store import store_usage
 from services.billing.tables import (
@@ -254,7 +254,7 @@ def _catch_up(kafka: KafkaSettings, engine: Engine, settings: BillingSettings, c
         store_published(engine, _read_unconsumed(kafka, engine, SUBSCRIPTION_EVENTS), clock)
     # Before any credit is booked or deducted. If billing stores all producers' events, it has ignored none.
     published = [] if settings.rules.credits_only else list(read_topic(kafka, SUBSCRIPTION_EVENTS))
-    store_histories(engine, published, clock)
+    store_published_histories(engine, HistoryCollector(engine).add(published), clock, are_all=True)
     with read_transaction(engine) as connection:
         c = unbooked_events.c
         first = connection.execute(select(c.sequence).order_by(c.sequence).limit(1)).scalar()

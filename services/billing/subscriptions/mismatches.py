@@ -25,9 +25,8 @@ from services.billing.tables import published_histories, subscriptions
 
 
 class HistoryEvent(NamedTuple):
-    """An event on subscription.events as JSON, with its time (ms) and whether billing has ignored it."""
+    """An event on subscription.events as JSON, and whether billing has ignored it."""
 
-    at: int
     is_ignored: bool
     event: str
 
@@ -48,22 +47,20 @@ class Mismatch(NamedTuple):
         )
 
 
-def find_mismatches(ours: Subscription, published: Sequence[HistoryEvent]) -> Iterator[Mismatch]:
-    """Compares billing's subscription with the `published` events, and yields the mismatches by date.
-
-    Only a value that comes from an ignored event counts. Any other difference means that an event of billing
-    is still on its way.
-    """
-    theirs = _fold(published) or ours
-    every = theirs, ours, _fold(one for one in published if not one.is_ignored) or ours
+def find_mismatches(in_billing: Subscription, published: Sequence[HistoryEvent]) -> Iterator[Mismatch]:
+    """Compares billing's subscription with the `published` events, and yields the mismatches by date. Only a
+    value from an ignored event counts: any other difference is an event of billing that is on its way."""
+    in_sla = _fold(published) or in_billing
+    without_ignored = _fold(one for one in published if not one.is_ignored) or in_billing
+    every = in_sla, in_billing, without_ignored
     days = {day for one in every for day in (one.started.starts_on, one.ends_on) if day}
     days.update(change.effective_on for one in every for change in one.changes)
     for day, until in pairwise([*sorted(days), date.max]):
-        if theirs.runs_on(day) or ours.runs_on(day):
-            sla, billing, own = (_values_on(one, day) for one in every)
-            if field := next((name for name in sla if sla[name] not in (billing[name], own[name])), None):
+        if in_sla.runs_on(day) or in_billing.runs_on(day):
+            sla, billing, sent = (_values_on(one, day) for one in every)
+            if field := next((name for name in sla if sla[name] not in (billing[name], sent[name])), None):
                 if field == "ends_on":
-                    sla[field], billing[field] = theirs.ends_on or "", ours.ends_on or ""
+                    sla[field], billing[field] = in_sla.ends_on or "", in_billing.ends_on or ""
                 yield Mismatch(field, day, until, str(billing[field]), str(sla[field]))
 
 
@@ -81,7 +78,7 @@ def _fold(published: Iterable[HistoryEvent]) -> Subscription | None:
     return subscription
 
 
-def read_histories(
+def read_published_histories(
     connection: Connection, ids: Collection[str] | None = None
 ) -> dict[str, list[HistoryEvent]]:
     """The published events of billing's subscriptions that have an ignored event: all, or those in `ids`."""
@@ -96,6 +93,6 @@ def list_mismatches(
 ) -> Iterator[tuple[str, Mismatch]]:
     """Yields each subscription in `histories` that has a mismatch, with its earliest mismatch."""
     for page in read_subscription_pages(connection, sorted(histories)):
-        for id, ours in page.items():
-            if mismatch := next(find_mismatches(ours, histories[id]), None):
+        for id, subscription in page.items():
+            if mismatch := next(find_mismatches(subscription, histories[id]), None):
                 yield id, mismatch

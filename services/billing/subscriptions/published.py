@@ -8,14 +8,15 @@ from __future__ import annotations
 
 import heapq
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from contextvars import copy_context
+from functools import cached_property
 from itertools import groupby, islice
 from typing import cast
 
 import structlog
-from sqlalchemy import Connection, Engine, func, select
+from sqlalchemy import Engine, func, select
 
 from garant.client.author import set_author
 from garant.errors import InvalidRequest, NotFound
@@ -26,7 +27,7 @@ from services.billing.subscriptions.mismatches import HistoryEvent
 from services.billing.subscriptions.state import apply_event
 from services.billing.subscriptions.store import record_event
 from services.billing.subscriptions.usage.store import store_usage
-from services.billing.tables import EVENT_OUTBOX, published_histories, subscription_events, subscriptions
+from services.billing.tables import EVENT_OUTBOX, subscription_events, subscriptions
 from shared.database import Clock, insert_all, lock_names, read_transaction, write_transaction
 from shared.database.long_lists import MAX_IN_QUERY
 from shared.kafka.blocking_reader import Record
@@ -84,37 +85,34 @@ def store_published_usage(engine: Engine, records: Iterable[Record], clock: Cloc
         )
 
 
-def collect_histories(connection: Connection, records: Sequence[Record]) -> dict[str, list[HistoryEvent]]:
-    """Returns the events in `records` of each subscription for which billing has ignored an event."""
-    if not any(_origin(one).stream != EVENT_OUTBOX.stream for one in records):
-        return {}
-    # These events were stored while billing still read other producers' events.
-    keys = select(*subscription_events.c["subscription", "idempotency_key"])
-    stored, found = set(map(tuple, connection.execute(keys))), defaultdict[str, list[HistoryEvent]](list)
-    for record, origin, id in _read_subscription_events(records):
-        is_ignored = origin.stream != EVENT_OUTBOX.stream and (id, str(origin)) not in stored
-        text = (record.value or b"").decode("utf-8", "replace")
-        found[id].append(HistoryEvent(record.timestamp_ms, is_ignored, text))
-    return {id: events for id, events in found.items() if any(one.is_ignored for one in events)}
+class HistoryCollector:
+    """Keeps each subscription's starts, changes and cancellations in memory, so that the topic is read only
+    once. Like the journal, it orders the partitions by time and drops repeats."""
 
+    def __init__(self, engine: Engine) -> None:
+        self._engine, self._highest = engine, dict[str, tuple[int, int]]()
+        self._events = defaultdict[str, list[HistoryEvent]](list)
 
-def changes_histories(connection: Connection, records: Iterable[Record]) -> bool:
-    """Whether the new `records` can change the table `published_histories`."""
-    kept = set(connection.scalars(select(published_histories.c.subscription)))
-    events = _read_subscription_events(records)
-    return any(origin.stream != EVENT_OUTBOX.stream or id in kept for _, origin, id in events)
+    @cached_property
+    def _stored_keys(self) -> set[tuple[str, str]]:
+        """Billing has these events of other producers from a time when another system issued the invoices."""
+        with read_transaction(self._engine) as connection:
+            keys = select(*subscription_events.c["subscription", "idempotency_key"])
+            return set(map(tuple, connection.execute(keys)))
 
-
-def _read_subscription_events(records: Iterable[Record]) -> Iterator[tuple[Record, Origin, str]]:
-    """Yields each start, change and cancellation with its origin and subscription. Like the journal, it
-    orders the partitions by time and drops repeats."""
-    highest: dict[str, tuple[int, int]] = {}
-    for record in merge_by_time(records):
-        with suppress(Undecodable):
-            if remember_origin(highest, str(record.partition), origin := _origin(record)) and isinstance(
-                event := decode_event(record.value or b""), SubscriptionEvent
-            ):
-                yield record, origin, event.subscription
+    def add(self, records: Iterable[Record]) -> dict[str, list[HistoryEvent]]:
+        """Returns the whole history of each subscription in `records` that has an ignored event."""
+        changed = {}
+        for record in merge_by_time(records):
+            origin, value = _origin(record), record.value or b""
+            with suppress(Undecodable):
+                is_new = remember_origin(self._highest, str(record.partition), origin)
+                if is_new and isinstance(event := decode_event(value), SubscriptionEvent):
+                    id, is_foreign = event.subscription, origin.stream != EVENT_OUTBOX.stream
+                    is_ignored = is_foreign and (id, str(origin)) not in self._stored_keys
+                    changed[id] = self._events[id]
+                    changed[id].append(HistoryEvent(is_ignored, value.decode("utf-8", "replace")))
+        return {id: events for id, events in changed.items() if any(one.is_ignored for one in events)}
 
 
 def _is_foreign_start(published: _Published) -> bool:

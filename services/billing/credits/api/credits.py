@@ -125,6 +125,6 @@ def _record(
         "link": find_link(connection, credit),
         "batch": (line := find_open_line(connection, credit)) and line.batch,
         "transfer_problem": read_problem(connection, credit),
-        "mismatch": mismatch and mismatch._asdict(),
+        "mismatch": None if isinstance(mismatch, bool) else mismatch._asdict(),
         "event": event,
     }

@@ -21,12 +21,11 @@ from services.billing.tables import ledger_entries, releases, unconfirmed_credit
 
 
 def find_review_reasons(
-    connection: Connection, credits: Sequence[Credit], *, are_owed: bool = False, now: int | None = None
+    connection: Connection, credits: Sequence[Credit], *, are_owed: bool = False
 ) -> list[ReviewReason | None]:
     """Returns why each revision needs a review, or None for a revision that needs no review. Once staff have
     released a credit, a later revision needs no review unless its total exceeds the released total.
-    With `are_owed`, returns the reason that would remain after the release of an imported credit.
-    `now` (ms) is the booking time of the revisions that the ledger does not have yet."""
+    With `are_owed`, returns the reason that would remain after the release of an imported credit."""
     terms = accepted_terms(connection)
     query = select(unconfirmed_credits).where(
         unconfirmed_credits.c.credit.in_({one.credit for one in credits})
@@ -37,7 +36,7 @@ def find_review_reasons(
         # hold, and the next reason then applies.
         "imported": [False] * len(credits) if are_owed else rest_on_imports(connection, credits),
         "unpromised": rest_on_built_in_terms(connection, credits, terms),
-        "mismatched": [bool(one) for one in rest_on_mismatches(connection, credits, terms, now)],
+        "mismatched": [bool(one) for one in rest_on_mismatches(connection, credits, terms)],
         "unconfirmed": [(one.credit, one.revision) in marked for one in credits],
         "unmeasured": rest_on_gaps(connection, credits, terms),
     }

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping
 from datetime import date
 from itertools import batched
 
@@ -22,12 +22,11 @@ from services.billing.credits.ledger import lock_bookings, read_entries, reverse
 from services.billing.credits.search import credit_subscription
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.closed_months import put_closed_months
-from services.billing.subscriptions.published import collect_histories
+from services.billing.subscriptions.mismatches import HistoryEvent
 from services.billing.tables import credit_reviews, ledger_entries, published_histories
 from shared.calendar import period_containing
 from shared.database import Clock, insert_all, lock_names, read_transaction, wall_clock, write_transaction
 from shared.database.long_lists import MAX_IN_QUERY
-from shared.kafka.blocking_reader import Record
 
 log = structlog.get_logger()
 
@@ -90,12 +89,13 @@ def credit_of_period(event: MonthClosed) -> str:
     return f"{event.subscription}/uptime/{period}"
 
 
-def store_histories(engine: Engine, records: Sequence[Record], clock: Clock) -> None:
-    """Fills `published_histories` from all `records` of subscription.events. Where a subscription's history
-    has changed, decides again whether its credits need a review."""
+def store_published_histories(
+    engine: Engine, histories: Mapping[str, list[HistoryEvent]], clock: Clock, *, are_all: bool = False
+) -> None:
+    """Stores `histories`, and updates their credits' reviews. With `are_all`, deletes all other histories."""
+    new = {id: json.encode(events).decode() for id, events in histories.items()}
     with read_transaction(engine) as connection:
-        new = {id: json.encode(one).decode() for id, one in collect_histories(connection, records).items()}
-        old = {row.subscription: row.events for row in connection.execute(select(published_histories))}
+        old = dict[str, str](connection.execute(select(published_histories)).all()) if are_all else {}
     changed, c = sorted(id for id in old | new if old.get(id) != new.get(id)), ledger_entries.c
     for ids in batched(changed, MAX_IN_QUERY, strict=False):
         with write_transaction(engine) as connection:
