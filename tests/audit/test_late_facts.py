@@ -43,6 +43,7 @@ from tests.oracle.random_support_histories import support_history
 from tests.oracle.random_v3_histories import v3_history
 from tests.oracle.random_v4_histories import v4_history
 from tests.oracle.random_v5_histories import v5_history
+from tests.sla.projections.promises.test_quota_of_successors import hand_over, working
 from tests.sla.story import (
     Story,
     announced,
@@ -60,6 +61,7 @@ from tests.sla.story import (
     state,
     terms_with,
 )
+from tests.sla.support_story import logged, opened
 
 OUTAGE = ("2026-11-10 08:00", "2026-11-10 20:00")
 LATER = "2027-01-10 09:00"
@@ -500,6 +502,25 @@ def test_a_backdated_end_is_marked_on_the_ticket_that_it_left_uncovered():
     story.record(cancelled("2026-11-05"))
     story.record(events.TicketOpened("A-1", "S-1", "T-1", "down", "bug", instant(story.now)))
     assert worded(story) == [("end", "The ticket is no longer covered by the SLA.")]
+
+
+@pytest.mark.parametrize("ticket", ["T-1", "T-2"], ids=["of the predecessor", "of the successor"])
+@pytest.mark.parametrize("done_at", ["2027-11-20 09:00", "2027-12-19 09:00"])
+def test_work_in_a_finished_year_of_a_successor_is_marked_on_any_ticket(ticket, done_at):
+    story = working()
+    story.record(hand_over(), started("S-2", starts_on="2026-12-05"))
+    story.record(opened("2026-12-10 09:00", ticket="T-2", subscription="S-2"))
+    story.at("2027-12-20 09:00").record(logged(20, done_at, "late", ticket=ticket))
+    marked = [
+        (one.subscription, one.month, one.changes[0])
+        for one in late(story)
+        if one.detail == "work" and one.recorded_at == story.now
+    ]
+    moved = [
+        ("S-2", "2026-12", FieldChange("used_minutes", 0, 20)),
+        ("S-2", "2027-12", FieldChange("used_minutes", 20, 0)),
+    ]
+    assert marked == (moved if done_at < "2027-12-05" else [])
 
 
 def test_work_is_marked_only_if_its_date_moves_it_to_another_year():

@@ -83,7 +83,12 @@ def _of_account(shared: SharedFacts, account: str) -> Iterator[LateFact]:
                 subscriptions.get(event.subscription, []).append(fact)
     for name, own in subscriptions.items():
         if (subscription := shared.history.subscriptions.get(name)) and subscription.account == account:
-            yield from _Finder(shared, subscription, own, tickets_of.get(name, []), moved).find()
+            inherited = [
+                TicketFacts(shared, subscription, facts, subscriptions[predecessor], [], {})
+                for predecessor in subscription.predecessors or ()
+                for facts in tickets_of.get(predecessor, ())
+            ]
+            yield from _Finder(shared, subscription, own, tickets_of.get(name, []), moved).find(inherited)
 
 
 class _Finder:
@@ -108,8 +113,9 @@ class _Finder:
             and true.account == subscription.account
         ]
 
-    def find(self) -> Iterator[LateFact]:
-        yield from self._of_months()
+    def find(self, inherited: list[TicketFacts]) -> Iterator[LateFact]:
+        """`inherited` are the tickets of predecessors. Only their work is judged here, for the quota."""
+        yield from self._of_months({one.opened.ticket: one for one in inherited if one.candidates})
         for one in self._tickets:
             yield from self._of_ticket(one)
 
@@ -119,7 +125,7 @@ class _Finder:
             one.opened.ticket, one.candidates, lambda withheld: {month: one.replay(withheld).outcome}
         )
 
-    def _of_months(self) -> Iterator[LateFact]:
+    def _of_months(self, inherited: dict[str, TicketFacts]) -> Iterator[LateFact]:
         """Yields the late facts that changed a month's results or a year's support quota. Ticket credits
         count with their month, because caps and the rule for repeated misses tie them to other credits."""
         shared, true, own, times = self._shared, self._subscription, self._own, self._find_times()
@@ -131,10 +137,11 @@ class _Finder:
         ]
         tickets = {one.opened.ticket: one for one in self._tickets if one.can_change_months()}
         of_tickets = [one for ticket in tickets.values() for one in ticket.candidates]
+        of_tickets += [one for old in inherited.values() for one in old.candidates if one.detail == "work"]
         of_account = list({one.fact.offset: one for one in (*self._contract, *of_tickets)}.values())
         for_quota = offsets_of(one for one in of_account if one.kind != "start")
         for_view = offsets_of(of_targets) | {one.offset for one in self._later_terms}
-        quotas = cache(lambda withheld: self._quotas(tickets, withheld) if for_quota else {})
+        quotas = cache(lambda withheld: self._quotas(tickets | inherited, withheld) if for_quota else {})
 
         def outcomes(withheld: frozenset[int]) -> dict[date, Outcome]:
             rebuilt = rebuild_subscription(own, withheld, self._zone)

@@ -45,8 +45,8 @@ class ReplayedTicket(NamedTuple):
 class TicketFacts:
     """A ticket's events (`facts`, the opening first), for replays that show what backdating has changed.
 
-    `true` is the subscription's actual state, and `own` are its events. `contract` has the possible late
-    facts among the events of the subscription and the terms.
+    `own` are the events of the ticket's subscription, and `true` is the actual state of that subscription or
+    of a successor. `contract` has the possible late facts among the events of the subscription and the terms.
 
     Moving a ticket withdraws it and opens a new ticket with the same time of receipt. `moved` has the
     openings of such withdrawn tickets, by that time. A new ticket that opens with a lower severity counts as
@@ -114,7 +114,8 @@ class TicketFacts:
         return has_work or len({(one.late, one.ticket.covered) for one in replays}) > 1
 
     def _count_work(self, at: int) -> object:
-        return count_work(self._true, self._true.subscription, WorkEntry(1, at), self._shared.history.terms)
+        opened_under = self.opened.subscription or ""
+        return count_work(self._true, opened_under, WorkEntry(1, at), self._shared.history.terms)
 
 
 def replay_ticket(
