@@ -38,16 +38,14 @@ else:
     _YearOrMonth = Literal["year", "month"]
 
 
+def _read_name(name: object, max_length: int) -> str | None:
+    """Returns `name`, or None if it cannot be a name or an id, such as an empty string or a list."""
+    return name if isinstance(name, str) and 0 < len(name) <= max_length else None
+
+
 def _read_plan(plan: object) -> str | None:
-    """Returns `plan` as a plan name, or None if it cannot be a name, such as an empty string or a list. None
-    selects the base terms."""
-    name = str(plan) if type(plan) is int else plan
-    return name if isinstance(name, str) and 0 < len(name) <= MAX_PLAN else None
-
-
-def _read_link(link: object) -> str | None:
-    """Returns `link` as the id of a subscription, or None if it cannot be an id."""
-    return link if isinstance(link, str) and 0 < len(link) <= MAX_ID else None
+    """Returns `plan` as a plan name, also if it is an integer. Otherwise None selects the base terms."""
+    return _read_name(str(plan) if type(plan) is int else plan, MAX_PLAN)
 
 
 def _check_price(price: Amount) -> None:
@@ -74,7 +72,7 @@ class SubscriptionStarted(Struct, frozen=True, omit_defaults=True, tag=True, tag
         check_year(self.starts_on)
         _check_price(self.price)
         force_setattr(self, "plan", _read_plan(self.plan))
-        force_setattr(self, "predecessor", _read_link(self.predecessor))
+        force_setattr(self, "predecessor", _read_name(self.predecessor, MAX_ID))
 
 
 class SubscriptionStartedV2(SubscriptionStarted, frozen=True, tag=True, tag_field="type"):
@@ -124,7 +122,7 @@ class SubscriptionCancelled(Struct, frozen=True, omit_defaults=True, tag=True, t
     def __post_init__(self) -> None:
         if self.ends_on is not None:
             check_year(self.ends_on)
-        force_setattr(self, "successor", _read_link(self.successor))
+        force_setattr(self, "successor", _read_name(self.successor, MAX_ID))
 
 
 class UsageCharged(Struct, frozen=True, tag=True, tag_field="type"):

@@ -41,12 +41,14 @@ def takes_over(old: Service, new: Service) -> bool:
 def list_successors(
     first: Service, list_candidates: Callable[[date, str | None], Iterable[Service]]
 ) -> dict[str, date]:
-    """Returns the ids of the successor of `first`, of that one's successor and so on, each with the day from
-    which it takes over. `list_candidates(ends_on, named)` must return the account's subscriptions that start
-    on that day or the day before, sorted by id. If `named` is an id, it must return no other subscription.
+    """Follows the successors of `first`, and maps each id to the day on which that subscription takes over.
 
-    A named successor wins, and is waited for until it has started. It is passed over if it was cancelled from
-    its first day without a successor of its own. Otherwise the first candidate that takes over is chosen.
+    A cancellation may name the successor; the chain then ends there until that subscription has started. If
+    no successor is named, the first candidate that `takes_over` is chosen. The same happens if the named
+    subscription was cancelled from its first day and names no successor itself.
+
+    `list_candidates(day, named)` must return the account's subscriptions that start on `day` or the day
+    before, sorted by id. If `named` is set, it must return at most the subscription with that id.
     """
     found, old, since = dict[str, date](), first, date.min
 

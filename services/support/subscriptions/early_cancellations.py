@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from sqlalchemy import Engine, select
 
 from garant.events import SubscriptionCancelled, SubscriptionStarted
-from services.support.subscriptions.store import apply_subscription_event
+from services.support.subscriptions.store import apply_subscription_events
 from services.support.tables import subscriptions
 from shared.database import read_transaction, write_transaction
 from shared.kafka.earlier_events import read_earlier_events
@@ -32,4 +32,4 @@ def store_missing_starts(engine: Engine, kafka: KafkaSettings, events: Sequence[
     for _, event in read_earlier_events(kafka, cancelled_at):
         if isinstance(event, SubscriptionStarted):
             with write_transaction(engine) as connection:
-                apply_subscription_event(connection, event)
+                apply_subscription_events(connection, [event])

@@ -18,11 +18,6 @@ QuotaEvent = (
 )
 
 
-def apply_subscription_event(connection: Connection, event: events.SubscriptionEvent) -> None:
-    """Store a subscription's account, start, end, plan or targets from one event."""
-    apply_subscription_events(connection, [event])
-
-
 def apply_subscription_events(connection: Connection, batch: Sequence[events.SubscriptionEvent]) -> None:
     """Apply subscription events in order, storing consecutive starts together. Changes of price or
     deployment are ignored."""

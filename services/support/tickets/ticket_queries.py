@@ -50,10 +50,8 @@ def read_ticket_details(
     )
     written = read_emails(connection, outgoing_emails.c.ticket == ticket, with_files=False)
     today = local_date(now, local_zone(connection, settings))
-    whose = {
-        "account": row.account,
-        "subscription": find_current_subscription(connection, row.subscription, today),
-    }
+    current = find_current_subscription(connection, row.subscription, today)
+    whose = {"account": row.account, "subscription": current}
     quotas = [] if row.subscription is None else list_remaining_quotas(connection, now, **whose)
     values = {
         **_ticket_values(row, now),

@@ -182,10 +182,8 @@ def _unclassified_work(connection: Connection) -> Sequence[Any]:
     versions = accepted_terms(connection)
     if is_always_promised(versions, "quota"):
         return rows
-    theirs = select(tickets.c.subscription).where(tickets.c.kind == "unclassified")
-    follow = read_successors(connection, subscriptions.c.subscription.in_(theirs))
-    accounts = select(tickets.c.account).where(tickets.c.kind == "unclassified")
-    has_quota = read_quota_promises(connection, subscriptions.c.account.in_(accounts))
+    theirs = subscriptions.c.account.in_(select(tickets.c.account).where(tickets.c.kind == "unclassified"))
+    follow, has_quota = read_successors(connection, theirs), read_quota_promises(connection, theirs)
     return [
         row
         for row in rows

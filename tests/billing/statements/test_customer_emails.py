@@ -28,7 +28,7 @@ from services.billing.subscriptions.store import record_event
 from services.billing.tables import BRANDS, email_switches
 from services.support.contacts.contacts import put_contact
 from services.support.notifications import customer_emails
-from services.support.subscriptions.store import apply_subscription_event
+from services.support.subscriptions.store import apply_subscription_events
 from services.support.tables import outgoing_emails
 from services.support.tickets.people.erase_contact import erase_contact
 from shared.database import write_transaction
@@ -382,7 +382,7 @@ async def test_a_credit_in_the_united_states_names_the_product_and_no_tax(post, 
     profile = {"product": "Longhorn", "country": "US"}
     assert post.services.support_http.patch("/profile", json=profile).is_success
     BRANDS.save(post.billing.engine, Brand(**profile))
-    post.services.in_support(apply_subscription_event, started())
+    post.services.in_support(apply_subscription_events, [started()])
     post.switch(credits=True)
     post.services.story.observe(
         "2026-11-01 00:00", "2026-12-01 00:00", ("2026-11-20 08:00", "2026-11-20 13:00")

@@ -16,7 +16,7 @@ from garant.terms import BUILT_IN, BUILT_IN_SUPPORT, SupportTerms
 from garant.time import DAY, HOUR, MINUTE, format_instant
 from services.support.installation.profile.store import read_profile
 from services.support.subscriptions.outages import may_down_be_slower
-from services.support.subscriptions.store import apply_subscription_event
+from services.support.subscriptions.store import apply_subscription_events
 from services.support.tables import SUPPORT_DATABASE, outgoing_emails, tickets
 from services.support.tickets.ticket_commands import record_response
 from services.support.tickets.ticket_events import lock_ticket
@@ -173,11 +173,11 @@ def test_a_reply_to_a_ticket_that_was_closed_before_the_outage_opens_a_new_one(i
 
 def test_a_reply_to_a_closed_ticket_of_a_predecessor_opens_a_new_one_in_an_outage(inbox, http, clock):
     with write_transaction(inbox.engine) as connection:
-        apply_subscription_event(connection, started("S-0", targets=(), starts_on="2024-01-01"))
+        apply_subscription_events(connection, [started("S-0", targets=(), starts_on="2024-01-01")])
     old = write(inbox, "Export")
     assert http.post(f"/tickets/{old}/close", json={}).json()["subscription"] == "S-0"
     with write_transaction(inbox.engine) as connection:
-        apply_subscription_event(connection, cancelled("2025-01-01", "S-0"))
+        apply_subscription_events(connection, [replace(cancelled("2025-01-01", "S-0"), successor="S-1")])
     inbox.wait(HOUR)
     report(http, clock())
     assert write(inbox, f"Re: Export [{old}]", text="Everything is down!") != old
