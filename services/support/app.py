@@ -20,7 +20,7 @@ from sqlalchemy import Engine
 from garant.errors import OperatorError
 from services.support import metrics
 from services.support.api import build_api
-from services.support.consumer import TOPICS, read_positions, subscribe, wait_for_subscriptions
+from services.support.consumer import TOPICS, fill_targets, read_positions, subscribe, wait_for_subscriptions
 from services.support.email.imap.mailbox import MailboxState
 from services.support.email.sending.delivery import deliver_emails
 from services.support.email.sending.packed_emails import pack_emails
@@ -117,6 +117,7 @@ async def _run(
         await restores.compared.wait()
         await asyncio.to_thread(terms.catch_up)
         await asyncio.to_thread(restore_at_start, kafka, engine, clock)
+        await asyncio.to_thread(fill_targets, engine, kafka)
 
     parts: dict[str, Task] = {
         "consumer": connection.run(catch_up),

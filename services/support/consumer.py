@@ -8,6 +8,7 @@ events that it has missed, and nothing is handled twice if the broker forgets th
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from itertools import groupby
@@ -17,7 +18,7 @@ import structlog
 from aiokafka import AIOKafkaConsumer, TopicPartition
 from faststream.kafka import KafkaBroker
 from msgspec import Struct
-from sqlalchemy import Connection, Engine
+from sqlalchemy import Connection, Engine, exists, select
 
 from garant import events
 from garant.events.codec import Undecodable, decode_emitted_event, decode_event
@@ -31,13 +32,14 @@ from services.support.notifications.pending_notifications import (
 from services.support.settings import SupportSettings
 from services.support.subscriptions.early_cancellations import store_missing_starts
 from services.support.subscriptions.store import QuotaEvent, apply_quota_events, apply_subscription_events
-from services.support.tables import activity, positions
+from services.support.tables import activity, positions, subscriptions, target_changes
 from services.support.tickets.apply_events import DeadlineEvent, apply_deadline_event
 from shared.activity.published import find_published
 from shared.database import Clock, insert_missing, lock_names, read_transaction, write_transaction
 from shared.database.consumer_offsets import advance_offsets, consume_topics, partition_name, read_offsets
 from shared.kafka.connection import KafkaConnection
 from shared.kafka.dead_letters import send_to_dead_letters
+from shared.kafka.earlier_events import read_earlier_events
 from shared.kafka.topic_reader import Batch, KafkaRecord
 from shared.runtime.failpoints import failpoint
 from shared.settings import KafkaSettings
@@ -224,6 +226,19 @@ def _handle(
     if isinstance(event, NotifyingEvent):
         handle_event(connection, event, consumed.recorded_at, notify_since, clock())
     return acknowledgement
+
+
+def fill_targets(engine: Engine, kafka: KafkaSettings) -> None:
+    """Applies all subscription events again if any subscription lacks its targets, as after release 0.6.0."""
+    s, c, topic = subscriptions.c, target_changes.c, SUBSCRIPTION_EVENTS
+    has_targets = exists().where(c.subscription == s.subscription, c.effective_on == s.starts_on)
+    with write_transaction(engine) as connection:
+        if connection.scalar(select(s.subscription).where(~has_targets).limit(1)):
+            # Other instances must wait, or an old event could overwrite a newer one that they have stored.
+            lock_names(connection, (partition_name(topic.name, n) for n in range(kafka.partitions(topic))))
+            until = dict.fromkeys(connection.scalars(select(s.subscription)), sys.maxsize)
+            found = sorted(read_earlier_events(kafka, until), key=lambda one: one[0].timestamp_ms)
+            apply_subscription_events(connection, [event for _, event in found])
 
 
 async def wait_for_subscriptions(consumer: AIOKafkaConsumer, kafka: KafkaSettings, engine: Engine) -> None:

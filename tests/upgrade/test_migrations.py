@@ -78,12 +78,7 @@ def test_migrations_keep_every_row_of_a_release(
             before = read_rows(engine, columns)
             migrate(engine, config)
             assert before
-            lost = before - read_rows(engine, columns)
-            if config is SUPPORT_DATABASE:  # v20270119_successors.py has this topic read again
-                lost = Counter(
-                    row for row in lost if "subscription.events/" not in row[1] or row[0] != "positions"
-                )
-            assert lost == Counter()
+            assert before - read_rows(engine, columns) == Counter()
             versions = read_rows(engine, {"alembic_version": ["version_num"]})
             assert {version for _, version in versions} == {repr(one) for one in wanted_schema(config)}
         finally:

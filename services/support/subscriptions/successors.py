@@ -15,8 +15,6 @@ from shared.terms.successors import Service, list_successors
 type FollowSuccessors = Callable[[str | None, date], str | None]
 """Returns the successor that has taken over from a subscription by a date, or else that subscription."""
 
-_DAY = timedelta(days=1)
-
 
 def read_successors(connection: Connection, *conditions: ColumnElement[bool]) -> FollowSuccessors:
     """Reads the successors of the rows of `subscriptions` that meet the conditions."""
@@ -29,27 +27,28 @@ def read_successors(connection: Connection, *conditions: ColumnElement[bool]) ->
         select(s.account, s.subscription, s.starts_on, s.ends_on, s.successor, c.effective_on, c.targets)
         .outerjoin(target_changes, (c.subscription == s.subscription) & (c.account == s.account))
         .where(s.account.in_(select(s.account).where(*is_ending).correlate(None)))
-        .where((s.ends_on >= since) | (s.starts_on >= since - _DAY))
+        .where((s.ends_on >= since) | (s.starts_on >= since - timedelta(days=1)))
     )
     known: dict[str | None, tuple[str, Service]] = {}
     candidates: dict[tuple[str, date], list[Service]] = defaultdict(list)
     by_id = sorted(rows, key=lambda row: row.subscription)  # PostgreSQL would sort by its locale
     for account, name, starts_on, ends_on, successor, effective_on, targets in by_id:
         if name not in known:
-            known[name] = account, Service(starts_on, ends_on, ByDate([starts_on], [()]), name, successor)
-            for day in (starts_on, starts_on + _DAY):
+            # Until `fill_targets` has run, a placeholder keeps this subscription from seeming support-only.
+            unknown = ByDate[tuple[str, ...]]([starts_on], [(f"unknown targets of {name}",)])
+            known[name] = account, Service(starts_on, ends_on, unknown, name, successor)
+            for day in (starts_on, starts_on + timedelta(days=1)):
                 candidates[account, day].append(known[name][1])
-        known[name][1].targets.change(effective_on or starts_on, tuple(targets or ()))
+        if effective_on is not None:
+            known[name][1].targets.change(effective_on, tuple(targets))
 
     def follow(subscription: str | None, day: date) -> str | None:
         if subscription not in known:
             return subscription
         account, first = known[subscription]
-
-        def list_candidates(ends_on: date, named: str | None) -> list[Service]:
-            return [one for one in candidates[account, ends_on] if named in (None, one.subscription)]
-
-        found = list_successors(first, list_candidates)
+        found = list_successors(
+            first, lambda end, named: (s for s in candidates[account, end] if named in (None, s.subscription))
+        )
         return next((name for name in reversed(found) if found[name] <= day), subscription)
 
     return follow

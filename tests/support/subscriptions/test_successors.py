@@ -2,24 +2,35 @@
 
 from __future__ import annotations
 
+import asyncio
+import signal
 from datetime import date
 
 import pytest
 from msgspec.structs import replace
-from sqlalchemy import insert
+from sqlalchemy import delete, update
 
+from cli.local.ports import free_port
 from garant.client.support.contacts import Contact
+from garant.events.codec import encode
 from garant.terms import BUILT_IN, Plan
-from services.support.consumer import read_positions
+from services.support.app import serve
+from services.support.consumer import fill_targets
+from services.support.subscriptions.store import apply_subscription_events
 from services.support.subscriptions.successors import find_current_subscription
-from services.support.tables import SUPPORT_DATABASE, positions
-from shared.database import migrate, open_engine
-from shared.database.schema import apply_migrations
-from tests.databases import KINDS, empty_url
+from services.support.tables import SUPPORT_DATABASE, positions, subscriptions, target_changes
+from shared.database import migrate, open_engine, write_transaction
+from shared.database.consumer_offsets import advance_offsets, partition_name
+from shared.kafka import earlier_events
+from shared.kafka.blocking_reader import Record, read_topic
+from shared.kafka.publish import publish_events
+from shared.settings import KafkaSettings
+from shared.topics import SUBSCRIPTION_EVENTS
 from tests.sla.story import cancelled, changed, started
 from tests.stored_terms import store_terms
-from tests.support.helper import ANNA, Inbox, add_quota, email, open_ticket
+from tests.support.helper import ANNA, Inbox, add_quota, email, open_ticket, support_settings
 from tests.support.notifications.test_notifications import Support
+from tests.waiting import eventually
 
 CHANGE = "2026-11-05"
 FIRST = started(starts_on="2025-01-01")
@@ -81,14 +92,66 @@ def test_an_open_ticket_shows_and_uses_the_quota_of_the_successor(engine, http):
     assert [one["ticket"] for one in http.get("/worklist").json()["unclassified"]] == [ticket]
 
 
-@pytest.mark.parametrize("kind", KINDS)
-def test_the_upgrade_has_the_subscriptions_read_again_for_their_targets(kind, tmp_path):
-    with empty_url(kind, tmp_path) as url:
-        engine = open_engine(url, SUPPORT_DATABASE)
-        with engine.begin() as connection:
-            apply_migrations(connection, SUPPORT_DATABASE, "20270118_shared_files")
-            names = "subscription.events/0", "ticket.events/0"
-            connection.execute(insert(positions), [{"partition": name, "offset": 7} for name in names])
-        migrate(engine, SUPPORT_DATABASE)
-        assert read_positions(engine) == {"ticket.events/0": 7}
-        engine.dispose()
+def forget_targets(engine, *names):
+    """Leaves the subscriptions as release 0.6.0 stores them."""
+    with write_transaction(engine) as connection:
+        connection.execute(delete(target_changes).where(target_changes.c.subscription.in_(names)))
+        connection.execute(update(subscriptions).values(successor=None))
+
+
+def current(engine):
+    with engine.connect() as connection:
+        return find_current_subscription(connection, "S-1", date.fromisoformat(CHANGE))
+
+
+@pytest.mark.parametrize("unknown", [("S-1",), ("S-2",), ("S-1", "S-2")])
+def test_unknown_targets_do_not_count_as_no_targets(engine, unknown):
+    Support(engine).consume(
+        replace(FIRST, targets=()), started("S-2", targets=(), starts_on=CHANGE), cancelled(CHANGE)
+    )
+    assert current(engine) == "S-2"
+    forget_targets(engine, *unknown)
+    assert current(engine) == "S-1"
+
+
+@pytest.mark.parametrize(
+    ("published", "unknown", "expected"),
+    [
+        (UNRELATED, ("S-1", "S-2"), "S-1"),
+        (TWO_STEPS, ("S-1", "S-2"), "S-2"),
+        ((*UNRELATED, changed("2026-03-01", targets=("other",))), ("S-1",), "S-2"),
+        (NAMED, ("S-2",), "S-2"),
+    ],
+)
+def test_missing_targets_and_successors_are_read_from_kafka_once(
+    engine, monkeypatch, published, unknown, expected
+):
+    topic = [Record(0, n, n, None, encode(event), {}) for n, event in enumerate((FIRST, *published))]
+    reads = [reversed(topic)]  # as from several partitions; a second read would fail
+    monkeypatch.setattr(earlier_events, "read_topic", lambda *_: reads.pop())
+    support = Support(engine)
+    support.consume(FIRST, *published)
+    forget_targets(engine, *unknown)
+    support.consume(changed("2026-04-01", targets=("later",)))  # this does not make the first targets known
+    for _ in range(2):
+        fill_targets(engine, KafkaSettings())
+    assert (current(engine), reads) == (expected, [])
+
+
+async def test_the_service_stores_missing_targets_when_it_starts(topics, tmp_path):
+    settings = support_settings(port=free_port())
+    engine = open_engine(settings.engine_url(tmp_path), SUPPORT_DATABASE)
+    migrate(engine, SUPPORT_DATABASE)
+    await publish_events(topics, [FIRST, *TWO_STEPS], "/garant/test")
+    with write_transaction(engine) as connection:
+        apply_subscription_events(connection, [FIRST, *TWO_STEPS])
+        read = read_topic(topics, SUBSCRIPTION_EVENTS)
+        offsets = {partition_name(SUBSCRIPTION_EVENTS.name, one.partition): one.offset for one in read}
+        advance_offsets(connection, positions, offsets)
+    forget_targets(engine, "S-1", "S-2")
+    service = asyncio.create_task(serve(settings, topics, tmp_path))
+    await asyncio.to_thread(eventually, lambda: service.done() or current(engine) == "S-2")
+    assert not service.done(), service.exception()
+    signal.raise_signal(signal.SIGTERM)
+    await service
+    engine.dispose()

@@ -16,5 +16,3 @@ def upgrade() -> None:
         sa.Column("effective_on", sa.Date(), primary_key=True),
         sa.Column("targets", sa.JSON(), nullable=False),
     )
-    # Support then reads the subscriptions' events again, as after a restore, and stores their targets.
-    op.execute("""DELETE FROM positions WHERE "partition" LIKE 'subscription.events/%' """)
