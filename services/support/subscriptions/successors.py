@@ -58,3 +58,8 @@ def find_current_subscription(connection: Connection, subscription: str | None, 
     """The successor that has taken over from `subscription` by `day`, or else that subscription."""
     has_ended = subscriptions.c.subscription == subscription, subscriptions.c.ends_on <= day
     return read_successors(connection, *has_ended)(subscription, day)
+
+
+def are_joined(connection: Connection, first: str | None, second: str | None, day: date = date.max) -> bool:
+    """Whether two subscriptions are the same, or have been continued as the same subscription by `day`."""
+    return len({find_current_subscription(connection, one, day) for one in {first, second}}) == 1

@@ -18,7 +18,9 @@ from garant.time import Instant
 from services.support.contacts.contacts import list_contacts
 from services.support.email.reading.severity import SEVERITIES
 from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import local_zone
 from services.support.subscriptions.plans import closing_time_matters
+from services.support.subscriptions.successors import are_joined
 from services.support.tables import messages, notes, outgoing_emails, ticket_events, ticket_message_ids
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.people.participant_choices import copy_choices, include_people, remove_people
@@ -38,6 +40,7 @@ from services.support.tickets.ticket_events import (
     record_event,
     update_ticket,
 )
+from shared.calendar import local_date
 from shared.clock import Clock
 
 _LAST_REPLY = ("last_reply", "reply_problem")
@@ -72,6 +75,8 @@ def reassign_ticket(
     person = contact_of_account(connection, account, contact)
     found = find_requester(connection, settings, account, person, old.received_at)
     language = found.language if person or account != old.account else old.language
+    if are_joined(connection, subscription, found.subscription):
+        subscription = None  # among successors, only the subscription of the day of receipt covers the ticket
     requester = Requester(account, contact, language, subscription or found.subscription)
     if (requester.account, requester.subscription) == (old.account, old.subscription):
         covered_by = requester.subscription or "no subscription"
@@ -159,6 +164,13 @@ def merge_tickets(
             "them to one first"
         )
     kind, now = _find_common_kind(connection, stays, goes), clock()
+    zone, both = local_zone(connection, settings), (goes.subscription, stays.subscription)
+    days = [local_date(one.at, zone) for one in list_work(connection, goes.ticket).values() if one.minutes]
+    if days and are_joined(connection, *both) and not are_joined(connection, *both, min(days)):
+        raise InvalidRequest(
+            f"ticket {goes.ticket} has work from before a change of subscription, which cannot count in "
+            f"ticket {stays.ticket}: respond to {stays.ticket} first, or keep both tickets"
+        )
     # Classify first, so that the work never stops counting towards the quota and no warning is repeated.
     record_event(connection, events.TicketClassified(stays.account, stays.ticket, kind, now), clock)
     has_recipient = find_recipient(connection, stays) is not None

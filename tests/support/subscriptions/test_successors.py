@@ -12,6 +12,7 @@ from sqlalchemy import delete, update
 
 from cli.local.ports import free_port
 from garant.client.support.contacts import Contact
+from garant.events import FirstResponseSent
 from garant.events.codec import encode
 from garant.terms import BUILT_IN, Plan
 from services.support.app import serve
@@ -19,6 +20,7 @@ from services.support.consumer import fill_targets
 from services.support.subscriptions.store import apply_subscription_events
 from services.support.subscriptions.successors import find_current_subscription
 from services.support.tables import SUPPORT_DATABASE, positions, subscriptions, target_changes
+from services.support.tickets.ticket_events import record_event
 from shared.database import migrate, open_engine, write_transaction
 from shared.database.consumer_offsets import advance_offsets, partition_name
 from shared.kafka import earlier_events
@@ -26,9 +28,10 @@ from shared.kafka.blocking_reader import Record, read_topic
 from shared.kafka.publish import publish_events
 from shared.settings import KafkaSettings
 from shared.topics import SUBSCRIPTION_EVENTS
-from tests.sla.story import cancelled, changed, started
+from tests.sla.projections.promises.test_quota_of_successors import MARKER, used
+from tests.sla.story import Story, cancelled, changed, started
 from tests.stored_terms import store_terms
-from tests.support.helper import ANNA, Inbox, add_quota, email, open_ticket, support_settings
+from tests.support.helper import ANNA, Inbox, add_quota, email, open_ticket, set_deadline, support_settings
 from tests.support.notifications.test_notifications import Support
 from tests.waiting import eventually
 
@@ -155,3 +158,74 @@ async def test_the_service_stores_missing_targets_when_it_starts(topics, tmp_pat
     signal.raise_signal(signal.SIGTERM)
     await service
     engine.dispose()
+
+
+class Change:
+    """S-2 has replaced S-1. The ticket `old` has work before and after the change, and `new` after it."""
+
+    def __init__(self, engine, http, clock, before=1):
+        self.http, self.inbox = http, Inbox(engine, clock)
+        self.published = FIRST, *NAMED, started("S-9", "B-1", starts_on="2025-01-01")
+        Support(engine).consume(*self.published)
+        self.old = open_ticket(http, kind="account", received_at="2026-11-03T12:00:00.000Z")
+        self.new = open_ticket(http, kind="account", received_at="2026-11-06T12:00:00.000Z")
+        earlier = [(self.old, before, "03")] if before else []
+        for ticket, minutes, day in (*earlier, (self.old, 10, "06"), (self.new, 100, "07")):
+            work = {"minutes": minutes, "at": f"2026-11-{day}T13:00:00.000Z"}
+            http.post(f"/tickets/{ticket}/work", json=work).raise_for_status()
+
+    def move(self, ticket, account, subscription=None):
+        body = {"account": account, "subscription": subscription}
+        return self.http.post(f"/tickets/{ticket}/assign", json=body)
+
+    def used(self):
+        """The minutes that the SLA projection counts from support's events, by subscription."""
+        story = Story().at("2026-11-01 00:00")
+        story.record(MARKER, *self.published)
+        story.at(self.inbox.clock()).record(*self.inbox.events())
+        return used(story)
+
+
+@pytest.mark.parametrize(("stays", "before"), [("old", 1), ("new", 0)])
+def test_work_counts_once_after_a_merge_across_the_change(engine, http, clock, stays, before):
+    change = Change(engine, http, clock, before)
+    counted = change.used()
+    assert sum(counted.values()) == before + 110
+    set_deadline(engine, change.old, f"2027-01-0{1 if stays == 'old' else 3}T09:00:00Z", None)
+    set_deadline(engine, change.new, "2027-01-02T09:00:00Z", None)
+    merged = http.post(f"/tickets/{change.old}/merge", json={"ticket": change.new})
+    assert merged.json()["ticket"] == getattr(change, stays)
+    assert change.used() == counted
+
+
+def test_a_merge_that_would_lose_earlier_work_waits_for_the_response(engine, http, clock):
+    change = Change(engine, http, clock)
+    set_deadline(engine, change.old, "2027-01-03T09:00:00Z", None)
+    set_deadline(engine, change.new, "2027-01-02T09:00:00Z", None)
+    refusal = http.post(f"/tickets/{change.old}/merge", json={"ticket": change.new})
+    assert f"respond to {change.new} first" in refusal.text
+    assert change.used() == {"S-1": 1, "S-2": 110}
+    with write_transaction(engine) as connection:
+        record_event(connection, FirstResponseSent("A-1", change.new, clock()), clock)
+    merged = http.post(f"/tickets/{change.old}/merge", json={"ticket": change.new})
+    assert (merged.json()["ticket"], change.used()) == (change.old, {"S-1": 1, "S-2": 110})
+
+
+@pytest.mark.parametrize("subscription", [None, "S-1", "S-2"])
+@pytest.mark.parametrize(("ticket", "minutes"), [("old", 11), ("new", 100)])
+def test_work_counts_once_after_a_move_to_another_customer_and_back(
+    engine, http, clock, ticket, minutes, subscription
+):
+    change = Change(engine, http, clock)
+    moved = change.move(getattr(change, ticket), "B-1").json()["ticket"]
+    assert (change.used()["S-9"], sum(change.used().values())) == (minutes, 111)
+    assert change.move(moved, "A-1", subscription).status_code == 201
+    assert change.used() == {"S-1": 1, "S-2": 110}
+
+
+@pytest.mark.parametrize(("ticket", "subscription"), [("old", "S-2"), ("new", "S-1")])
+def test_a_ticket_stays_with_the_subscription_of_its_day(engine, http, clock, ticket, subscription):
+    change = Change(engine, http, clock)
+    refusal = change.move(getattr(change, ticket), "A-1", subscription)
+    assert change.used() == {"S-1": 1, "S-2": 110}
+    assert "already belongs to account A-1" in refusal.text
