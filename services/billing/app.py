@@ -189,7 +189,7 @@ async def _run(
             with read_transaction(engine) as database:
                 refuse_open_batches(database, "settle or cancel it with GARANT_BILLING_INVOICED_BY=api first")
         with write_transaction(engine) as database:
-            note_issuer(database, clock(), credits_only=with_chosen_issuer(database, current()).credits_only)
+            note_issuer(database, clock(), credits_only=rules.credits_only)
 
     async def start() -> None:
         await outages.ask()  # a restored database may not know of a monitor yet

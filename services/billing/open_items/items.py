@@ -151,13 +151,15 @@ def _list_refunds(connection: Connection, among: Among) -> Iterator[Item]:
         notes.where(note.invoice.is_(None), is_among(note.subscription, among))
     ):
         yield Item(f"{id}/refund/{number}", "refund", account, id, total, currency, number)
-    voided = select(c.account, c.subscription, func.coalesce(note.total, c.total), c.currency, c.number)
-    voided = voided.add_columns(replacements.c.total).select_from(invoices).join(voids)
-    voided = voided.outerjoin(credit_notes, note.invoice == c.number)
-    voided = voided.outerjoin(replacements, replacements.c.number == REPLACED_BY)
-    for account, id, total, currency, number, new in connection.execute(
-        voided.where(is_among(c.subscription, among))
-    ):
+    totals = func.coalesce(note.total, c.total), replacements.c.total
+    voided = (
+        select(c.account, c.subscription, c.currency, c.number, *totals)
+        .join_from(invoices, voids)
+        .outerjoin(credit_notes, note.invoice == c.number)
+        .outerjoin(replacements, replacements.c.number == REPLACED_BY)
+        .where(is_among(c.subscription, among))
+    )
+    for account, id, currency, number, total, new in connection.execute(voided):
         amount, reason = Amount(max(total - (new or 0), 0)), None if new is None else "replaced"
         yield Item(
             f"{id}/refund/{number}", "refund-if-paid", account, id, amount, currency, number, reason=reason
