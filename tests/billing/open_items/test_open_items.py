@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sqlite3
+from contextlib import closing
 from datetime import date
 
 import pytest
@@ -15,8 +17,10 @@ from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.open_items.store import undo_item_settlement
 from services.billing.subscriptions.store import record_event, set_invoice_from
 from services.billing.transfers.switch_issuer import switch_issuer
+from shared.clock import wall_clock
 from shared.database import write_transaction
 from tests.billing.helper import ON_BOTH, RULES, credit, lines, started
+from tests.billing.service import run_service, wait_for
 
 OTHER_SYSTEM = structs.replace(RULES, credits_only=True)
 TWICE = ("S-1/charged-twice/2026-03-01", "charged-twice", "348.39")
@@ -258,3 +262,14 @@ def test_a_waiver_does_not_hide_the_days_of_another_period(monthly):
     monthly.issue("2026-09-01")
     start(monthly, "S-3", starts_on="2026-09-10")
     assert monthly.open_items() == [("S-1/charged-twice/2026-09-01", "charged-twice", "280.00")]
+
+
+@pytest.mark.slow
+async def test_each_start_of_billing_notes_who_issues_the_invoices(topics, tmp_path):
+    url, began_at = f"sqlite:///{tmp_path / 'billing.db'}", wall_clock()
+    for invoiced_by in ("garant", "api"):
+        async with run_service(topics, url, tmp_path, invoiced_by=invoiced_by) as service:
+            await wait_for(service.is_ready)
+    with closing(sqlite3.connect(tmp_path / "billing.db")) as database:
+        rows = database.execute("SELECT credits_only, since >= ? FROM issuer_times", [began_at]).fetchall()
+    assert rows == [(False, False), (True, True)]
