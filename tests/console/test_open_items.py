@@ -111,6 +111,7 @@ def test_a_stale_list_records_nothing_and_an_uncharged_period_gets_its_replaceme
 
 
 def test_the_billing_period_changes_after_a_preview_and_is_undone(billing, page):
+    billing.book(credit("20.00"))
     page.get_by_role("link", name="Change billing period").click()
     expect(page.get_by_text(re.compile(r"CHF\s3.720\.00 per year"))).to_be_visible()
     page.get_by_label("Effective date").fill("2026-01-22")
@@ -123,7 +124,8 @@ def test_the_billing_period_changes_after_a_preview_and_is_undone(billing, page)
     expect(
         page.get_by_text(re.compile(r"Unused days: 10\. Their CHF\s100\.00 .* is deducted"))
     ).to_be_visible()
-    expect(page.get_by_text(re.compile(r"first invoice comes to CHF\s3.500\.00"))).to_be_visible()
+    expect(page.get_by_text(re.compile(r"credit of CHF\s20\.00 is deducted: Uptime"))).to_be_visible()
+    expect(page.get_by_text(re.compile(r"first invoice comes to CHF\s3.480\.00"))).to_be_visible()
     assert find_accessibility_problems(page) == []
     page.get_by_role("button", name="Change billing period").click()
     expect(page.get_by_role("link", name="Continues as S-1-2")).to_be_visible()
