@@ -89,6 +89,7 @@ def plan_import(
             _plan_sla_plan(plan, today, versions)
             _replace_later_changes(plan, current, today)
             _check_sla_plans(plan, current, versions)
+            _keep_change_of_period(plan, current)
             _question_quota(plan, today, versions)
             _plan_invoice_from(plan, before)
             _describe_result(plan, today, versions)
@@ -276,13 +277,23 @@ def _describe_result(plan: RowPlan, today: date, versions: TermsVersions) -> Non
         _warn_of(plan, "targets", "no_targets")
 
 
+def _keep_change_of_period(plan: RowPlan, current: Subscription | None) -> None:
+    """Refuses a row whose events would also concern the subscription's successor or predecessor."""
+    if current is None or not plan.events:
+        return
+    if current.successor:
+        reason = f"{current.id} continues as {current.successor}; change it on the customer's page"
+        plan.result.problems.append(finding("invalid", "subscription", reason=reason))
+    elif current.started.predecessor and current.never_runs != plan.subscription.never_runs:
+        reason = f"{current.id} continues {current.started.predecessor}; set this end on the customer's page"
+        plan.result.problems.append(finding("invalid", "ends_on", reason=reason))
+
+
 def _plan_end(plan: RowPlan, today: date) -> None:
     before, ends_on, result = plan.subscription, plan.row.ends_on, plan.result
     if ends_on == before.ends_on or (ends_on is None and not plan.row.continues):
         return
     try:
-        if before.successor or (before.started.predecessor and before.never_runs):
-            raise InvalidRequest(f"{before.id} ends with a change of billing period; keep its end date")
         plan.add(SubscriptionCancelled(result.account, before.id, ends_on))
     except InvalidRequest as error:
         result.problems.append(finding("invalid", "ends_on", reason=error))

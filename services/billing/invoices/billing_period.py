@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from itertools import count
+from operator import attrgetter
 
 from msgspec import UNSET, structs
 from sqlalchemy import Connection, Engine, select
@@ -118,7 +119,8 @@ def _store_change(
     """Records the events of the change, unless it was made already. Returns the two subscriptions."""
     id, day = started.subscription, started.starts_on
     if existing := find_subscription(connection, id):
-        if (before.successor, existing.started) == (id, started):
+        asked = attrgetter("term", "price", "starts_on")
+        if before.successor == id and asked(existing.started) == asked(started):
             return before, existing
         if not before.successor:
             raise Conflict(f"{id} exists already; choose another ID for the new subscription")

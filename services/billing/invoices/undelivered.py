@@ -74,8 +74,7 @@ def _find_failed_voids(engine: Engine, unsent: Sequence[InvoiceEmailDelivery]) -
     failed = {one.number: one.id for one in unsent if one.state in ("refused", "bounced")}
     with read_transaction(engine) as connection:
         return [
-            failed[row.number]
-            for row in select_in(connection, select(voids.c.number), voids.c.number, failed)
+            failed[row.number] for row in select_in(connection, _VOID_WITH_PDF, invoices.c.number, failed)
         ]
 
 

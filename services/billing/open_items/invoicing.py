@@ -7,18 +7,18 @@ from collections.abc import Mapping
 from datetime import date
 from itertools import takewhile
 
-from sqlalchemy import Connection, select
+from sqlalchemy import Connection, func, select
 
 from garant.events import SubscriptionCancelled, SubscriptionChanged
 from garant.events.codec import decode_event
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.issuer_times import read_other_times
-from services.billing.invoices.import_holds import ImportHold, read_holds
+from services.billing.invoices.import_holds import read_holds
 from services.billing.invoices.invoiced_terms import read_terms_of_all
 from services.billing.invoices.schedule import read_uninvoiced_terms
 from services.billing.open_items.uncharged import Handover, Invoicing
 from services.billing.subscriptions.state import Subscription
-from services.billing.tables import IS_NOT_USAGE, invoice_starts, subscription_events
+from services.billing.tables import IS_NOT_USAGE, invoice_starts, invoices, subscription_events
 
 
 def read_invoicing(
@@ -28,9 +28,9 @@ def read_invoicing(
     invoiced, uninvoiced = read_terms_of_all(connection, some), read_uninvoiced_terms(connection, some)
     other_times = read_other_times(connection, credits_only=rules.credits_only)
     holds = read_holds(connection, some)
-    handovers = _read_handovers(connection, some, holds)
+    handovers = _read_handovers(connection, some)
     started_at, changed_at, ended_at = _read_times(connection, some)
-    found = {}
+    found, first_invoice_at = {}, connection.scalar(select(func.min(invoices.c.issued_at)))
     for id in some:
         terms = invoiced.get(id, {})
         last = max(terms, default=date.min)
@@ -39,7 +39,8 @@ def read_invoicing(
             terms,
             () if rules.credits_only else set(again),
             handovers[id],
-            holds[id].imported_on if id in holds and holds[id].is_waiting else date.min,
+            holds[id].imported_on if id in holds and holds[id].decision != "released" else date.min,
+            first_invoice_at,
             started_at[id],
             changed_at[id],
             ended_at.get(id, 0),
@@ -50,9 +51,7 @@ def read_invoicing(
     return found
 
 
-def _read_handovers(
-    connection: Connection, some: Mapping[str, Subscription], imported: Mapping[str, ImportHold]
-) -> dict[str, list[Handover]]:
+def _read_handovers(connection: Connection, some: Mapping[str, Subscription]) -> dict[str, list[Handover]]:
     found, restored = defaultdict[str, list[Handover]](list), set[str]()
     c = invoice_starts.c
     query = select(c.subscription, c.invoice_from, c.set_at).where(c.subscription.in_(some))
@@ -60,9 +59,7 @@ def _read_handovers(
         if invoice_from is None:
             restored.add(id)
             continue
-        # Staff may decide long after an import, and the other system knows nothing from meanwhile.
-        at = 0 if id in imported and not found[id] else set_at
-        found[id].append(Handover(invoice_from, None if id in restored else at))
+        found[id].append(Handover(invoice_from, None if id in restored else set_at))
         restored.discard(id)
     return found
 

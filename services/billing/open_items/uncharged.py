@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from datetime import date
 from fractions import Fraction
 from itertools import takewhile
+from sys import maxsize
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -33,9 +34,9 @@ class Difference(Struct, frozen=True):
 
 
 class Handover(Struct, frozen=True):
-    """Says that another system invoices the billing periods that begin before `invoice_from`. That system is
-    taken to know the changes that were recorded before `at` (ms). If `at` is None, a restore has lost that
-    time, and the system is taken to have charged the price of each period's first day."""
+    """Says that another system invoices the billing periods that begin before `invoice_from`. `at` is when
+    staff said so (ms). It is None if a restore has lost that time, and Garant then assumes that the other
+    system charged the price of each period's first day."""
 
     invoice_from: date
     at: int | None
@@ -49,8 +50,10 @@ class Invoicing(Struct, frozen=True):
     to_come: Collection[date]
     """The first dates of the periods whose void invoice Garant will replace automatically."""
     handovers: Sequence[Handover]
-    undecided_through: date
-    """The day of the subscription's import, while staff have not said who invoices the periods up to it."""
+    imported_through: date
+    """The day of the subscription's import, unless staff have left the periods up to that day to Garant."""
+    first_invoice_at: int | None
+    """When Garant issued its first invoice to any customer."""
     started_at: int
     """When the subscription's start was recorded."""
     changed_at: Sequence[int]
@@ -78,9 +81,9 @@ class Invoicing(Struct, frozen=True):
         switched_at = next((since for since, _ in self.other_times if since >= due_at), None)
         if switched_at is None or self.was_other(due_at) or start in self.invoiced:
             return False
-        if handover is None:
-            return self.credits_only and start > self.undecided_through
-        return (handover.at or 0) > switched_at
+        if start <= self.imported_through or (self.first_invoice_at or maxsize) > switched_at:
+            return False  # the other system has invoiced this customer, or all of them, all along
+        return self.credits_only if handover is None else (handover.at or 0) > switched_at
 
     def is_elsewhere(self, start: date) -> bool:
         """Whether another system invoices the billing period in service that begins on `start`."""
@@ -138,11 +141,12 @@ def _list_missed_changes(subscription: Subscription, invoicing: Invoicing, term:
     A change from a time in which that system issued all invoices is its own task, and is left out."""
     if (handover := invoicing.find_handover(term[0])) is None:
         return []
-    missed = []
+    # Staff may decide long after an import, and the other system knows nothing from meanwhile.
+    known_until, missed = 0 if term[0] <= invoicing.imported_through else handover.at or 0, []
     for index, (change, at) in enumerate(zip(subscription.changes, invoicing.changed_at, strict=True)):
         if isinstance(change.price, Amount) and change.effective_on < term[1]:
             was_in_time = handover.at is None or at < day_start(term[0], invoicing.zone)
-            is_known = at < (handover.at or 0) or (was_in_time and change.effective_on <= term[0])
+            is_known = at < known_until or (was_in_time and change.effective_on <= term[0])
             if not (is_known or invoicing.was_other(at)):
                 missed.append(index)
     return missed

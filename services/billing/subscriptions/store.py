@@ -11,6 +11,7 @@ from datetime import date
 from itertools import groupby, islice
 from typing import Any
 
+from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, Row, Select, bindparam, func, insert, or_, select
 
 from garant.errors import Conflict, NotFound
@@ -141,7 +142,10 @@ def _is_repeated(
         of_key = select(c.event).where(c.subscription == event.subscription, c.idempotency_key == key)
         stored = connection.execute(of_key).scalar_one_or_none()
         if stored is not None:
-            if _decode(stored) != event:
+            first = _decode(stored)
+            if isinstance(first, SubscriptionCancelled) and not getattr(event, "successor", None):
+                first = replace(first, successor=None)  # `plan_events` may have added it
+            if first != event:
                 raise Conflict(
                     f"idempotency key {key!r} was already used for a different request; choose a new one"
                 )

@@ -53,7 +53,7 @@ def _pass_on(
     day, after = successor.started.starts_on, apply_event(before, change)
     if change.effective_on >= day and isinstance(change.price, Amount):
         raise Conflict(f"{before.id} continues as {successor.id} from {day}; change that one's price")
-    values: dict[str, Any] = {}
+    day, values = max(day, change.effective_on), dict[str, Any]()
     for field in ("targets", "deployment", "plan"):
         old, new, taken_over = (getattr(one, f"{field}_on")(day) for one in (before, after, successor))
         if taken_over == old != new:

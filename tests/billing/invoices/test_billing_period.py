@@ -9,9 +9,10 @@ from msgspec import structs
 from sqlalchemy import insert
 
 from garant.errors import Conflict, InvalidRequest
-from garant.events import SubscriptionChanged
+from garant.events import SubscriptionCancelled, SubscriptionChanged
 from garant.money import Amount
 from garant.time import HOUR, parse_instant
+from services.billing.imports.store import import_rows
 from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.invoices.issue import issue_due_invoices, void_invoice
 from services.billing.invoices.schedule import list_pending_invoices
@@ -19,6 +20,7 @@ from services.billing.invoices.store import list_invoices, read_document
 from services.billing.subscriptions.store import read_subscription, read_subscriptions, record_event
 from services.billing.tables import import_holds
 from shared.database import write_transaction
+from shared.requests.billing.imports import ImportRow
 from tests.billing.helper import ON_BOTH, RULES, credit, lines, started
 from tests.billing.invoice_kinds import SELLER
 from tests.billing.seller import move_to, rules_with_seller
@@ -134,7 +136,10 @@ def test_repeating_the_change_does_nothing_and_another_change_is_refused(monthly
         monthly.change_period("2026-03-06")
     with pytest.raises(Conflict, match="continues as S-1-2"):
         monthly.cancel("2026-04-01")
-    monthly.cancel("2026-03-05")
+    for _ in range(2):
+        record_event(
+            monthly.engine, SubscriptionCancelled("A-1", "S-1", date(2026, 3, 5)), monthly.clock, "K-1"
+        )
     assert monthly.read(read_subscription, "S-1").successor == "S-1-2"
 
 
@@ -202,6 +207,10 @@ def test_a_later_change_of_the_predecessor_goes_on_and_its_later_price_is_refuse
     )
 
     assert monthly.read(read_subscription, "S-1-2").targets_on(date(2026, 7, 1)) == ("T-2",)
+    later = SubscriptionChanged("A-1", "S-1", date(2026, 8, 1), deployment="on-premises")
+    record_event(monthly.engine, later, monthly.clock)
+    assert monthly.read(read_subscription, "S-1-2").deployment_on(date(2026, 8, 1)) == "on-premises"
+    assert monthly.change_period("2026-07-01").successor.subscription == "S-1-2"
     with pytest.raises(Conflict, match="change that one's price"):
         monthly.change_price("2026-08-01", "500.00")
 
@@ -245,3 +254,19 @@ def test_unused_days_carry_the_vat_and_vat_number_of_their_invoice(billing, tmp_
 
     assert [(one.amount, one.vat_percent) for one in invoice.lines[:2]] == [(40_00, None), (-31_00, "8.1")]
     assert billing.read(read_document, invoice.number).seller.vat_number.startswith("CHE-107.787.577")
+
+
+@pytest.mark.parametrize(
+    "row",
+    [{"subscription": "S-1", "targets": ["T-9"]}, {"subscription": "S-1-2", "ends_on": "2026-03-20"}],
+    ids=["predecessor", "successor"],
+)
+def test_an_import_cannot_change_one_of_the_two_behind_the_others_back(monthly, row):
+    monthly.change_period("2026-03-20")
+    before = monthly.read(read_subscriptions)
+    with write_transaction(monthly.engine) as connection:
+        plan = import_rows(
+            connection, [ImportRow(**row, on_conflict="sheet")], date(2026, 3, 5), monthly.clock
+        )
+    assert "on the customer's page" in str(plan.results[0].problems)
+    assert monthly.read(read_subscriptions) == before

@@ -231,7 +231,7 @@ class CustomerPays(RuleBasedStateMachine):
             due = {start for start, _ in one.terms(self.today) if not self.invoices_of(one, start)}
             if takes_over:
                 one.begun_elsewhere |= due - one.left_behind
-            else:
+            elif self.invoices:
                 one.left_behind |= due - one.begun_elsewhere - one.elsewhere.keys()
             begun = [
                 end for start, end in one.terms(self.today) if takes_over and self.is_to_invoice(one, start)

@@ -3,14 +3,12 @@
 from email import message_from_bytes, policy
 
 import pytest
-from sqlalchemy import update
 
 from garant.choices import LANGUAGES
 from services.billing.invoices.emails import cancel_emails, write_email
 from services.billing.invoices.store import read_document
-from services.billing.tables import invoice_emails
 from services.support.email.sending.outbox import get_email
-from services.support.email.sending.smtp_client import Accepted
+from services.support.email.sending.smtp_client import Accepted, Refused
 from shared.database import write_transaction
 from tests.billing.helper import ON_BOTH
 from tests.billing.invoices.test_invoice_documents import put
@@ -118,13 +116,14 @@ async def test_the_void_of_an_invoice_without_a_pdf_is_announced_once(post, bill
     assert "Attached" not in text
 
 
-async def test_the_notice_of_a_void_is_listed_and_sent_again_if_it_bounces(post, billing, http):
+async def test_the_notice_of_a_void_is_listed_and_sent_again_if_it_is_refused(post, billing, http):
     await receive(post)
     (invoice,) = billing.issue_without_seller("2026-01-01")
     billing.void(invoice.number, rules=post.rules)
-    await receive(post)
-    with write_transaction(billing.engine) as connection:
-        connection.execute(update(invoice_emails).filter_by(number=invoice.number).values(problem="bounced"))
+    await post.exchange()
+    post.relay(Refused(550, "no such user"))
+    for _ in range(2):
+        await post.exchange()
     assert [one["number"] for one in http.get("/undelivered-invoices").json()] == [invoice.number]
 
     assert http.post(f"/invoices/{invoice.number}/resend").status_code == 202

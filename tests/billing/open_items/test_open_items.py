@@ -8,6 +8,7 @@ from datetime import date
 
 import pytest
 from msgspec import structs
+from sqlalchemy import insert
 
 from garant.errors import Conflict, InvalidRequest
 from garant.events import SubscriptionCancelled
@@ -16,6 +17,7 @@ from services.billing.customers.seller.issuer_times import note_issuer
 from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.open_items.store import undo_item_settlement
 from services.billing.subscriptions.store import record_event, set_invoice_from
+from services.billing.tables import import_holds
 from services.billing.transfers.switch_issuer import switch_issuer
 from shared.clock import wall_clock
 from shared.database import write_transaction
@@ -273,3 +275,26 @@ async def test_each_start_of_billing_notes_who_issues_the_invoices(topics, tmp_p
     with closing(sqlite3.connect(tmp_path / "billing.db")) as database:
         rows = database.execute("SELECT credits_only, since >= ? FROM issuer_times", [began_at]).fetchall()
     assert rows == [(False, False), (True, True)]
+
+
+def test_choosing_another_system_before_any_invoice_leaves_no_period_behind(billing):
+    start(billing, term="month")
+    switch(billing, invoiced_here=False)
+    assert billing.open_items(OTHER_SYSTEM) == []
+
+
+def test_a_late_replacement_does_not_date_a_switch_that_is_not_on_record(monthly):
+    monthly.clock.now = parse_instant("2026-10-05T12:00:00.000Z")
+    monthly.void("2026-000003", replace=True, rules=structs.replace(OTHER_SYSTEM, is_issuer_fixed=True))
+    assert monthly.open_items(OTHER_SYSTEM) == []
+
+
+def test_an_imported_customers_later_period_stays_listed_after_a_switch_and_back(monthly):
+    start(monthly, "S-2", price="50.00", term="month")
+    with write_transaction(monthly.engine) as connection:
+        connection.execute(insert(import_holds).values(subscription="S-2", imported_on=date(2026, 2, 15)))
+    monthly.clock.now = parse_instant("2026-03-10T12:00:00.000Z")
+    for invoiced_here in (False, True):
+        switch(monthly, invoiced_here=invoiced_here)
+        items = monthly.open_items(RULES if invoiced_here else OTHER_SYSTEM)
+        assert items == [("S-2/not-invoiced/2026-03-01", "not-invoiced", "-50.00")]

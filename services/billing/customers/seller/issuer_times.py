@@ -29,5 +29,6 @@ def read_other_times(connection: Connection, *, credits_only: bool) -> list[tupl
 
 
 def _guess_switch(connection: Connection) -> int:
-    """Release 0.6.0 did not record when the issuer was switched, so Garant's last invoice stands for that."""
-    return connection.scalar(select(func.max(invoices.c.issued_at))) or 0
+    """Release 0.6.0 did not record when the issuer was switched, so Garant's last invoice stands for that. A
+    replacement does not count, because it may have been issued after the switch."""
+    return connection.scalar(select(func.max(invoices.c.issued_at)).where(invoices.c.edition == 1)) or 0
