@@ -95,7 +95,7 @@ def test_the_console_records_a_credit_note_although_a_connector_is_set(
 ):
     with open_credit(browser, start_console, monkeypatch, "en-GB") as page:
         page.locator("#settle summary", has_text="Settle manually").click()
-        page.get_by_label("Invoice or credit note number").fill("CN-7")
+        page.get_by_label("Document number").fill("CN-7")
         page.locator("#settle button").click()
         expect(page.locator(".history")).to_contain_text("CN-7")
     assert booked(billing) == [(-20_00, None)]

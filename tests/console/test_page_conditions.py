@@ -67,7 +67,9 @@ def test_every_condition_shows_once_on_its_page(console, findings, target, reque
     credit = grant_credit()["credit"]
     subjects = {"targets": target, "locations": "linked", "tickets": ticket, "credits": credit}
     for name, kind in KINDS.items():
-        subject = subjects.get(kind.page.split("/")[1], "demo")
+        subject = (
+            "demo-app" if "/subscriptions/" in kind.page else subjects.get(kind.page.split("/")[1], "demo")
+        )
         findings.append((name, ConditionCase(subject=subject, value=90, detail=f"<{name}>")))
     console.app.state.console.conditions.forget()
     links = {link_case(KINDS[name], case) for name, case in findings}
