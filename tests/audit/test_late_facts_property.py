@@ -55,6 +55,7 @@ NEVER_LATE = (
     ),  # here they are the probes' own
     *(events.ProbeEvent, events.ClockAdvanced, events.TicketOpened, events.SubscriptionStarted),
     events.UsageCharged,  # its time does not matter, so it has a test of its own
+    events.RulesCorrected,  # it states no time
 )
 """A start and an opening take nothing away, and their dates cannot move without moving all others."""
 NOTICES = (events.ResponseAtRisk, events.ResolutionAtRisk, events.QuotaWarned, events.TermsNoticeDue)
