@@ -42,7 +42,7 @@ from shared.calendar import local_date
 from shared.database import Clock, read_transaction
 from shared.requests.billing.credits import OwnClaim
 from shared.terms.credit_periods import period_dates, split_credit_id
-from shared.web.api import AnyId
+from shared.web.api import AnyId, file_responses
 from shared.web.paging import PAGED, CutPage, PageById, PageByNumber
 
 log = structlog.get_logger()
@@ -92,7 +92,9 @@ def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
             found = _list_documents(connection, account, page.after, page.limit + 1)
         return cut(found, page, lambda one: one["number"])
 
-    @routes.get("/invoices/{number}/pdf", response_class=Response)
+    @routes.get(
+        "/invoices/{number}/pdf", response_class=Response, responses=file_responses("application/pdf")
+    )
     def show_pdf(account: AnyId, number: AnyId) -> Response:
         """Returns the PDF of one of the customer's invoices or credit notes, as it was issued."""
         with read_transaction(engine) as connection:

@@ -72,6 +72,11 @@ def _printable(part: object) -> object:
     return part.encode("utf-8", "replace").decode() if isinstance(part, str) else part
 
 
+def file_responses(*media_types: str) -> dict[int | str, dict[str, Any]]:
+    """Returns the `responses` of a route that answers with a file of one of these types."""
+    return {200: {"content": {one: {} for one in media_types}}}
+
+
 def guarded(token: Token, value: str) -> list[Any]:
     """Returns the route dependencies that require the header `Authorization: Bearer <value>`."""
     bearer = HTTPBearer(auto_error=False, description=token.setting)

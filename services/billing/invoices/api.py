@@ -62,7 +62,7 @@ from shared.requests.billing.invoices import (
     WaiveRise,
 )
 from shared.requests.billing.subscriptions import CancelSubscription, ChangeBillingPeriod
-from shared.web.api import AnyId, IdempotencyKey
+from shared.web.api import AnyId, IdempotencyKey, file_responses
 from shared.web.paging import PAGED, CutPage, PageById
 
 _MAX_MONTHS_AHEAD = 24
@@ -99,7 +99,7 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
             )
             return list(cut(invoices, page, lambda invoice: invoice.number))
 
-    @routes.get("/invoice-export", response_class=Response)
+    @routes.get("/invoice-export", response_class=Response, responses=file_responses("text/csv"))
     def export(query: Annotated[ExportQuery, Query()]) -> Response:
         """Exports the invoices, credit notes and voids in a date range as CSV. The default is last month."""
         today = local_date(clock(), rules.zone)
@@ -247,7 +247,9 @@ def document_routes(engine: Engine) -> APIRouter:
             )
         return cut(found, page, lambda one: one.number)
 
-    @routes.get("/invoices/{number}/pdf", response_class=Response)
+    @routes.get(
+        "/invoices/{number}/pdf", response_class=Response, responses=file_responses("application/pdf")
+    )
     def pdf(number: AnyId) -> Response:
         """Shows an invoice or credit note as the customer gets it: PDF/A-3 with Factur-X inside."""
         with read_transaction(engine) as connection:

@@ -19,7 +19,7 @@ from services.billing.statements.statement import Statement, gather_statement
 from services.billing.tables import sent_statements
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
-from shared.web.api import AnyId
+from shared.web.api import AnyId, file_responses
 
 MonthName = Annotated[str, Path(pattern=r"^[12][0-9]{3}-(0[1-9]|1[0-2])$", examples=["2027-01"])]
 
@@ -51,7 +51,7 @@ def statement_routes(engine: Engine, rules: InvoicingRules, sources: Sources, cl
         async with gathering:
             return await gather_statement(engine, rules, sources, account, first_day, clock)
 
-    @routes.get("/{month}/pdf", response_class=Response)
+    @routes.get("/{month}/pdf", response_class=Response, responses=file_responses("application/pdf"))
     async def show_statement_pdf(
         account: AnyId,
         month: MonthName,

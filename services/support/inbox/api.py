@@ -29,6 +29,7 @@ from services.support.tickets.people.erase_contact import erase_message
 from services.support.tickets.ticket_queries import read_ticket
 from shared.database import Clock, read_transaction, write_transaction
 from shared.requests.support.inbox import DiscardEmail, DiscardSender, MessageFilter, ReleaseEmail, SplitEmail
+from shared.web.api import file_responses
 
 MessageNumber = Annotated[int, Path(ge=1, le=2**53)]
 
@@ -52,7 +53,7 @@ def message_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> A
             email.forwarded_sender = find_forwarded_sender(email.text or "")
         return email
 
-    @routes.get("/{message}/attachments/{number}", response_class=Response)
+    @routes.get("/{message}/attachments/{number}", response_class=Response, responses=file_responses("*/*"))
     def download(message: MessageNumber, number: Annotated[int, Path(ge=1, le=1_000)]) -> Response:
         """Download an attachment of an email. It is not scanned, so don't let a browser show it as a page."""
         with read_transaction(engine) as connection:

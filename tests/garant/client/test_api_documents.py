@@ -61,3 +61,13 @@ def test_a_conflict_and_an_unreadable_body_are_described(http: TestClient) -> No
     assert [response.status_code for response in responses] == [201, 409, 400]
     for response in responses:
         check_response(response, route, schemas)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["sqlite"])
+@pytest.mark.parametrize("service", ["billing"])
+def test_a_file_is_described_with_its_type(http: TestClient) -> None:
+    route = http.get("/openapi.json").json()["paths"]["/invoice-export"]["get"]
+    response = http.get("/invoice-export")
+    assert response.status_code == 200
+    check_response(response, route, {})

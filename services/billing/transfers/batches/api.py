@@ -46,7 +46,7 @@ from services.billing.transfers.store import IS_TO_DEDUCT, NO_CONNECTOR
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction, upsert_all, write_transaction
 from shared.requests.billing.batches import BatchQuery, CancelBatch, MakeBatch, SettleBatch
-from shared.web.api import AnyId
+from shared.web.api import AnyId, file_responses
 from shared.web.paging import PAGED, CutPage, PageById
 
 _RESTORE_WARNING_MS = 31 * DAY
@@ -159,7 +159,9 @@ def credit_batch_routes(
             more |= {"taxes": _read_taxes(connection), "document_date": batch_date(batch)}
             return _describe(lines) | _check_lines(connection, lines) | more
 
-    @routes.post("/{batch}/downloads", response_class=Response)
+    @routes.post(
+        "/{batch}/downloads", response_class=Response, responses=file_responses("text/csv", "application/zip")
+    )
     def download(batch: AnyId, options: Annotated[DownloadOptions, Body()]) -> Response:
         """Returns the batch as a file, without its cancelled lines, and remembers the options."""
         with write_transaction(engine) as connection:

@@ -14,6 +14,7 @@ from services.support.email.sending import outbox
 from services.support.email.sending.sending_limits import BULK_ORDER, fit_into_budget
 from services.support.mail_servers.options import SendingLimits
 from shared.database import Clock, read_transaction, write_transaction
+from shared.web.api import file_responses
 
 EmailId = Annotated[str, Path(max_length=300, pattern=r"^[!-~]+$")]
 
@@ -42,7 +43,9 @@ def outbox_routes(engine: Engine, clock: Clock, daily_limit: int = 0) -> APIRout
                 email.reason = email.reason or "over the daily budget; see GARANT_SUPPORT_SMTP_DAILY_LIMIT"
         return emails
 
-    @routes.get("/outbox/{email:path}/attachments/{number}", response_class=Response)
+    @routes.get(
+        "/outbox/{email:path}/attachments/{number}", response_class=Response, responses=file_responses("*/*")
+    )
     def download(email: EmailId, number: Annotated[int, Path(ge=1, le=1_000)]) -> Response:
         """One of the files that went with an email."""
         with read_transaction(engine) as connection:

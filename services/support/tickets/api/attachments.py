@@ -11,6 +11,7 @@ from garant.client.support.tickets import Limits
 from services.support.settings import SupportSettings
 from services.support.tickets.notes import download_note_attachment
 from shared.database import read_transaction
+from shared.web.api import file_responses
 
 
 def attachment_routes(engine: Engine, settings: SupportSettings) -> APIRouter:
@@ -21,7 +22,9 @@ def attachment_routes(engine: Engine, settings: SupportSettings) -> APIRouter:
         """How large attachments may be."""
         return Limits(max_attachment_bytes=settings.max_attachment_bytes)
 
-    @routes.get("/notes/{note:path}/attachments/{number}", response_class=Response)
+    @routes.get(
+        "/notes/{note:path}/attachments/{number}", response_class=Response, responses=file_responses("*/*")
+    )
     def download(note: str, number: Annotated[int, Path(ge=1, le=1_000)]) -> Response:
         """One of the files of a note."""
         with read_transaction(engine) as connection:

@@ -33,7 +33,7 @@ from services.support.tickets.customer_thread import SharedEmail, list_shared_em
 from shared.database import Clock, read_transaction, wall_clock, write_transaction
 from shared.requests.support.portal import OpenOwnTicket, OwnTicketQuery
 from shared.user_input.quoted_history import Passage, QuotedHistory
-from shared.web.api import AnyId
+from shared.web.api import AnyId, file_responses
 
 _FOOTER = re.compile(r"\n-- ?\n(?!.*\n-- ?\n).*", re.DOTALL)
 """Matches the footer of our replies, which tells the customer that they can answer the email."""
@@ -93,7 +93,11 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock
             }
         return OwnThread.model_validate(values)
 
-    @routes.get("/{ticket}/emails/{email}/attachments/{number}", response_class=Response)
+    @routes.get(
+        "/{ticket}/emails/{email}/attachments/{number}",
+        response_class=Response,
+        responses=file_responses("*/*"),
+    )
     def download(
         account: AnyId, ticket: AnyId, email: AnyId, number: Annotated[int, Path(ge=1, le=1_000)]
     ) -> Response:
