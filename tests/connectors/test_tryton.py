@@ -170,12 +170,12 @@ def test_a_new_draft_gets_its_credit_in_the_next_round(
 def test_a_deduction_has_the_date_of_its_move_in_the_books(
     tryton: TrytonConnector, customer: Customer, books: Books
 ) -> None:
-    draft = customer.draft("2025-01-01", MONTH, accounting_date=encode_date(date(2023, 12, 31)))
+    draft = customer.draft("2023-12-31", MONTH, accounting_date=encode_date(date(2023, 11, 30)))
     tryton.put_on_next_invoice(credit_of(customer), None)
     move = books.read("account.invoice", customer.post(draft), "move")
     (placed,) = tryton.find(credit_of(customer))
-    assert placed.document_date == date(2023, 12, 31)
-    assert books.read("account.move", move, "date") == encode_date(date(2023, 12, 31))
+    assert placed.document_date == date(2023, 11, 30)
+    assert books.read("account.move", move, "date") == encode_date(date(2023, 11, 30))
 
 
 def test_an_invoice_that_was_posted_without_the_credit_gets_a_credit_note(

@@ -194,7 +194,7 @@ def test_the_last_line_of_a_log_is_the_last_that_is_not_empty(tmp_path: Path) ->
 def test_a_large_log_is_rotated_while_its_program_runs(supervisor: Supervisor, tmp_path: Path) -> None:
     supervisor.start([service("service", tmp_path)], {})
     log = tmp_path / "logs" / "service.log"
-    eventually(log.read_text)
+    eventually(lambda: log.read_text().endswith("\n"))
     os.truncate(log, 21 * 2**20)
     (tmp_path / "service.ready").touch()
     wait_until_ready(supervisor)
