@@ -7809,6 +7809,16 @@ components:
           type: string
           format: date-time
           pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        merged_into:
+          type:
+          - string
+          - 'null'
+          maxLength: 200
+          minLength: 1
+          default: null
+        void:
+          type: boolean
+          default: false
       required:
       - type
       - account

@@ -4,7 +4,7 @@ invalid."""
 from __future__ import annotations
 
 from datetime import date
-from typing import Annotated, Literal
+from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 from msgspec import Meta
 
@@ -24,6 +24,22 @@ Duration = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 Deployment = Literal["cloud", "on-premises"]
 CreditCause = Literal["uptime", "outage", "response"]
 TicketKind = Literal["account", "bug", "global", "unclassified"]
+
+if TYPE_CHECKING:
+    Link = str | None
+    Flag = bool
+else:
+    # These are for fields that earlier releases ignored. Old events may have a value of any type there, and
+    # must stay valid.
+    Link = Annotated[
+        Any, Meta(extra_json_schema={"type": ["string", "null"], "maxLength": MAX_ID, "minLength": 1})
+    ]
+    Flag = Annotated[Any, Meta(extra_json_schema={"type": "boolean"})]
+
+
+def read_name(name: object, max_length: int = MAX_ID) -> str | None:
+    """Returns `name`, or None if it cannot be a name or an id, such as an empty string or a list."""
+    return name if isinstance(name, str) and 0 < len(name) <= max_length else None
 
 
 def check_year(day: date, least: int = FIRST_YEAR) -> None:

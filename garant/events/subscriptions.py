@@ -9,7 +9,7 @@ from msgspec import UNSET, Meta, Struct, UnsetType
 from msgspec.structs import force_setattr
 
 from garant.choices import V2_TERMS, Term
-from garant.events.fields import MAX_ID, Currency, Deployment, Id, check_year
+from garant.events.fields import Currency, Deployment, Id, Link, check_year, read_name
 from garant.money import Amount, format_amount
 from garant.time import Instant
 
@@ -25,27 +25,17 @@ MAX_PLAN = 200
 
 if TYPE_CHECKING:
     _Plan = str | None
-    _Link = str | None
     _YearOrMonth = Term
 else:
     # Earlier releases ignored `plan`, so old events may have a value of any type. They must stay valid.
     _Plan = Annotated[Any, Meta(extra_json_schema={"type": ["string", "null"], "maxLength": MAX_PLAN})]
-    # The same holds for `predecessor` and `successor`.
-    _Link = Annotated[
-        Any, Meta(extra_json_schema={"type": ["string", "null"], "maxLength": MAX_ID, "minLength": 1})
-    ]
     # An old `SubscriptionStarted` with another billing period was rejected, and must stay rejected.
     _YearOrMonth = Literal["year", "month"]
 
 
-def _read_name(name: object, max_length: int) -> str | None:
-    """Returns `name`, or None if it cannot be a name or an id, such as an empty string or a list."""
-    return name if isinstance(name, str) and 0 < len(name) <= max_length else None
-
-
 def _read_plan(plan: object) -> str | None:
     """Returns `plan` as a plan name, also if it is an integer. Otherwise None selects the base terms."""
-    return _read_name(str(plan) if type(plan) is int else plan, MAX_PLAN)
+    return read_name(str(plan) if type(plan) is int else plan, MAX_PLAN)
 
 
 def _check_price(price: Amount) -> None:
@@ -65,14 +55,14 @@ class SubscriptionStarted(Struct, frozen=True, omit_defaults=True, tag=True, tag
     language: Annotated[str, Meta(max_length=35)]
     plan: _Plan = None
     """The name of the subscription's plan. None means that the base terms apply."""
-    predecessor: _Link = None
+    predecessor: Link = None
     """The subscription that this one continues with another billing period."""
 
     def __post_init__(self) -> None:
         check_year(self.starts_on)
         _check_price(self.price)
         force_setattr(self, "plan", _read_plan(self.plan))
-        force_setattr(self, "predecessor", _read_name(self.predecessor, MAX_ID))
+        force_setattr(self, "predecessor", read_name(self.predecessor))
 
 
 class SubscriptionStartedV2(SubscriptionStarted, frozen=True, tag=True, tag_field="type"):
@@ -115,14 +105,14 @@ class SubscriptionCancelled(Struct, frozen=True, omit_defaults=True, tag=True, t
     account: Id
     subscription: Id
     ends_on: date | None
-    successor: _Link = None
+    successor: Link = None
     """The subscription that continues this one from `ends_on`, with another billing period. It applies until
     the next cancellation or withdrawal."""
 
     def __post_init__(self) -> None:
         if self.ends_on is not None:
             check_year(self.ends_on)
-        force_setattr(self, "successor", _read_name(self.successor, MAX_ID))
+        force_setattr(self, "successor", read_name(self.successor))
 
 
 class UsageCharged(Struct, frozen=True, tag=True, tag_field="type"):

@@ -5,9 +5,10 @@ from __future__ import annotations
 from typing import Annotated
 
 from msgspec import Meta, Struct
+from msgspec.structs import force_setattr
 
 from garant.choices import Severity
-from garant.events.fields import Id, Text, TicketKind
+from garant.events.fields import Flag, Id, Link, Text, TicketKind, read_name
 from garant.time import Instant
 
 MAX_MINUTES = 100_000
@@ -72,10 +73,19 @@ class TicketReopened(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
     at: Instant
 
 
-class TicketWithdrawn(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+class TicketWithdrawn(Struct, frozen=True, gc=False, omit_defaults=True, tag=True, tag_field="type"):
     account: Id
     ticket: Id
     at: Instant
+    merged_into: Link = None
+    """The ticket of the same account in which the request goes on."""
+    void: Flag = False
+    """Whether the ticket was no request of its own, but spam or a duplicate. It then counts in no figure: its
+    missed deadlines and its credit are taken back."""
+
+    def __post_init__(self) -> None:
+        force_setattr(self, "merged_into", read_name(self.merged_into))
+        force_setattr(self, "void", self.void is True)
 
 
 TicketEvent = (
