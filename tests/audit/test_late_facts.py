@@ -552,7 +552,7 @@ def test_a_ticket_that_is_rebuilt_without_its_response_misses_the_deadline():
     for offset, entry in enumerate(story.entries):
         facts.add(offset, decode_entry_with_event(entry))
     own, terms = facts.of_account("A-1")[1:], Tickets(true).terms_of(true.tickets["T-1"])
-    rebuilt = [rebuild_ticket(own, withheld, terms, story.now) for withheld in ((), {own[1].offset})]
+    rebuilt = [rebuild_ticket(known, true, terms, story.now) for known in (own, own[:1])]
     assert [ticket_outcome(one, ()).is_missed for one in rebuilt] == [False, True]
 
 

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from garant.errors import OperatorError
 from garant.events import (
     CreditGranted,
+    DeadlineLifted,
     EmittedEvent,
     ResponseLate,
     ResponseMet,
@@ -207,7 +208,7 @@ def _count(
             currency = history.subscriptions[event.subscription].currency
             received_at = history.tickets[event.ticket].received_at
             missed[event.ticket] = _month(history, received_at), event.account, currency
-        case ResponseMet():  # a timely response may have been reported after the miss
+        case ResponseMet() | DeadlineLifted(deadline="response"):  # either can take back a miss
             missed.pop(event.ticket, None)
 
 

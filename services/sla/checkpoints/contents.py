@@ -21,7 +21,7 @@ from garant.time import DAY
 from services.sla.checkpoints.credit_revisions import target_event
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
-from services.sla.projections.measures.timeline import Timeline
+from services.sla.projections.measures.timeline import NEVER, Timeline
 from services.sla.projections.promises.deadlines import TicketHistory
 from shared.kafka.blocking_reader import Record
 
@@ -96,11 +96,22 @@ def credit_state(history: History) -> CreditState:
 def _encode_tickets(history: History) -> dict[str, bytes]:
     kept: dict[str, dict[str, TicketHistory]] = {}
     for name, ticket in history.tickets.items():
-        if ticket.ending is not None:
-            is_open = ticket.response_at is None and not ticket.withdrawn
-            if is_open or name in (history.subscriptions[ticket.subscription].late_tickets or ()):
-                kept.setdefault(ticket.subscription, {})[name] = replace(ticket, work={}, resolution=None)
-    return {subscription: encode_state(tickets) for subscription, tickets in kept.items()}
+        if (ending := ticket.ending) is None:
+            continue
+        if ticket.covered:
+            key, late = ticket.subscription, history.subscriptions[ticket.subscription].late_tickets or ()
+            is_kept = (ticket.response_at is None and not ticket.withdrawn) or name in late
+        else:
+            key = uncovered_key(ticket.account)
+            is_kept = min(ending.answered_at, ending.withdrawn_at, ending.closed_at) == NEVER
+        if is_kept:
+            kept.setdefault(key, {})[name] = replace(ticket, work={}, resolution=None)
+    return {key: encode_state(tickets) for key, tickets in kept.items()}
+
+
+def uncovered_key(account: str) -> str:
+    """The name under which the account's waiting, uncovered tickets are kept, which may yet be late."""
+    return f"uncovered/{account}"
 
 
 def _encode_subscription(subscription: SubscriptionHistory) -> bytes:

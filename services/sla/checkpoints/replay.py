@@ -38,6 +38,7 @@ from services.sla.checkpoints.contents import (
     Shards,
     decode_subscription,
     decode_timeline,
+    uncovered_key,
     unpack_events,
     unpack_target_events,
 )
@@ -210,7 +211,7 @@ def _check_calculation(
         targets |= all_targets(history.subscriptions[name])
     for name, data in look_up(TIMELINE, targets).items():
         history.targets[name] = decode_timeline(data, name, interval)
-    for data in look_up(TICKETS, (credit.subscription,)).values():
+    for data in look_up(TICKETS, (credit.subscription, uncovered_key(credit.account))).values():
         for name, ticket in _tickets.decode(data).items():
             history.tickets[name] = ticket
     projection = SlaProjection(history)

@@ -25,7 +25,7 @@ from services.sla.figures.excluded_downtime import compute_cost, find_excluded, 
 from services.sla.figures.month_uptime import MonthUptimes, claim_deadline, measure_targets, month_uptimes
 from services.sla.figures.present_timelines import PresentTimelines
 from services.sla.figures.replica import JournalReplica
-from services.sla.figures.responses import promised_due_at, resolution_of, response_outcome
+from services.sla.figures.responses import counted_severity, promised_due_at, resolution_of, response_outcome
 from services.sla.figures.target_states import present_states
 from services.sla.figures.ticket_journal import TicketJournal
 from services.sla.projections.engine.history import History
@@ -262,7 +262,7 @@ def _quotas(history: History, subscription: SubscriptionHistory, month: date) ->
         for ticket in (name for name, minutes in year.minutes_by_ticket.items() if minutes):
             state = history.tickets[ticket]
             for name, entry in state.work.items():
-                counts_in, minutes = count_work(subscription, state.subscription, entry, history.terms)
+                counts_in, minutes = count_work(subscription, state.counts_under, entry, history.terms)
                 done_on = calendar.local_date(entry.at, history.terms.zone)
                 if counts_in == starts_on and minutes and done_on < following:
                     work.append(Work(ticket=ticket, entry=name, done_on=done_on, minutes=minutes))
@@ -281,11 +281,11 @@ def _responses(
     for name in tickets:
         ticket = history.tickets[name]
         received_in = calendar.month_of(calendar.local_date(ticket.received_at, history.terms.zone))
-        if received_in == month and not (ticket.withdrawn and journal.has_moved(ticket.account, name)):
+        if received_in == month and journal.is_request(name, ticket):
             yield FirstResponse(
                 ticket=name,
                 subscription=ticket.subscription or None,
-                severity=ticket.severity,
+                severity=counted_severity(ticket),
                 received_at=ticket.received_at,
                 due_at=promised_due_at(ticket, history.terms),
                 responded_at=ticket.response_at,

@@ -11,7 +11,7 @@ from garant.money import round_half_up
 from services.sla.figures.period_figures import month_of_period
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_tally import COUNTED_OUTCOMES, Tally, add_count
-from services.sla.figures.responses import resolution_of, response_outcome
+from services.sla.figures.responses import counted_severity, resolution_of, response_outcome
 from services.sla.figures.ticket_journal import TicketJournal
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
@@ -131,7 +131,7 @@ def _add_quota(months: Months, history: History, subscription: SubscriptionHisto
         for ticket in (name for name, minutes in year.minutes_by_ticket.items() if minutes):
             state = history.tickets[ticket]
             for entry in state.work.values():
-                counts_in, minutes = count_work(subscription, state.subscription, entry, history.terms)
+                counts_in, minutes = count_work(subscription, state.counts_under, entry, history.terms)
                 if counts_in == starts_on and minutes:
                     worked[calendar.month_of(calendar.local_date(entry.at, history.terms.zone))] += minutes
         used = 0
@@ -144,10 +144,10 @@ def _add_quota(months: Months, history: History, subscription: SubscriptionHisto
 def _add_responses(months: Months, history: History, journal: TicketJournal, tickets: list[str]) -> None:
     for name in tickets:
         ticket = history.tickets[name]
-        if ticket.withdrawn and journal.has_moved(ticket.account, name):
+        if not journal.is_request(name, ticket):
             continue
         month = calendar.month_of(calendar.local_date(ticket.received_at, history.terms.zone))
         if (outcome := response_outcome(ticket, history.terms)) in COUNTED_OUTCOMES:
-            add_count(months[month].responses, f"{ticket.severity} {outcome}", 1)
+            add_count(months[month].responses, f"{counted_severity(ticket)} {outcome}", 1)
         if (resolution := resolution_of(ticket)) and resolution.outcome in COUNTED_OUTCOMES:
             add_count(months[month].resolutions, resolution.outcome, 1)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from garant.choices import Severity
 from garant.client.status.account_month import Resolution, ResponseOutcome
 from services.sla.projections.measures.timeline import NEVER
 from services.sla.projections.promises.deadlines import TicketHistory
@@ -12,6 +13,11 @@ def promised_due_at(ticket: TicketHistory, terms: TermsVersions) -> int | None:
     """When the first response is due (ms); None where none was promised."""
     is_promised = ticket.has_deadline and terms.is_promised(terms.numbered(ticket.terms).version)
     return ticket.due_at if is_promised else None
+
+
+def counted_severity(ticket: TicketHistory) -> Severity:
+    """The severity under which the first response counts: the one that set its deadline, if it has one."""
+    return ticket.basis.severity if ticket.has_deadline else ticket.severity
 
 
 def response_outcome(ticket: TicketHistory, terms: TermsVersions | None = None) -> ResponseOutcome:

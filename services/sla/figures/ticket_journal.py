@@ -16,6 +16,7 @@ from services.sla.late_facts.tickets import rebuild_ticket
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.tickets import Tickets
 from services.sla.projections.measures.timeline import NEVER
+from services.sla.projections.promises.deadlines import TicketHistory
 
 _MOVE_MS = 5 * MINUTE
 """The events of one move reach the journal partitions of both accounts within this time."""
@@ -47,6 +48,10 @@ class TicketJournal:
 
     def __init__(self, replica: JournalReplica) -> None:
         self._replica, self._accounts = replica, dict[str, _Account]()
+
+    def is_request(self, name: str, ticket: TicketHistory) -> bool:
+        """Whether the ticket counts as a request of its own: it is not spam, a duplicate, or moved away."""
+        return not ticket.void and not (ticket.withdrawn and self.has_moved(ticket.account, name))
 
     def has_moved(self, account: str, name: str) -> bool:
         """Whether a move has replaced this ticket with another, usually under another customer."""
@@ -121,17 +126,17 @@ def _replay_severities(ticket: _Ticket) -> Iterator[tuple[SeverityChange | None,
     state = history.tickets[ticket.opening.ticket]
     terms = Tickets(history).terms_of(state) if state.covered else None
 
-    def read_deadlines(count: int) -> dict[str, int]:
+    def read_deadlines(count: int, now: int) -> dict[str, int]:
         if terms is None or not history.terms.is_promised(terms.version):
             return {}
-        then = rebuild_ticket(ticket.facts[:count], (), terms, ticket.facts[count - 1].recorded_at)
-        both = {"response": then, "resolution": then.resolution}
+        then = rebuild_ticket(ticket.facts[:count], history, terms, now)
+        both = {"response": then, "resolution": then.resolution} if then.covered else {}
         return {kind: one.due_at for kind, one in both.items() if one and one.due_at < NEVER}
 
-    yield None, (old := read_deadlines(1))
+    yield None, read_deadlines(1, state.late_cover.recorded_at if state.late_cover else ticket.opened)
     for count, fact in enumerate(ticket.facts, 1):
         if isinstance(event := fact.event, SeverityChanged) and event.severity != before:
-            new = read_deadlines(count)
+            old, new = (read_deadlines(one, fact.recorded_at) for one in (count - 1, count))
             moved = {kind: new.get(kind) for kind in old | new if old.get(kind) != new.get(kind)}
             yield SeverityChange(at=event.at, before=before, severity=event.severity, deadlines=moved), new
-            before, old = event.severity, new
+            before = event.severity

@@ -69,7 +69,10 @@ def _of_account(shared: SharedFacts, account: str) -> Iterator[LateFact]:
             case events.TicketOpened():
                 if event.ticket not in tickets:
                     tickets[event.ticket] = [fact]
-                    if event.subscription in subscriptions:
+                    true = shared.history.tickets.get(event.ticket)
+                    if true and true.late_cover:
+                        tickets_of.setdefault(true.subscription, []).append(tickets[event.ticket])
+                    elif event.subscription in subscriptions:
                         tickets_of.setdefault(event.subscription, []).append(tickets[event.ticket])
             case _ if isinstance(event, events.TicketEvent) and event.ticket in tickets:
                 tickets[event.ticket].append(fact)

@@ -3,8 +3,8 @@
 An event is a *candidate* if it was recorded over 15 minutes after a time that it states, or if it states an
 uptime that does not come from the probes. Some timely events are candidates too, because they let the vendor
 undo a promise unilaterally: an exclusion, a request count that overrules measured downtime, the lowering of a
-severity or of a usage fee, and the closing of an unanswered ticket. Any other usage fee is never a candidate,
-because it is known only after its month.
+severity or of a usage fee, the closing of an unanswered ticket, and a withdrawal that makes a ticket void.
+Any other usage fee is never a candidate, because it is known only after its month.
 
 A candidate is a late fact if it changes a result. To find out, the history is computed as if no candidate
 were backdated. The candidates are then restored step by step, and the results compared. This finds effects
@@ -32,7 +32,7 @@ GRACE_MS = 15 * MINUTE
 _TOGETHER_MS = SECOND
 """The events of one command are recorded within this time of one another."""
 _NOT_THE_PROBES = ("state", "correction", "import")
-_TIMELY = ("overruling", "future", "lowering", "unanswered", "usage")
+_TIMELY = ("overruling", "future", "lowering", "unanswered", "usage", "merge", "spam")
 _TICKET_KINDS: dict[type, LateKind] = {
     events.SeverityChanged: "severity",
     events.FirstResponseSent: "response",
@@ -121,6 +121,8 @@ def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -
                 is_answered = True
             case events.TicketClosed() if not is_answered:
                 detail = "unanswered"
+            case events.TicketWithdrawn(void=True):
+                detail = "merge" if event.merged_into else "spam"
             case events.WorkLogged() | events.WorkCorrected():
                 detail = "work"
             case events.UsageCharged() if (known := usage.get(event.month, event)).at <= event.at:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from datetime import date
 from typing import Any, NamedTuple, cast
@@ -18,6 +18,7 @@ from services.sla.late_facts.rebuild import Withheld, rebuild_subscription
 from services.sla.late_facts.rule import Candidate, Step, find_candidates, find_details, offsets_of
 from services.sla.late_facts.shared_facts import SharedFacts
 from services.sla.projections.engine.history import History, InvalidEvent
+from services.sla.projections.engine.marker import effective_event
 from services.sla.projections.engine.tickets import Tickets
 from services.sla.projections.measures.subscriptions import (
     LateTicket,
@@ -25,6 +26,7 @@ from services.sla.projections.measures.subscriptions import (
     start_subscription,
 )
 from services.sla.projections.promises.deadlines import (
+    OutsideChange,
     Resolution,
     ResponseTerms,
     TicketHistory,
@@ -93,16 +95,22 @@ class TicketFacts:
         withheld &= self._offsets
         if withheld not in self._replayed:
             shared, name, offset = self._shared, self.opened.ticket, self._facts[0].offset
-            known = [one for one in self._own if one.offset < offset]
-            subscription = rebuild_subscription(known, withheld, shared.zone)
-            history = History(
-                recorded_at=shared.history.recorded_at,
-                terms=shared.terms_after(offset, withheld),
-                subscriptions={subscription.subscription: subscription},
-            )
+            history = History(recorded_at=shared.history.recorded_at)
+
+            def learn(until: int) -> None:
+                history.terms = shared.terms_after(until, withheld)
+                if known := [one for one in self._own if one.offset <= until]:
+                    subscription = rebuild_subscription(known, withheld, shared.zone)
+                    history.subscriptions[subscription.subscription] = subscription
+
             severity = self._first_severity if offset in withheld else None
-            emitted = replay_ticket(history, self._facts, withheld, severity=severity)
-            ticket, late = history.tickets[name], (subscription.late_tickets or {}).get(name)
+            emitted = replay_ticket(Tickets(history), learn, self._facts, withheld, shared.history, severity)
+            ticket = history.tickets[name]
+            late = (
+                (history.subscriptions[ticket.subscription].late_tickets or {}).get(name)
+                if ticket.covered
+                else None
+            )
             self._replayed[withheld] = ReplayedTicket(ticket, ticket_outcome(ticket, emitted), late)
         return self._replayed[withheld]
 
@@ -114,32 +122,35 @@ class TicketFacts:
         return has_work or len({(one.late, one.ticket.covered) for one in replays}) > 1
 
     def _count_work(self, at: int) -> object:
-        opened_under = self.opened.subscription or ""
+        opened_under = cast(events.SubscriptionStarted, self._own[0].event).subscription
         return count_work(self._true, opened_under, WorkEntry(1, at), self._shared.history.terms)
 
 
 def replay_ticket(
-    history: History,
+    tickets: Tickets,
+    learn: Callable[[int], None],
     facts: Sequence[Fact],
     withheld: Withheld,
-    tickets: Tickets | None = None,
+    true: History,
     severity: events.Severity | None = None,
 ) -> list[events.EmittedEvent]:
-    """Replays a ticket into `history` up to the history's time, and returns the events caused, except
-    credits. `facts` begin with the opening, and `history` has the subscription and terms that were known
-    then. `severity` overrides the opening's severity.
+    """Replays a ticket into the history of `tickets` up to that history's time, and returns the events
+    caused, except credits. `facts` begin with the opening. `learn(offset)` must put the subscription and the
+    terms that were known at that offset into the history. `true` is the history of the whole journal.
+    `severity` overrides the opening's severity.
 
     Events at the `withheld` offsets lose their backdating: they count no earlier than they were recorded. A
-    withheld lowering of the severity is skipped. A withheld closing of an unanswered ticket waits for the
-    first response.
+    withheld lowering of the severity is skipped, and a withheld withdrawal makes nothing void. A withheld
+    closing of an unanswered ticket waits for the first response.
     """
-    opened, tickets = facts[0].event, tickets or Tickets(history)
-    assert isinstance(opened, events.TicketOpened)  # noqa: S101
-    name, emitted, closing = (
-        opened.ticket,
-        [*tickets.apply(replace(opened, severity=severity or opened.severity))],
-        None,
-    )
+    history, opened = tickets.history, cast(events.TicketOpened, facts[0].event)
+    learn(facts[0].offset)
+    name, closing = opened.ticket, None
+    emitted = [*tickets.apply(replace(opened, severity=severity or opened.severity))]
+    outside = [
+        (one, "") for one in true.tickets[name].outside_changes if one.recorded_at <= history.recorded_at
+    ]
+    steps: list[tuple[Fact | OutsideChange, str]] = [*list(find_details(facts))[1:], *outside]
 
     def advance_clock(now: int) -> None:
         while _is_due(history.tickets[name], now):
@@ -148,11 +159,19 @@ def replay_ticket(
         while _is_due(history.tickets[name].resolution, now):
             emitted.extend(tickets.on_resolution_due(name))
 
-    for fact, detail in list(find_details(facts))[1:]:
+    for fact, detail in sorted(steps, key=lambda step: step[0].offset):
         advance_clock(fact.recorded_at)
-        event: Any = fact.event
+        history.rules_corrected = true.rules_corrected and fact.offset >= true.marker_offset
+        if isinstance(fact, OutsideChange):
+            if fact.covered_by and not history.tickets[name].covered:
+                learn(fact.offset)
+            emitted += tickets.apply_outside(name, fact)
+            continue
+        event: Any = effective_event(history, fact.event, None)
         if is_withheld := fact.offset in withheld:
             event = replace(event, at=max(event.at, fact.recorded_at))
+            if isinstance(event, events.TicketWithdrawn):
+                event = replace(event, void=False)
         if isinstance(event, events.SeverityChanged) and (is_withheld or detail != "lowering"):
             # Apply only rises: if an earlier lowering is withheld, a later "rise" may be a lowering.
             if not is_higher(event.severity, history.tickets[name].severity):
@@ -170,25 +189,26 @@ def replay_ticket(
     return emitted
 
 
-def rebuild_ticket(
-    facts: Iterable[Fact], withheld: Withheld, terms: ResponseTerms, now: int
-) -> TicketHistory:
-    """Replays a ticket up to `now` (ms) under the given `terms`. `facts` begin with its opening."""
+def rebuild_ticket(facts: Sequence[Fact], true: History, terms: ResponseTerms, now: int) -> TicketHistory:
+    """Replays a ticket of the history `true` up to `now` (ms) under the given `terms`. `facts` begin with its
+    opening."""
 
     class UnderTerms(Tickets):
         def terms_of(self, *_: object, **__: object) -> ResponseTerms:
             return terms
 
-    own = list(facts)
-    opened = own[0].event
-    assert isinstance(opened, events.TicketOpened)  # noqa: S101
-    name, always = opened.subscription or "", date(1970, 1, 1)
+    history, name = History(recorded_at=now), cast(events.TicketOpened, facts[0].event).ticket
+    ticket, always = true.tickets[name], date(1970, 1, 1)
     start = events.SubscriptionStarted(
-        opened.account, name, terms.deployment, (), Amount(0), "", "year", always, ""
+        ticket.account, ticket.subscription, terms.deployment, (), Amount(0), "", "year", always, ""
     )
-    history = History(recorded_at=now, subscriptions={name: start_subscription(start)})
-    replay_ticket(history, own, withheld, UnderTerms(history))
-    return history.tickets[opened.ticket]
+
+    def learn(until: int) -> None:
+        if ticket.late_cover is None or until >= ticket.late_cover.offset:
+            history.subscriptions[ticket.subscription] = start_subscription(start)
+
+    replay_ticket(UnderTerms(history), learn, facts, (), true)
+    return history.tickets[name]
 
 
 def _is_due(deadline: TicketHistory | Resolution | None, now: int) -> bool:

@@ -193,6 +193,9 @@ def _describe_cause(event: events.Event | None) -> str:
         case events.RequestsCounted():
             since = format_instant(event.since)
             return f"{event.failed} of {event.total} requests to {event.target} failed from {since}"
+        case events.TicketWithdrawn(void=True):
+            how = f"merged into {event.merged_into}" if event.merged_into else "withdrawn as spam"
+            return f"ticket {event.ticket} {how}"
         case _ if isinstance(event, events.TicketEvent) and type(event) in _TICKET_NEWS:
             return f"ticket {event.ticket} {_TICKET_NEWS[type(event)]}"
         case _:

@@ -13,7 +13,7 @@ from services.sla.projections.engine.timeline_store import TimelineStore
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from shared.terms.versions import TermsVersions
 
-STATE_VERSION = 7
+STATE_VERSION = 8
 """Version of `History` in a snapshot. A snapshot of another version is ignored: the journal is replayed."""
 
 EMPTY_DIGEST = sha256(b"").digest()
@@ -51,6 +51,7 @@ class History(Struct):
     rules_corrected: bool = False
     """Whether the marker `RulesCorrected` has been applied. Until then the rules of release 0.6.0 hold, and
     the fields that it did not know, such as `predecessor` and `successor`, must be ignored."""
+    marker_offset: int = -1
 
     def is_held(self, offset: int) -> bool:
         """Whether the journal entry at `offset` waits in `held` for its import or backfill to finish."""

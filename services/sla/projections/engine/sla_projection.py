@@ -87,7 +87,7 @@ class SlaProjection:
             self._set_timer(subscription, UPTIME, subscription.uptime_due)
             self._set_timer(subscription, QUOTA, subscription.quota_due)
         for name, ticket in history.tickets.items():
-            self._schedule_deadline(name, ticket)
+            self._tickets.watch(name, ticket)
         self._handlers: dict[type[Any], Handler] = {
             events.TargetStateChanged: self._state_changed,
             events.TargetsObserved: lambda event: self._observe_targets(event.targets, event.through),
@@ -189,10 +189,12 @@ class SlaProjection:
     def _rules_corrected(self, _: events.RulesCorrected) -> Sequence[EmittedEvent]:
         """Switches to the corrected rules, and returns the events with which whatever is still open follows
         them. Only the first marker does so."""
-        if self.history.rules_corrected:
+        history = self.history
+        if history.rules_corrected:
             return ()
-        self.history.rules_corrected = True
-        return self._link_earlier_successors()
+        history.rules_corrected, history.marker_offset = True, history.position
+        running = sorted(name for name, ticket in history.tickets.items() if _has_running_deadline(ticket))
+        return self._correct_quotas() + self._tickets.correct_rules(running)
 
     # Targets
 
@@ -359,7 +361,9 @@ class SlaProjection:
         subscription = subscriptions.start_subscription(event)
         self.history.subscriptions[event.subscription] = subscription
         self._successors.add(subscription)
-        return self._update_with_successors(subscription, subscription.starts_on)
+        if self.history.rules_corrected:
+            subscription.decided_until = date.min
+        return self._update_service(subscription, subscription.starts_on)
 
     def _subscription_changed(self, event: events.SubscriptionChanged) -> Sequence[EmittedEvent]:
         subscription = self._subscription(event.account, event.subscription)
@@ -377,7 +381,7 @@ class SlaProjection:
             return ()  # a cancellation was withdrawn twice
         subscription.ends_on = event.ends_on
         subscription.successor = event.successor
-        return self._update_with_successors(subscription, min(ends))
+        return self._update_service(subscription, min(ends))
 
     def _usage_charged(self, event: events.UsageCharged) -> Sequence[EmittedEvent]:
         subscription = self._subscription(event.account, event.subscription)
@@ -454,12 +458,21 @@ class SlaProjection:
                 emitted += self._recount_quota(self.history.subscriptions[name])
         return emitted
 
-    def _link_earlier_successors(self) -> list[EmittedEvent]:
-        """At the marker, lets the running quota years of successors count their predecessors' work."""
+    def _update_service(self, changed: SubscriptionHistory, since: date) -> list[EmittedEvent]:
+        """Updates a subscription after its start or a new end, and covers the tickets that it now serves."""
+        return self._update_with_successors(changed, since) + self._tickets.service_changed(changed, since)
+
+    def _correct_quotas(self) -> list[EmittedEvent]:
+        """At the marker, lets the running quota years count the work of predecessors and changes of plan."""
         history = self.history
+        today = calendar.local_date(history.recorded_at, history.terms.zone)
         for subscription in history.subscriptions.values():
-            quota.keep_past_years(subscription, calendar.local_date(history.recorded_at, history.terms.zone))
-        return [event for one in self._link_all_successors() for event in self._recount_quota(one)]
+            quota.keep_past_years(subscription, today)
+        emitted = [event for one in self._link_all_successors() for event in self._recount_quota(one)]
+        for subscription in _in_order(history.subscriptions.values()):
+            if subscription.plans is not None and len(subscription.plans.days) > 1:
+                emitted += self._update_subscription(subscription, today)
+        return emitted
 
     def _link_all_successors(self) -> list[SubscriptionHistory]:
         known = self.history.subscriptions
@@ -539,6 +552,10 @@ class SlaProjection:
 def _in_order(found: Iterable[SubscriptionHistory]) -> list[SubscriptionHistory]:
     """Sorts subscriptions by account and then by id, which is the order in which their events are emitted."""
     return sorted(found, key=attrgetter("account", "subscription"))
+
+
+def _has_running_deadline(ticket: TicketHistory) -> bool:
+    return ticket.waiting or (ticket.resolution is not None and ticket.resolution.timer_at is not None)
 
 
 def _check_order(what: str, starts_at: int, ends_at: int) -> None:

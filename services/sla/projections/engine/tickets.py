@@ -5,17 +5,20 @@ Instants are stored in a ticket as plain integers, because these are encoded fas
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from datetime import date
 from typing import Any, cast
 
 from garant import events
 from garant.events import POSITION_PENDING, EmittedEvent
 from services.sla.projections.engine.history import History, InvalidEvent
+from services.sla.projections.engine.uncovered_tickets import UncoveredTickets
 from services.sla.projections.measures.subscriptions import SubscriptionHistory, is_active
 from services.sla.projections.measures.support_hours import support_hours
 from services.sla.projections.measures.timeline import NEVER
 from services.sla.projections.promises import deadlines, quota
 from services.sla.projections.promises.deadlines import (
+    OutsideChange,
     Resolution,
     ResponseTerms,
     TicketEnding,
@@ -44,10 +47,11 @@ class Tickets:
         update_credits: Callable[[SubscriptionHistory, int, int], Sequence[EmittedEvent]] = lambda *_: (),
         link: Callable[[SubscriptionHistory, Sequence[int]], object] = lambda *_: None,
     ) -> None:
-        self._history = history
+        self.history = history
         self._schedule = schedule
         self._update_credits = update_credits
         self._link = link
+        self._uncovered = UncoveredTickets(history)
         self._response_terms: dict[tuple[int, str | None, str, events.Deployment], ResponseTerms | None] = {}
         """The cache of `terms_of`, by the number of the terms' version, the plan, the zone and the
         deployment."""
@@ -67,9 +71,47 @@ class Tickets:
         """Applies `event` and returns the events that it causes. Raises InvalidEvent."""
         return self.handlers[type(event)](event)
 
+    def watch(self, name: str, ticket: TicketHistory) -> None:
+        """Sets the ticket's timers, and notes whether a subscription may still cover it. Call this for each
+        ticket of a restored history."""
+        self._schedule(name, ticket)
+        self._uncovered.note(name, ticket)
+
+    def service_changed(self, subscription: SubscriptionHistory, since: date) -> list[EmittedEvent]:
+        """Covers the open tickets that a subscription serves, after it started or its end moved, with effect
+        from the date `since`."""
+        return [
+            event for name in self._uncovered.offer(subscription, since) for event in self._try_cover(name)
+        ]
+
+    def correct_rules(self, running: Iterable[str]) -> list[EmittedEvent]:
+        """At the marker, corrects the deadlines of the `running` tickets, and covers what is in service."""
+        change = OutsideChange(self.history.position, self.history.recorded_at)
+        corrected = [event for name in running for event in self.apply_outside(name, change)]
+        return corrected + [event for name in self._uncovered.list_all() for event in self._try_cover(name)]
+
+    def apply_outside(self, name: str, change: OutsideChange) -> list[EmittedEvent]:
+        """Applies what an entry that is not about the ticket does to it, and returns the events caused."""
+        ticket = self.history.tickets[name]
+        if change.covered_by is not None:
+            emitted = (
+                []
+                if ticket.covered
+                else self._cover_late(name, ticket, change.covered_by, change.recorded_at)
+            )
+        elif (merged := change.merged) is not None:
+            emitted = self._resolve(name, ticket, lambda clock: clock.take_over(merged))
+        else:
+            emitted = deadlines.correct_deadline(name, ticket, cast(ResponseTerms, self.terms_of(ticket)))
+            emitted += self._resolve(name, ticket, ResolutionClock.correct)
+        if emitted:
+            ticket.outside_changes += (change,)
+            self._save_deadline(name, ticket)
+        return emitted
+
     def on_due(self, name: str) -> EmittedEvent:
         """Handles the timer of the ticket's first response. Returns `ResponseAtRisk` or `ResponseMissed`."""
-        ticket = self._history.tickets[name]
+        ticket = self.history.tickets[name]
         terms = cast(ResponseTerms, self.terms_of(ticket))  # only a deadline has a timer
         emitted = deadlines.on_due(name, ticket, terms)
         self._save_deadline(name, ticket)
@@ -77,7 +119,7 @@ class Tickets:
 
     def on_resolution_due(self, name: str) -> Sequence[EmittedEvent]:
         """Handles the timer of the ticket's resolution. Returns `ResolutionAtRisk` or `ResolutionMissed`."""
-        ticket = self._history.tickets[name]
+        ticket = self.history.tickets[name]
         emitted = self._resolve(name, ticket, ResolutionClock.on_due)
         self._save_deadline(name, ticket)
         return emitted
@@ -85,9 +127,11 @@ class Tickets:
     def credit_lateness(self, name: str, ticket: TicketHistory, now: int) -> Sequence[EmittedEvent]:
         """Updates the credit for the ticket's late first response at `now` (ms). Returns the credit
         events."""
-        if ticket.ending is None or cast(ResponseTerms, self.terms_of(ticket)).terms.late_credit is None:
+        if ticket.ending is None or not ticket.covered:
             return ()
-        subscription = self._subscription(ticket)
+        if cast(ResponseTerms, self.terms_of(ticket)).terms.late_credit is None:
+            return ()
+        subscription = self.history.subscriptions[ticket.subscription]
         is_news = note_lateness(subscription, name, ticket, ticket.ending)
         return self._update_credits(subscription, ticket.due_at, now) if is_news else ()
 
@@ -101,52 +145,73 @@ class Tickets:
         """
         if ticket.resolution is None:
             return []
-        clock = ResolutionClock(name, ticket, ticket.resolution, cast(ResponseTerms, self.terms_of(ticket)))
+        terms = cast(ResponseTerms, self.terms_of(ticket))
+        clock = ResolutionClock(name, ticket, ticket.resolution, terms, self.history.rules_corrected)
         emitted = step(clock)
         clock.set_timer()
         return emitted
 
     def _open(self, event: events.TicketOpened) -> Sequence[EmittedEvent]:
-        history = self._history
+        history = self.history
         if event.ticket in history.tickets:
             raise InvalidEvent(f"ticket {event.ticket} was opened before")
-        zone = history.terms.zone
-        day = calendar.local_date(event.received_at, zone)
+        ticket = TicketHistory(event.account, "", False, event.kind, event.severity, int(event.received_at))
+        day = calendar.local_date(event.received_at, history.terms.zone)
         subscription = history.subscriptions.get(event.subscription or "")
-        if subscription is None or subscription.account != event.account or not is_active(subscription, day):
-            history.tickets[event.ticket] = TicketHistory(
-                event.account, "", False, event.kind, event.severity, event.received_at
-            )
-            return [events.TicketUncovered(event.account, event.ticket, POSITION_PENDING)]
-        ticket = TicketHistory(
-            event.account,
-            subscription.subscription,
-            True,
-            event.kind,
-            event.severity,
-            int(event.received_at),
-            subscription.deployments.on(day),
-            history.terms.on(day).number,
-            plan=subscription.plan_on(day),
-            zone=zone,
-        )
-        emitted: list[EmittedEvent] = []
-        if (terms := self.terms_of(ticket)) is not None:
-            due = deadlines.set_first_deadline(event.ticket, ticket, terms)
-            emitted = [due] if ticket.revision else []
-            if terms.terms.late_credit or terms.terms.resolution:
-                ticket.ending = TicketEnding()
-                ticket.resolution = Resolution() if terms.terms.resolution else None
-                emitted += self._resolve(event.ticket, ticket, ResolutionClock.start)
+        if (
+            subscription is not None
+            and subscription.account == event.account
+            and is_active(subscription, day)
+        ):
+            emitted = self._cover(event.ticket, ticket, subscription, ticket.received_at)
+        else:
+            ticket.ending = TicketEnding()
+            emitted = [events.TicketUncovered(event.account, event.ticket, POSITION_PENDING)]
         self._save_deadline(event.ticket, ticket)
         return emitted
 
+    def _cover(
+        self, name: str, ticket: TicketHistory, subscription: SubscriptionHistory, since: int
+    ) -> list[EmittedEvent]:
+        """Gives the ticket the terms of its day under `subscription`, with deadlines from `since` (ms)."""
+        ticket.covered, ticket.subscription = True, subscription.subscription
+        ticket.zone = self.history.terms.zone
+        day = calendar.local_date(ticket.received_at, ticket.zone)
+        ticket.deployment, ticket.plan = subscription.deployments.on(day), subscription.plan_on(day)
+        ticket.terms, ending, ticket.ending = self.history.terms.on(day).number, ticket.ending, None
+        if (terms := self.terms_of(ticket)) is None:
+            return []
+        due = deadlines.set_first_deadline(name, ticket, terms, since)
+        emitted: list[EmittedEvent] = [due] if ticket.revision else []
+        if terms.terms.late_credit or terms.terms.resolution:
+            ticket.ending = ending or TicketEnding()
+            ticket.resolution = Resolution() if terms.terms.resolution else None
+        return emitted + self._resolve(name, ticket, ResolutionClock.start)
+
+    def _try_cover(self, name: str) -> list[EmittedEvent]:
+        history, ticket = self.history, self.history.tickets[name]
+        if not self._uncovered.can_be_covered(ticket):
+            return []
+        return self.apply_outside(
+            name, OutsideChange(history.position, history.recorded_at, ticket.served_by)
+        )
+
+    def _cover_late(self, name: str, ticket: TicketHistory, covered_by: str, now: int) -> list[EmittedEvent]:
+        """Covers an uncovered ticket from `now` (ms). An earlier response is in time, and all work counts."""
+        answered_at = cast(TicketEnding, ticket.ending).answered_at
+        emitted = self._cover(name, ticket, self.history.subscriptions[covered_by], now)
+        if not ticket.has_deadline:  # otherwise nothing would say that the ticket is covered
+            emitted.insert(0, deadlines.response_lifted(name, ticket))
+        if answered_at < NEVER:
+            emitted += deadlines.record_response(name, ticket, self.terms_of(ticket), answered_at)
+        return emitted + self._count_work(name, ticket)
+
     def _change_severity(self, event: events.SeverityChanged) -> Sequence[EmittedEvent]:
-        ticket = self._ticket(event)
-        before, terms = ticket.severity, self.terms_of(ticket)
+        ticket, at, corrected = self._ticket(event), int(event.at), self.history.rules_corrected
+        before, ticket.severity = ticket.severity, event.severity
         emitted: list[EmittedEvent] = [
-            *deadlines.change_severity(event.ticket, ticket, terms, event.severity, event.at),
-            *self._resolve(event.ticket, ticket, lambda clock: clock.change_severity(before, event.at)),
+            *deadlines.change_severity(event.ticket, ticket, self.terms_of(ticket), before, at, corrected),
+            *self._resolve(event.ticket, ticket, lambda clock: clock.change_severity(before, at)),
         ]
         self._save_deadline(event.ticket, ticket)
         return emitted
@@ -157,19 +222,42 @@ class Tickets:
         emitted = deadlines.record_response(event.ticket, ticket, self.terms_of(ticket), int(event.at))
         if (ending := ticket.ending) is not None:
             ending.answered_at = min(ending.answered_at, int(event.at))
-            emitted = [*emitted, *self.credit_lateness(event.ticket, ticket, self._history.recorded_at)]
+            emitted = [*emitted, *self.credit_lateness(event.ticket, ticket, self.history.recorded_at)]
         self._save_deadline(event.ticket, ticket)
         return emitted
 
     def _withdraw(self, event: events.TicketWithdrawn) -> Sequence[EmittedEvent]:
         ticket = self._ticket(event)
+        emitted = self._merge(ticket, event) if event.merged_into else []
         deadlines.withdraw(ticket)
+        if event.void:
+            emitted += deadlines.make_void(event.ticket, ticket)
+            emitted += self._resolve(event.ticket, ticket, ResolutionClock.make_void)
         if (ending := ticket.ending) is not None:
             ending.withdrawn_at = min(ending.withdrawn_at, int(event.at))
         if ticket.resolution is not None:
             ticket.resolution.timer_at = None
         self._save_deadline(event.ticket, ticket)
-        return self.credit_lateness(event.ticket, ticket, self._history.recorded_at)
+        return [*emitted, *self.credit_lateness(event.ticket, ticket, self.history.recorded_at)]
+
+    def _merge(self, merged: TicketHistory, event: events.TicketWithdrawn) -> list[EmittedEvent]:
+        """Passes on to the ticket that stays what its own events cannot state: an earlier resolution
+        deadline, and that work from before a change of subscription counts."""
+        history, name = self.history, cast(str, event.merged_into)
+        stays = history.tickets.get(name)
+        if stays is None or stays.account != merged.account or name == event.ticket or merged.withdrawn:
+            return []
+        emitted: list[EmittedEvent] = []
+        if merged.covered and merged.work and merged.counts_under != stays.counts_under:
+            self._link(earlier := history.subscriptions[merged.counts_under], (history.recorded_at,))
+            if stays.counts_under in (earlier.successors or ()):
+                stays.predecessor = earlier.subscription
+                emitted += self._count_work(name, stays)
+        # A miss that stays on record must not count a second time.
+        if (state := merged.resolution) and state.resolved_at == NEVER and (event.void or not state.missed):
+            change = OutsideChange(history.position, history.recorded_at, merged=state)
+            emitted += self.apply_outside(name, change)
+        return emitted
 
     def _close_or_reopen(self, event: events.TicketClosed | events.TicketReopened) -> Sequence[EmittedEvent]:
         """Applies the closing or reopening of a ticket.
@@ -177,24 +265,36 @@ class Tickets:
         Closing does not count as a first response, and reopening does not start a new response deadline.
         """
         ticket = self._ticket(event)
-        if (ending := ticket.ending) is None or event.at < ending.status_at:
+        # The support service keeps these events in the order of their times only if the terms depend on them.
+        if (ending := ticket.ending) is None or (ticket.covered and event.at < ending.status_at):
             return ()
-        ending.status_at = int(event.at)
-        ending.closed_at = ending.status_at if isinstance(event, events.TicketClosed) else NEVER
-        emitted = self._resolve(event.ticket, ticket, lambda clock: clock.close(ending.closed_at))
+        at = ending.status_at = int(event.at)
+        is_closed = isinstance(event, events.TicketClosed)
+        ending.closed_at = at if is_closed else NEVER
+        emitted = self._resolve(
+            event.ticket, ticket, lambda one: one.close(at) if is_closed else one.reopen(at)
+        )
         self._save_deadline(event.ticket, ticket)
-        return [*emitted, *self.credit_lateness(event.ticket, ticket, self._history.recorded_at)]
+        if not ticket.covered:
+            return self._try_cover(event.ticket)
+        return [*emitted, *self.credit_lateness(event.ticket, ticket, self.history.recorded_at)]
 
     def _classify(self, event: events.TicketClassified) -> Sequence[EmittedEvent]:
         ticket = self._ticket(event)
         ticket.kind = event.kind
-        self._history.tickets[event.ticket] = ticket
+        return self._count_work(event.ticket, ticket)
+
+    def _count_work(self, name: str, ticket: TicketHistory) -> list[EmittedEvent]:
+        """Stores the ticket, and counts all its work anew."""
+        history = self.history
+        history.tickets[name] = ticket
         if not ticket.covered or not ticket.work:
-            return ()
+            return []
+        self._link(history.subscriptions[ticket.counts_under], [entry.at for entry in ticket.work.values()])
         return [
             emitted
             for one in self._with_successors(ticket)
-            for emitted in quota.reclassify_ticket(one, event.ticket, ticket, self._history.terms)
+            for emitted in quota.recount_ticket(one, name, ticket, history.terms)
         ]
 
     def _record_work(self, event: events.WorkLogged | events.WorkCorrected) -> Sequence[EmittedEvent]:
@@ -209,25 +309,26 @@ class Tickets:
         if event.minutes < 0:
             raise InvalidEvent("minutes cannot be negative")
         ticket.work[event.entry] = after = WorkEntry(event.minutes, int(event.at))
-        self._history.tickets[event.ticket] = ticket
+        self.history.tickets[event.ticket] = ticket
         if not ticket.covered:
             return ()
-        self._link(self._subscription(ticket), (after.at,))
+        self._link(self.history.subscriptions[ticket.counts_under], (after.at,))
         return [
             emitted
             for one in self._with_successors(ticket)
-            for emitted in quota.record_work(one, event.ticket, ticket, before, after, self._history.terms)
+            for emitted in quota.record_work(one, event.ticket, ticket, before, after, self.history.terms)
         ]
 
     def _with_successors(self, ticket: TicketHistory) -> list[SubscriptionHistory]:
         """The subscriptions for which the work on a covered ticket can count, sorted by id."""
-        names = ticket.subscription, *(self._subscription(ticket).successors or ())
-        return [self._history.subscriptions[name] for name in sorted(names)]
+        known = self.history.subscriptions
+        names = ticket.counts_under, *(known[ticket.counts_under].successors or ())
+        return [known[name] for name in sorted(names)]
 
     def _ticket(self, event: events.TicketEvent) -> TicketHistory:
         """Returns a copy of the event's ticket. Raises InvalidEvent."""
         try:
-            ticket = self._history.tickets[event.ticket]
+            ticket = self.history.tickets[event.ticket]
         except KeyError:
             raise InvalidEvent(f"ticket {event.ticket} was never opened") from None
         if ticket.account != event.account:
@@ -235,14 +336,11 @@ class Tickets:
         return ticket
 
     def _save_deadline(self, name: str, ticket: TicketHistory) -> None:
-        self._history.tickets[name] = ticket
-        self._schedule(name, ticket)
-
-    def _subscription(self, ticket: TicketHistory) -> SubscriptionHistory:
-        return self._history.subscriptions[ticket.subscription]
+        self.history.tickets[name] = ticket
+        self.watch(name, ticket)
 
     def terms_of(self, ticket: TicketHistory) -> ResponseTerms | None:
-        """Returns the support terms that the ticket got when it was recorded; None if they promise no
+        """Returns the support terms that the ticket got when it was covered; None if they promise no
         support."""
         key = ticket.terms, ticket.plan, ticket.zone, ticket.deployment
         if key not in self._response_terms:
@@ -250,7 +348,7 @@ class Tickets:
         return self._response_terms[key]
 
     def _find_terms(self, ticket: TicketHistory) -> ResponseTerms | None:
-        version = self._history.terms.numbered(ticket.terms)
+        version = self.history.terms.numbered(ticket.terms)
         support = version.terms.for_plan(ticket.plan).support
         if support is None:
             return None

@@ -70,7 +70,7 @@ class LateTicket(Struct, frozen=True, array_like=True, gc=False):
     plan: str | None
     around_the_clock: bool
     is_missed: bool
-    """False if it later turned out that the ticket was answered or withdrawn in time."""
+    """False if it later turned out that the ticket was answered or withdrawn in time, or is void."""
     is_answered: bool
     late_until: int
     """When the ticket was answered, closed or withdrawn (ms), whichever was first; NEVER if it still
@@ -112,7 +112,7 @@ class SubscriptionHistory(Struct, gc=False):
     uptime_due: int | None = None
     """When the uptime timer is next due (ms), because a month closes or the service window ends."""
     quota_due: int | None = None
-    """When the quota timer is next due (ms), because a quota year begins or a new price takes effect."""
+    """When the quota timer is next due (ms), because a quota year begins or a new price or plan applies."""
     quota_years: dict[date, QuotaYear] = {}
     """The support quota of each subscription year that has begun, by the year's first day."""
     worked_tickets: dict[date, dict[str, None]] = {}
@@ -136,7 +136,8 @@ class SubscriptionHistory(Struct, gc=False):
     """The subscriptions that have this one among their `successors`, each with the day from which the work on
     its tickets counts here."""
     decided_until: date | None = None
-    """The work of predecessors before this day does not count: its quota year was over at the marker."""
+    """The quota years before this day were over at the marker, so they keep the rules of release 0.6.0.
+    None until the marker."""
 
     def plan_on(self, day: date) -> str | None:
         """The name of the subscription's plan on `day`, even if the terms lack that plan; None for no

@@ -1,10 +1,12 @@
 """First-response deadlines: when a ticket is due, at risk, missed, answered in time or late.
 
-A ticket permanently keeps the terms, plan and deployment that were known when it was recorded. If these terms
-promise no support, the ticket has no deadline.
+A ticket permanently keeps the terms, plan and deployment that were known when it became covered. If these
+terms promise no support, the ticket has no deadline.
 """
 
 from __future__ import annotations
+
+from collections.abc import Callable
 
 from msgspec import Struct
 
@@ -12,6 +14,7 @@ from garant.events import (
     POSITION_PENDING,
     DeadlineLifted,
     Deployment,
+    EmittedEvent,
     ResponseAtRisk,
     ResponseDue,
     ResponseLate,
@@ -21,11 +24,13 @@ from garant.events import (
     TicketKind,
 )
 from garant.terms import BUILT_IN, NEXT_BUSINESS_DAY, FirstResponseTerms, SupportTerms, minutes_of_allowance
-from garant.time import MINUTE, Instant
+from garant.time import HOUR, MINUTE, Instant
 from services.sla.projections.measures.support_hours import SupportHours
 from services.sla.projections.measures.timeline import NEVER
 
 _RANK: dict[str, int] = {"limited": 0, "moderate": 1, "serious": 2, "down": 3}
+_RETURN_MS = HOUR
+"""A ticket that returns to a severity within this time gets back the deadlines that it had."""
 
 
 class ResponseTerms(Struct, frozen=True):
@@ -83,6 +88,13 @@ class WorkEntry(Struct, array_like=True, gc=False):
     at: int
 
 
+class Basis(Struct, frozen=True, array_like=True, gc=False):
+    """What has set a deadline: the time that `severity` allows, counted from `since` (ms)."""
+
+    since: int = 0
+    severity: Severity = "limited"
+
+
 class Resolution(Struct, array_like=True, gc=False):
     """The state of the deadline by which a ticket must be closed. Times are in ms.
 
@@ -97,6 +109,22 @@ class Resolution(Struct, array_like=True, gc=False):
     missed: bool = False
     timer_at: int | None = None
     resolved_at: int = NEVER
+    basis: Basis = Basis()
+    left: dict[Severity, tuple[int, Basis]] = {}
+    closed: tuple[tuple[int, int], ...] = ()
+    """The spans in which the ticket was closed before it was reopened."""
+
+
+class OutsideChange(Struct, frozen=True, array_like=True, gc=False):
+    """A change of a ticket's deadlines by a journal entry that is not about the ticket. A replay of the
+    ticket alone must repeat it. If neither of the last two fields is set, the entry is the marker."""
+
+    offset: int
+    recorded_at: int
+    covered_by: str | None = None
+    """The subscription that turned out to cover the ticket."""
+    merged: Resolution | None = None
+    """The resolution deadline of a ticket that was merged into this one."""
 
 
 class TicketEnding(Struct, array_like=True, gc=False):
@@ -113,7 +141,7 @@ class TicketEnding(Struct, array_like=True, gc=False):
 
 
 class TicketHistory(Struct, array_like=True, gc=False):
-    """A ticket's history so far. If no subscription covers it, only `account`, `kind` and `work` matter."""
+    """A ticket's history so far. While no subscription covers it, it has no terms and no deadlines."""
 
     account: str
     subscription: str
@@ -144,9 +172,30 @@ class TicketHistory(Struct, array_like=True, gc=False):
     around_the_clock: bool = False
     """Whether the response deadline counts all hours, not just business hours."""
     ending: TicketEnding | None = None
-    """The times of the ticket's answer, withdrawal and closing. They are tracked only if the ticket's terms
-    promise resolution times or a credit for late responses. Otherwise this is None."""
+    """The times of the ticket's answer, withdrawal and closing. They are tracked only if the ticket is
+    uncovered, or if its terms promise resolution times or a credit for late responses."""
     resolution: Resolution | None = None
+    basis: Basis = Basis()
+    """What has set the response deadline. Before the marker, `due_at` can differ from what this gives."""
+    left: dict[Severity, tuple[int, Basis]] = {}
+    """For each earlier severity, when the ticket last left it (ms), and the basis that it had then."""
+    void: bool = False
+    """Whether the ticket was withdrawn as spam or as a duplicate, and so counts in no figure."""
+    served_by: str | None = None
+    """For an uncovered ticket, a subscription that has turned out to be in service on its day."""
+    predecessor: str | None = None
+    """The earlier subscription of a ticket that was merged into this one with its work."""
+    outside_changes: tuple[OutsideChange, ...] = ()
+
+    @property
+    def late_cover(self) -> OutsideChange | None:
+        """The change that covered a ticket which was opened as uncovered."""
+        return next((one for one in self.outside_changes if one.covered_by), None)
+
+    @property
+    def counts_under(self) -> str:
+        """The subscription for which, or for whose successors, the ticket's work counts."""
+        return self.predecessor or self.subscription
 
     @property
     def has_deadline(self) -> bool:
@@ -159,41 +208,55 @@ class TicketHistory(Struct, array_like=True, gc=False):
         return self.has_deadline and self.response_at is None and not self.missed and not self.withdrawn
 
 
-def set_first_deadline(name: str, ticket: TicketHistory, terms: ResponseTerms) -> ResponseDue:
-    """Sets the response deadline of a new covered ticket, and returns its `ResponseDue`.
-
-    The caller must emit the event only if `ticket.has_deadline` is true afterwards.
-    """
-    ticket.due_at, ticket.at_risk_at = terms.due(ticket.received_at, ticket.severity)
-    ticket.around_the_clock = terms.runs_around_the_clock(ticket.received_at, ticket.severity)
+def set_first_deadline(name: str, ticket: TicketHistory, terms: ResponseTerms, since: int) -> ResponseDue:
+    """Sets the response deadline of a ticket that is covered from `since` (ms), and returns its
+    `ResponseDue`. The caller must emit the event only if `ticket.has_deadline` is true afterwards."""
+    ticket.basis = Basis(since, ticket.severity)
+    ticket.due_at, ticket.at_risk_at = terms.due(since, ticket.severity)
+    ticket.around_the_clock = terms.runs_around_the_clock(since, ticket.severity)
     ticket.revision = 1 if ticket.due_at < NEVER else 0
     _set_timer(ticket, terms)
     return _response_due(name, ticket, terms)
 
 
 def change_severity(
-    name: str, ticket: TicketHistory, terms: ResponseTerms | None, severity: Severity, at: int
+    name: str, ticket: TicketHistory, terms: ResponseTerms | None, before: Severity, at: int, corrected: bool
 ) -> list[ResponseDue | DeadlineLifted]:
-    """Changes the ticket's severity at `at` (ms). The response deadline can move only if the ticket is not
-    yet answered, missed or withdrawn."""
-    before, ticket.severity = ticket.severity, severity
-    if severity == before or not ticket.covered or terms is None:
+    """Follows a change of the ticket's severity from `before` at `at` (ms). The response deadline can move
+    only if the ticket is not yet answered, missed or withdrawn. `corrected` is true after the marker."""
+    if ticket.severity == before or not ticket.covered or terms is None:
         return []
     is_open = ticket.response_at is None and not ticket.missed and not ticket.withdrawn
-    if is_open and move_deadline(ticket, ticket, terms, None, before, at):
-        start = at if is_higher(severity, before) else ticket.received_at
-        ticket.around_the_clock = terms.runs_around_the_clock(start, severity)
+
+    def find_due(basis: Basis) -> tuple[int, int]:
+        return terms.due(basis.since, basis.severity)
+
+    if is_open and (basis := move_deadline(ticket, ticket, find_due, before, at, corrected)):
+        ticket.around_the_clock = terms.runs_around_the_clock(basis.since, basis.severity)
     elif ticket.due_at == NEVER:
         return []
+    return [_revise(name, ticket, terms)]
+
+
+def correct_deadline(name: str, ticket: TicketHistory, terms: ResponseTerms) -> list[EmittedEvent]:
+    """At the marker, gives a running response deadline the time that the corrected rules give."""
+    since, severity = ticket.basis.since, ticket.basis.severity
+    if not ticket.waiting or (due := terms.due(since, severity))[0] == ticket.due_at:
+        return []
+    ticket.due_at, ticket.at_risk_at = due
+    ticket.around_the_clock = terms.runs_around_the_clock(since, severity)
+    return [_revise(name, ticket, terms)]
+
+
+def _revise(name: str, ticket: TicketHistory, terms: ResponseTerms) -> ResponseDue | DeadlineLifted:
     ticket.revision += 1
     _set_timer(ticket, terms)
-    if ticket.due_at < NEVER:
-        return [_response_due(name, ticket, terms)]
-    return [
-        DeadlineLifted(
-            ticket.account, ticket.subscription, name, ticket.revision, "response", POSITION_PENDING
-        )
-    ]
+    return _response_due(name, ticket, terms) if ticket.due_at < NEVER else response_lifted(name, ticket)
+
+
+def response_lifted(name: str, ticket: TicketHistory) -> DeadlineLifted:
+    ids = ticket.account, ticket.subscription, name
+    return DeadlineLifted(*ids, ticket.revision, "response", POSITION_PENDING)
 
 
 def is_higher(severity: Severity, other: Severity) -> bool:
@@ -203,25 +266,34 @@ def is_higher(severity: Severity, other: Severity) -> bool:
 def move_deadline(
     deadline: TicketHistory | Resolution,
     ticket: TicketHistory,
-    terms: ResponseTerms,
-    rows: FirstResponseTerms | None,
+    find_due: Callable[[Basis], tuple[int, int]],
     before: Severity,
     at: int,
-) -> bool:
+    corrected: bool,
+) -> Basis | None:
     """Moves `deadline` after the ticket's severity changed at `at` (ms). `before` is the old severity.
-    Returns whether the deadline moved.
+    Returns the basis of the new deadline, or None if it has not moved.
 
     If the severity rose, the time allowed for the new severity runs from the change, and the deadline can
     only move earlier. If the severity fell, the allowed time runs from the ticket's receipt, and the deadline
-    can only move later. A change after the deadline has no effect.
+    can only move later. A change after the deadline has no effect. Under the `corrected` rules, a return
+    within an hour brings back the earlier deadline instead.
     """
     if at > deadline.due_at:
-        return False
-    raised = is_higher(ticket.severity, before)
-    due = terms.due(at if raised else ticket.received_at, ticket.severity, rows)
-    if moves := due[0] < deadline.due_at if raised else due[0] > deadline.due_at:
-        deadline.due_at, deadline.at_risk_at = due
-    return moves
+        return None
+    left_at, earlier = deadline.left.pop(ticket.severity, (-NEVER, deadline.basis))
+    deadline.left[before] = at, deadline.basis
+    is_return, raised = at - left_at <= _RETURN_MS, is_higher(ticket.severity, before)
+    since = at if raised else ticket.received_at
+    if cover := ticket.late_cover:
+        since = max(since, cover.recorded_at)
+    basis = earlier if is_return and corrected else Basis(since, ticket.severity)
+    due, old = find_due(basis), deadline.due_at
+    if moves := due[0] != old and ((is_return and corrected) or (due[0] < old) == raised):
+        deadline.basis, (deadline.due_at, deadline.at_risk_at) = basis, due
+    if is_return:  # the marker corrects a running deadline by its basis
+        deadline.basis = earlier
+    return basis if moves else None
 
 
 def record_response(
@@ -250,6 +322,14 @@ def withdraw(ticket: TicketHistory) -> None:
     """Marks the ticket as withdrawn and stops its timer. A deadline that was already missed stays missed."""
     ticket.withdrawn = True
     ticket.timer_at = None
+
+
+def make_void(name: str, ticket: TicketHistory) -> list[DeadlineLifted]:
+    """Takes back the verdict on the first response to a withdrawn ticket, if there is one."""
+    has_verdict = ticket.has_deadline and (ticket.missed or ticket.response_at is not None)
+    ticket.void, ticket.missed, ticket.response_at = True, False, None
+    ticket.revision += has_verdict
+    return [response_lifted(name, ticket)] if has_verdict else []
 
 
 def on_due(name: str, ticket: TicketHistory, terms: ResponseTerms) -> ResponseAtRisk | ResponseMissed:

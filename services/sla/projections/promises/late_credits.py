@@ -36,7 +36,7 @@ def note_lateness(
     """Updates the ticket's entry in `subscription.late_tickets`. Returns whether the entry changed."""
     tickets = subscription.late_tickets or {}
     waited_until = min(ending.answered_at, ending.withdrawn_at)
-    is_missed = ticket.missed if waited_until == NEVER else waited_until > ticket.due_at
+    is_missed = not ticket.void and (ticket.missed if waited_until == NEVER else waited_until > ticket.due_at)
     if not is_missed and name not in tickets:
         return False
     late = LateTicket(

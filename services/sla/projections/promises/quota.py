@@ -7,7 +7,9 @@ A year uses the terms and the plan of its first day, and is not opened if these 
 change removes the quota of a year that is already open, its quota and used time are set to 0 and its warnings
 are withdrawn.
 
-After the marker, work on a ticket of a subscription that has ended counts for its successor.
+After the marker, work on a ticket of a subscription that has ended counts for its successor, and a change of
+plan can raise a year's quota from its day. If the year had none, it opens then, and earlier work does not
+count.
 """
 
 from __future__ import annotations
@@ -32,28 +34,29 @@ _MAX_HOURS = 10_000_000
 
 
 def next_due(subscription: SubscriptionHistory, zone: str, terms: TermsVersions | None = None) -> int | None:
-    """Returns when the next quota year begins, or a new price applies in the current quota year (ms). Returns
-    None if neither lies ahead. Without `terms`, the built-in terms apply."""
+    """Returns when the next quota year opens, or a new price or plan applies in the current quota year (ms).
+    Returns None if neither lies ahead. Without `terms`, the built-in terms apply."""
     next_year = _next_year(subscription, terms or TermsVersions())
-    instants = [] if next_year is None else [calendar.day_start(next_year, zone)]
+    instants = [] if next_year is None else [calendar.day_start(next_year[1], zone)]
     if subscription.quota_years:
-        today, end = (
+        today, starts_on = (
             calendar.last_date_begun(subscription.evaluated_at, zone),
-            _end(subscription, max(subscription.quota_years)),
+            max(subscription.quota_years),
         )
-        new_prices = [day for day in subscription.prices.days if today < day < end]
-        instants += [calendar.day_start(day, zone) for day in new_prices]
+        changes = *subscription.prices.days, *_list_plan_changes(subscription, starts_on)
+        end = _end(subscription, starts_on)
+        instants += [calendar.day_start(day, zone) for day in changes if today < day < end]
     return min(instants, default=None)
 
 
 def on_due(
     subscription: SubscriptionHistory, tickets: Mapping[str, TicketHistory], terms: TermsVersions, due: int
 ) -> list[QuotaEvent]:
-    """Handles the quota timer at `due` (ms): opens the next year, or applies a new price. Returns the
+    """Handles the quota timer at `due` (ms): opens the next year, or applies a new price or plan. Returns the
     events."""
     now = subscription.evaluated_at = max(subscription.evaluated_at, due)
-    next_year, today = _next_year(subscription, terms), calendar.last_date_begun(now, terms.zone)
-    if next_year is None or next_year > today:
+    next_year, opens_on = _next_year(subscription, terms) or (date.max, date.max)
+    if opens_on > (today := calendar.last_date_begun(now, terms.zone)):
         return update_quota(subscription, tickets, terms, calendar.local_date(due, terms.zone), now)
     quota, version = _quota(subscription, next_year, terms, today)
     subscription.quota_years[next_year] = year = QuotaYear(quota, version)
@@ -103,7 +106,7 @@ def redate_work(subscription: SubscriptionHistory, tickets: Mapping[str, TicketH
 
 
 def keep_past_years(subscription: SubscriptionHistory, today: date) -> None:
-    """Keeps the work of predecessors out of the quota years that are over `today`, the day of the marker."""
+    """Keeps the corrected rules out of the quota years that are over `today`, the day of the marker."""
     has_ended = _has_ended(subscription, today)
     subscription.decided_until = subscription.ends_on if has_ended else _year_of(subscription, today)
 
@@ -129,9 +132,9 @@ def take_over_work(
 def list_own_tickets(
     subscription: SubscriptionHistory, tickets: Mapping[str, TicketHistory]
 ) -> Iterator[tuple[str, TicketHistory]]:
-    """Yields the tickets with work that were opened under the subscription, each with its id."""
+    """Yields the tickets with work that counts under the subscription, each with its id."""
     for name in dict.fromkeys(name for names in subscription.worked_tickets.values() for name in names):
-        if (ticket := tickets[name]).subscription == subscription.subscription:
+        if (ticket := tickets[name]).counts_under == subscription.subscription:
             yield name, ticket
 
 
@@ -141,14 +144,15 @@ def _note_work(subscription: SubscriptionHistory, name: str, ticket: TicketHisto
         subscription.worked_tickets.setdefault(starts_on, {})[name] = None
 
 
-def reclassify_ticket(
+def recount_ticket(
     subscription: SubscriptionHistory, name: str, ticket: TicketHistory, terms: TermsVersions
 ) -> list[QuotaEvent]:
-    """Recounts a ticket's work after its kind changed, and returns the resulting events.
+    """Recounts a ticket's work after its kind or its subscription changed, and returns the resulting events.
 
     Only work on tickets of the kind `account` uses the quota.
     """
     events: list[QuotaEvent] = []
+    _note_work(subscription, name, ticket, terms.zone)
     years = _minutes_by_year(subscription, ticket, terms)
     for starts_on in sorted(years.keys() & subscription.quota_years.keys()):
         if changes := _set_minutes(subscription, starts_on, name, years[starts_on]):
@@ -168,14 +172,14 @@ def record_work(
 
     `before` is the entry before the correction, or None for a new entry.
     """
-    starts_on, minutes = count_work(subscription, ticket.subscription, after, terms)
+    starts_on, minutes = count_work(subscription, ticket.counts_under, after, terms)
     subscription.worked_tickets.setdefault(starts_on, {})[name] = None
     if ticket.kind != "account":
         return []
     if before is None:
         return _add_minutes(subscription, starts_on, name, minutes, terms)
     added = {starts_on: minutes}
-    starts_on, minutes = count_work(subscription, ticket.subscription, before, terms)
+    starts_on, minutes = count_work(subscription, ticket.counts_under, before, terms)
     added[starts_on] = added.get(starts_on, 0) - minutes
     return [
         event
@@ -189,8 +193,9 @@ def count_work(
 ) -> tuple[date, int]:
     """Returns the first day of the quota year in which the work was done, and the minutes that count.
 
-    No minutes count for work after the end of the service window, or in a year without a quota. If the ticket
-    was `opened_under` another subscription, its work counts only from the day on which this one took over.
+    No minutes count for work after the end of the service window, or before its year has a quota. If the
+    ticket was `opened_under` another subscription, its work counts only from the day on which this one took
+    over.
     """
     day = calendar.local_date(entry.at, terms.zone)
     starts_on = _year_of(subscription, day)
@@ -198,7 +203,8 @@ def count_work(
         since = (subscription.predecessors or {}).get(opened_under, date.max)
         if day < max(since, subscription.decided_until or since):
             return starts_on, 0
-    if _has_ended(subscription, day) or _terms_of(subscription, starts_on, terms) is None:
+    promises = _list_promises(subscription, starts_on, terms)
+    if _has_ended(subscription, day) or not promises or day < promises[0][0]:
         return starts_on, 0
     return starts_on, entry.minutes
 
@@ -229,7 +235,7 @@ def _minutes_by_year(
     """Returns the minutes of quota that the ticket uses, by the first day of each year with work on it."""
     years: dict[date, int] = {}
     for entry in ticket.work.values():
-        starts_on, minutes = count_work(subscription, ticket.subscription, entry, terms)
+        starts_on, minutes = count_work(subscription, ticket.counts_under, entry, terms)
         years[starts_on] = years.get(starts_on, 0) + (minutes if ticket.kind == "account" else 0)
     return years
 
@@ -257,8 +263,8 @@ def _warnings(subscription: SubscriptionHistory, starts_on: date, terms: TermsVe
     events: list[QuotaEvent] = []
     year = subscription.quota_years[starts_on]
     used, quota = year.used_minutes, year.quota_minutes
-    promised = _terms_of(subscription, starts_on, terms)
-    percents = _thresholds(tuple(year.warned_percents) if promised is None else promised.warn_percent)
+    promises = _list_promises(subscription, starts_on, terms)
+    percents = _thresholds(promises[0][1].warn_percent if promises else tuple(year.warned_percents))
     if year.warned_percents:
         year.warned_percents = [percent for percent in year.warned_percents if percent in percents]
     for percent in percents:
@@ -282,42 +288,58 @@ def _thresholds(warn_percent: tuple[int, ...]) -> tuple[int, ...]:
 def _quota(
     subscription: SubscriptionHistory, starts_on: date, terms: TermsVersions, today: date
 ) -> tuple[int, str]:
-    """Returns the year's quota in minutes, and the version of the terms in force on the year's first day.
+    """Returns the year's quota in minutes, and the version of the terms that gives it.
 
-    The quota is based on the highest price that applied on any day of the year up to `today`.
+    Each of the year's promises is applied to the highest price from its day up to `today`. The best counts.
     """
-    version, promised = terms.on(starts_on).version, _terms_of(subscription, starts_on, terms)
-    if promised is None or (price_of_hour := promised.price_of_hour(subscription.currency)) is None:
-        return 0, version
-    last = min(_end(subscription, starts_on), today + _DAY)
-    prices = [subscription.prices.on(starts_on)]
-    prices += [
-        price
-        for day, price in zip(subscription.prices.days, subscription.prices.values, strict=True)
-        if starts_on < day < last
+    prices, last = subscription.prices, min(_end(subscription, starts_on), today + _DAY)
+    best = 0, terms.on(starts_on).version
+    for since, promised in _list_promises(subscription, starts_on, terms):
+        price_of_hour = promised.price_of_hour(subscription.currency)
+        if price_of_hour is None or since > max(today, starts_on):
+            continue
+        highest = max(map(prices.on, (since, *(day for day in prices.days if since < day < last))))
+        numerator, denominator = price_of_hour.as_integer_ratio()
+        hours = highest * (_MONTHS // subscription.term_months) * denominator // (100 * numerator)
+        if (minutes := min(hours, _MAX_HOURS) * 60) > best[0]:
+            best = minutes, terms.on(since).version
+    return best
+
+
+def _list_promises(
+    subscription: SubscriptionHistory, starts_on: date, terms: TermsVersions
+) -> list[tuple[date, QuotaTerms]]:
+    """Returns the quota terms of the year's first day and of each change of plan in it, each with that day.
+    Terms without a quota for the subscription's currency are left out."""
+    return [
+        (day, quota)
+        for day in (starts_on, *_list_plan_changes(subscription, starts_on))
+        if (quota := terms.on(day).terms.for_plan(subscription.plan_on(day)).quota)
+        if not quota.per_hour or subscription.currency in quota.per_hour
     ]
-    yearly_price = max(prices) * (_MONTHS // subscription.term_months)
-    numerator, denominator = price_of_hour.as_integer_ratio()
-    hours = yearly_price * denominator // (100 * numerator)
-    return min(hours, _MAX_HOURS) * 60, version
 
 
-def _terms_of(subscription: SubscriptionHistory, starts_on: date, terms: TermsVersions) -> QuotaTerms | None:
-    """Returns the quota terms for the year that begins on `starts_on`; None if that year has no quota."""
-    quota = terms.on(starts_on).terms.for_plan(subscription.plan_on(starts_on)).quota
-    return None if quota and quota.per_hour and subscription.currency not in quota.per_hour else quota
+def _list_plan_changes(subscription: SubscriptionHistory, starts_on: date) -> list[date]:
+    """The days within the year on which the plan changes; none if the year keeps the rules of 0.6.0."""
+    if (plans := subscription.plans) is None or subscription.decided_until is None:
+        return []
+    end = min(_end(subscription, starts_on), subscription.ends_on or date.max)
+    if end <= subscription.decided_until:
+        return []
+    return [day for day in plans.days if starts_on < day < end and plans.on(day) != plans.on(day - _DAY)]
 
 
-def _next_year(subscription: SubscriptionHistory, terms: TermsVersions) -> date | None:
-    """Returns the first day of the earliest year that has a quota and is not open yet, or None.
+def _next_year(subscription: SubscriptionHistory, terms: TermsVersions) -> tuple[date, date] | None:
+    """Returns the first day of the earliest year that has a quota and is not open yet, and the day from which
+    it has one. Returns None if there is no such year.
 
     Years begin on the anniversaries of the subscription's `starts_on`.
     """
     number = 0
     while not _has_ended(subscription, day := calendar.term_start(subscription.starts_on, _MONTHS, number)):
         if day not in subscription.quota_years:
-            if _terms_of(subscription, day, terms) is not None:
-                return day
+            if promises := _list_promises(subscription, day, terms):
+                return day, promises[0][0]
             if day >= _last_change(subscription, terms):
                 break
         number += 1

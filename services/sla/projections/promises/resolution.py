@@ -1,6 +1,7 @@
 """Resolution deadlines: by when a ticket has to be closed.
 
-They are calculated like first-response deadlines. They never pause, and missing one earns no credit.
+They are calculated like first-response deadlines. After the marker, time in which the ticket was closed does
+not count. Missing one earns no credit.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from garant.events import POSITION_PENDING, EmittedEvent, Severity
 from garant.time import Instant
 from services.sla.projections.measures.timeline import NEVER
 from services.sla.projections.promises.deadlines import (
+    Basis,
     Resolution,
     ResponseTerms,
     TicketHistory,
@@ -22,39 +24,37 @@ from services.sla.projections.promises.deadlines import (
 class ResolutionClock:
     """Updates a ticket's resolution deadline. The methods return the events to emit for each change."""
 
-    def __init__(self, name: str, ticket: TicketHistory, state: Resolution, terms: ResponseTerms) -> None:
-        self._ticket, self._state, self._terms = ticket, state, terms
+    def __init__(
+        self, name: str, ticket: TicketHistory, state: Resolution, terms: ResponseTerms, corrected: bool
+    ) -> None:
+        self._ticket, self._state, self._terms, self._corrected = ticket, state, terms, corrected
         self._ids = ticket.account, ticket.subscription, name
 
     def start(self) -> list[EmittedEvent]:
-        ticket, state, terms = self._ticket, self._state, self._terms
-        state.due_at, state.at_risk_at = terms.due(
-            ticket.received_at, ticket.severity, terms.terms.resolution
-        )
+        """Starts the deadline, together with that of the first response."""
+        state = self._state
+        state.basis = self._ticket.basis
+        state.due_at, state.at_risk_at = self._find_due(state.basis)
         return self._announce()
 
     def change_severity(self, before: Severity, at: int) -> list[EmittedEvent]:
         """Moves an open ticket's resolution deadline after its severity changed from `before` at `at`
         (ms)."""
-        state, terms = self._state, self._terms
-        if not self._is_waiting or before == self._ticket.severity:
+        state, ticket = self._state, self._ticket
+        if not self._is_waiting or before == ticket.severity:
             return []
-        has_moved = move_deadline(state, self._ticket, terms, terms.terms.resolution, before, at)
-        if has_moved and state.due_at == NEVER:
-            state.revision += 1
-            return [events.DeadlineLifted(*self._ids, state.revision, "resolution", POSITION_PENDING)]
-        return self._announce()
+        has_moved = move_deadline(state, ticket, self._find_due, before, at, self._corrected)
+        return self._revise() if has_moved else self._announce()
 
     def close(self, at: int) -> list[EmittedEvent]:
         """Records that the ticket was closed at `at` (ms), and decides whether it met its resolution
-        deadline. To reopen it, pass NEVER: the earlier result is withdrawn, and the same deadline applies
-        again."""
+        deadline."""
         state, was_missed = self._state, self._state.missed
         if self._ticket.withdrawn or at == state.resolved_at:
             return []
-        state.resolved_at, state.missed = at, state.due_at < at < NEVER
-        if NEVER in (at, state.due_at):
-            return self._announce()
+        state.resolved_at, state.missed = at, state.due_at < at
+        if state.due_at == NEVER:
+            return []
         if not state.missed:
             return [events.ResolutionMet(*self._ids, Instant(state.due_at), Instant(at), POSITION_PENDING)]
         return (
@@ -62,6 +62,42 @@ class ResolutionClock:
             if was_missed
             else [events.ResolutionMissed(*self._ids, Instant(state.due_at), POSITION_PENDING)]
         )
+
+    def reopen(self, at: int) -> list[EmittedEvent]:
+        """Records that the ticket was reopened at `at` (ms). Its result is withdrawn, and the deadline runs
+        again."""
+        state = self._state
+        if self._ticket.withdrawn or state.resolved_at == NEVER:
+            return []
+        state.closed += ((state.resolved_at, at),)
+        state.resolved_at, state.missed = NEVER, False
+        return self.correct() or self._announce()
+
+    def correct(self) -> list[EmittedEvent]:
+        """After the marker, gives a running deadline the time that the corrected rules give."""
+        state = self._state
+        if (
+            not (self._corrected and self._is_waiting)
+            or (due := self._find_due(state.basis))[0] == state.due_at
+        ):
+            return []
+        state.due_at, state.at_risk_at = due
+        return self._revise()
+
+    def take_over(self, merged: Resolution) -> list[EmittedEvent]:
+        """Takes the deadline of a ticket that was merged into this one, if that is earlier."""
+        state = self._state
+        if not self._is_waiting or self._find_due(merged.basis, merged)[0] >= state.due_at:
+            return []
+        state.basis, state.closed, state.left = merged.basis, merged.closed, {}
+        return self.correct()
+
+    def make_void(self) -> list[EmittedEvent]:
+        """Removes the deadline of a withdrawn ticket, and takes back the verdict, if there is one."""
+        state = self._state
+        has_verdict = state.due_at < NEVER and (state.missed or state.resolved_at < NEVER)
+        state.due_at, state.missed = NEVER, False
+        return self._revise() if has_verdict else []
 
     def on_due(self) -> list[EmittedEvent]:
         event = events.ResolutionMissed if pass_timer(self._state) else events.ResolutionAtRisk
@@ -73,6 +109,29 @@ class ResolutionClock:
     @property
     def _is_waiting(self) -> bool:
         return self._state.resolved_at == NEVER and not self._state.missed and not self._ticket.withdrawn
+
+    def _find_due(self, basis: Basis, of: Resolution | None = None) -> tuple[int, int]:
+        """Returns the deadline and when it is at risk (ms), given the closed spans of this or another
+        ticket."""
+        terms, hours = self._terms, self._terms.hours
+        due_at, at_risk_at = terms.due(basis.since, basis.severity, terms.terms.resolution)
+
+        def postpone(at: int) -> int:
+            for closed_at, reopened_at in (of or self._state).closed if self._corrected else ():
+                if (since := max(closed_at, basis.since)) <= at < NEVER and since < reopened_at:
+                    if basis.severity in terms.terms.always_open:
+                        at += reopened_at - since
+                    else:
+                        at = hours.after(reopened_at, hours.between(since, at))
+            return at
+
+        return postpone(due_at), postpone(at_risk_at)
+
+    def _revise(self) -> list[EmittedEvent]:
+        if self._state.due_at < NEVER:
+            return self._announce()
+        self._state.revision += 1
+        return [events.DeadlineLifted(*self._ids, self._state.revision, "resolution", POSITION_PENDING)]
 
     def _announce(self) -> list[EmittedEvent]:
         state, severity, version = self._state, self._ticket.severity, self._terms.version
