@@ -3172,8 +3172,9 @@ components:
       additionalProperties: false
     DeadlineLifted:
       title: DeadlineLifted
-      description: The ticket's response or resolution deadline was removed, because the ticket's severity was lowered
-        to a severity that has no such deadline. The removal counts as the deadline's next `revision`.
+      description: The ticket has no response or resolution deadline from now on, and any verdict on it is taken
+        back. Its severity has no such deadline, or it was withdrawn as void. This counts as the deadline's next
+        `revision`.
       type: object
       properties:
         type:

@@ -204,8 +204,9 @@ class ResolutionMissed(Struct, frozen=True, gc=False, tag=True, tag_field="type"
 
 
 class DeadlineLifted(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
-    """The ticket's response or resolution deadline was removed, because the ticket's severity was lowered to
-    a severity that has no such deadline. The removal counts as the deadline's next `revision`."""
+    """The ticket has no response or resolution deadline from now on, and any verdict on it is taken back. Its
+    severity has no such deadline, or it was withdrawn as void. This counts as the deadline's next
+    `revision`."""
 
     account: Id
     subscription: Id

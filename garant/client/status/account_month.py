@@ -295,7 +295,7 @@ class FirstResponse(Figures):
 
     ticket: str
     subscription: str | None
-    severity: Severity
+    severity: Severity = Field(description="The severity that set the deadline, or else the latest one")
     received_at: Time
     due_at: Time | None
     responded_at: Time | None

@@ -1,0 +1,72 @@
+"""What customers see when the corrected rules change a ticket's result."""
+
+from __future__ import annotations
+
+import pytest
+
+from garant import events
+from shared.figures.late_wording import is_harmless, word_late_fact
+from tests.audit.test_late_facts import late
+from tests.sla.projections.promises.test_corrected_ticket_rules import MARKER, Desk, duplicated, lapsed, on
+from tests.sla.story import cancelled, instant, started
+
+
+def worded(desk):
+    facts = [word_late_fact(one, "en", "UTC") for one in late(desk) if not is_harmless(one)]
+    return [" ".join(f"{one.what}: {one.effect}".split()) for one in facts]
+
+
+@pytest.mark.parametrize(
+    ("merged_into", "what"),
+    [
+        ("T-1", "Merge of a ticket into another about the same request"),
+        (None, "Withdrawal of a ticket as spam"),
+    ],
+)
+def test_a_miss_and_a_credit_that_are_taken_away_are_shown(merged_into, what):
+    desk = duplicated()
+    desk.tell("10:30", events.FirstResponseSent, ticket="T-2")
+    desk.tell("10:40", events.TicketWithdrawn, ticket="T-2", merged_into=merged_into, void=True)
+    assert worded(desk) == [
+        f"{what}, on 23 Nov 2026: Credit CHF 0.00 instead of CHF 13.70.",
+        f"{what}, on 23 Nov 2026: The deadline no longer counts as missed.",
+    ]
+
+
+@pytest.mark.parametrize(("marked", "at"), [(True, "09:30"), (False, "10:40")])
+def test_a_merge_that_takes_nothing_away_is_not_shown(marked, at):
+    desk = duplicated(marked=marked)
+    desk.tell(at, events.TicketWithdrawn, ticket="T-2", merged_into="T-1", void=True)
+    desk.do("30 09:00", MARKER)
+    assert late(desk) == []
+
+
+@pytest.mark.parametrize(("marked", "facts"), [(True, 0), (False, 2)])
+def test_a_slip_of_the_severity_is_shown_only_where_it_moved_the_deadline(marked, facts):
+    desk = Desk(marked=marked)
+    desk.open("09:00")
+    desk.set(("09:50", "limited"), ("09:51", "down"))
+    desk.tell("10:30", events.FirstResponseSent)
+    desk.tell("10:30", events.TicketClosed)
+    desk.do("30 09:00", MARKER)
+    assert len(late(desk)) == facts
+
+
+@pytest.mark.parametrize("renewal", [cancelled(None), started("S-2", starts_on="2026-11-23")])
+def test_a_backdated_response_to_a_ticket_that_was_covered_late_is_shown(renewal):
+    desk = lapsed()
+    desk.do("10:00", renewal)
+    desk.do("14:30", events.FirstResponseSent("A-1", "T-1", instant(on("13:50"))))
+    [fact] = [one for one in late(desk) if one.kind == "response" and one.ticket]
+    assert (fact.subscription, fact.missed_before, fact.missed_after) == (renewal.subscription, True, False)
+
+
+def test_a_backdated_closing_is_judged_by_the_deadline_that_a_merge_brought():
+    desk = Desk()
+    desk.open("09:00", "serious", "T-2")
+    desk.tell("09:10", events.FirstResponseSent, ticket="T-2")
+    desk.open("14:00")
+    desk.tell("14:05", events.FirstResponseSent)
+    desk.tell("14:10", events.TicketWithdrawn, ticket="T-2", merged_into="T-1", void=True)
+    desk.do("15:30", events.TicketClosed("A-1", "T-1", instant(on("14:50"))))
+    assert [(one.kind, one.resolution_missed_before) for one in late(desk)] == [("closing", True)]
