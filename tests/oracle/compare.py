@@ -6,6 +6,7 @@ from typing import Any
 
 from tests.oracle.clock import parse
 from tests.oracle.model import emitted_events
+from tests.oracle.random_corrected_histories import corrected_history
 from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_histories import history, probe_history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
@@ -80,6 +81,11 @@ def compare_support_history(seed: int) -> str | None:
 def compare_successor_history(seed: int) -> str | None:
     """How they differ on `successor_history(seed)`, with restarts or without, or None."""
     return difference(successor_history(seed), restarts=True)
+
+
+def compare_corrected_history(seed: int) -> str | None:
+    """How they differ on `corrected_history(seed)`, with restarts or without, or None."""
+    return difference(corrected_history(seed), restarts=True)
 
 
 def compare_plan_history(seed: int) -> str | None:

@@ -21,19 +21,39 @@ TICKET_EVENTS = {
     "TicketReopened",
     "TicketWithdrawn",
 }
+TURNS = ("TicketClosed", "TicketReopened")
 
 
-@dataclass(frozen=True)
+@dataclass
 class Ticket:
     """A ticket and its events with the times at which they were recorded, the opening first.
 
-    What covers it never changes after the opening: `subscription` and `terms` are None when nothing does.
+    `subscription` and `terms` are None while nothing covers it, and never change afterwards. Among its events
+    stand the marker and the model's own notes `Covered` and `Merged`, at the points where they reached it.
     """
 
     subscription: str | None
     terms: Terms | None
     deployment: str
     events: list[tuple[int, Event]]
+    is_after_marker: bool = False  # it was opened after the marker
+    served_by: str | None = None  # the subscription that will cover it as soon as it is open
+    works_for: str | None = None  # the earlier subscription of a ticket that was merged into it
+
+    @property
+    def account(self) -> str:
+        return str(self.events[0][1]["account"])
+
+    def turns(self) -> list[Event]:
+        """Its closings and reopenings; of those before it was covered, only the one recorded last."""
+        turns: list[Event] = []
+        for _, event in self.events:
+            turns = turns[-1:] if event["type"] == "Covered" else turns + [event] * (event["type"] in TURNS)
+        return turns
+
+    def is_open(self) -> bool:
+        """By the closing or reopening that was recorded last, whatever its `at`."""
+        return all(turn["type"] == "TicketReopened" for turn in self.turns()[-1:])
 
     def kind(self) -> str:
         """account, bug, global or unclassified: the one recorded last counts, whatever its `at`."""
@@ -72,7 +92,6 @@ class History:
     built_in_applied: bool = True
     published_terms: list[Terms] = field(default_factory=list)
     tickets: dict[str, Ticket] = field(default_factory=dict)
-    highest_prices: dict[Any, list[str]] = field(default_factory=dict)  # cached by `support`
     fees: dict[Any, Fraction] = field(default_factory=dict)  # cached by `fees`
     claims_ran_from: dict[Any, set[date]] = field(default_factory=dict)  # by subscription and closed month
     marked_at: int | None = None  # when the first marker was recorded
@@ -107,6 +126,7 @@ class History:
         return any(one.get("credits", {}).get("caps") for one in bodies + plans)
 
 
+NEW_FIELDS = ("successor", "void", "merged_into")  # ignored before the marker
 MONTHS_BILLED = {"year": 12, "half-year": 6, "quarter": 3, "month": 1}
 START_EVENTS = {"SubscriptionStarted": ("year", "month"), "SubscriptionStartedV2": tuple(MONTHS_BILLED)}
 
@@ -170,10 +190,12 @@ def record_event(history: History, event: Event, recorded_at: int) -> None:
     """Adds an accepted event."""
     kind = event["type"]
     if history.marked_at is None:
-        event = {name: value for name, value in event.items() if name != "successor"}
+        event = {name: value for name, value in event.items() if name not in NEW_FIELDS}
     if kind == "RulesCorrected" and history.marked_at is None:
         history.marked_at, today = recorded_at, history.local_date(recorded_at)
         history.decided = {name: _end_of_past_years(history, name, today) for name in history.starts}
+        for ticket in history.tickets.values():
+            ticket.events.append((recorded_at, event))
     elif kind in START_EVENTS:
         history.starts[event["subscription"]] = event
     elif kind == "TicketOpened":
@@ -213,12 +235,12 @@ def _end_of_past_years(history: History, subscription: str, today: date) -> date
 def _ticket_with_coverage(history: History, event: Event, recorded_at: int) -> Ticket:
     """The ticket with what covers it: a subscription of the account active on the local date received."""
     subscription, day = event["subscription"], history.local_date(parse(event["received_at"]))
-    events = [(recorded_at, event)]
+    events, is_after_marker = [(recorded_at, event)], history.marked_at is not None
     start = history.starts.get(subscription)
     if start is None or start["account"] != event["account"] or not active(history, subscription, day):
-        return Ticket(None, None, "", events)
+        return Ticket(None, None, "", events, is_after_marker)
     deployment = in_force(history, subscription, "deployment", day)
-    return Ticket(subscription, terms_of(history, subscription, day), deployment, events)
+    return Ticket(subscription, terms_of(history, subscription, day), deployment, events, is_after_marker)
 
 
 def active(history: History, subscription: str, day: date) -> bool:

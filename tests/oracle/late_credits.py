@@ -38,10 +38,10 @@ def late_credits(history: History, subscription: str, now: int, missed: set[str]
     plans = {name: ResponsePlan(ticket) for name, ticket in tickets.items()}
     for name, plan in sorted(plans.items(), key=lambda item: (item[1].due, item[0])):
         ends = plan.ticket.instants("FirstResponseSent") + plan.ticket.instants("TicketWithdrawn")
-        if not (min(ends) > plan.due if ends else name in missed):
+        if plan.void or not (min(ends) > plan.due if ends else name in missed):
             continue
         horizon = _judged_until(history, plan.ticket, now)
-        until = min(*ends, horizon, closed_at([event for _, event in plan.ticket.events]) or NO_DEADLINE)
+        until = min(*ends, horizon, closed_at(plan.ticket.turns()) or NO_DEADLINE)
         rule, terms = plan.ticket.support()["late_credit"], plan.ticket.terms
         day = history.local_date(plan.due)
         kind, times = "once", 1

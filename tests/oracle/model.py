@@ -74,7 +74,7 @@ Tickets
     at-risk instant, unless a response, withdrawal or miss is in the journal; so a response that was sent in
     time but is recorded after the at-risk instant follows it.
 25. Coverage, deployment and terms (of the local date received) are settled when the opening is recorded;
-    terms or subscriptions that are published, changed or cancelled later change none of them.
+    terms or subscriptions that are published, changed or cancelled later change none of them, but see 62.
 26. A ticket that nothing covers emits TicketUncovered and nothing else. Its work never counts, but its events
     are accepted or rejected like those of others. Ids of work entries belong to their ticket, ids of tickets
     are global.
@@ -144,6 +144,20 @@ Successors
     successor, or for that one's successor. A quota year that was over at the marker gets no such work.
 57. A named successor must start on `ends_on` or the day before, and no other is chosen until it has started.
     If it never runs and names no successor itself, or if none is named, the lowest id that fits is chosen.
+Tickets and quota after the marker
+58. For a return to a severity, only changes count that found the published deadline running. Before the
+    marker, a change that is no return is compared with the published deadline, not with the corrected one.
+59. A closed span runs from the last closing to its reopening. A turn that is dated before one that was
+    recorded earlier makes none. A span also postpones the at-risk instant, if it began no later than that.
+60. At the marker come first the quota years, then the running deadlines by ticket, then the tickets that
+    become covered, by account and id. Only a deadline that gets another due instant is published again.
+61. What a merge does to the other ticket comes before the events of the withdrawn one, the work first. A
+    ticket that takes over a resolution deadline forgets its own closed spans and the severities that it left.
+62. A ticket is covered after the subscription's own events: first its deadlines, then an earlier response,
+    then its work. DeadlineLifted then has the revision 0. Earlier changes of severity allow no return.
+63. Of equal promises of a year the earliest names the terms; with a quota of 0, the year's first day does.
+    The percentages of the warnings are those of the year's first promise.
+64. A year that a cancellation had ended at the marker is not over once that end moves to a later date.
 """
 
 from collections.abc import Iterable
@@ -155,13 +169,16 @@ from typing import Any
 from tests.oracle.caps import apply_caps
 from tests.oracle.claims import is_of_fifth_form
 from tests.oracle.clock import DAY, parse, show
+from tests.oracle.coverage import cover, coverable_tickets, in_service, serve_tickets
 from tests.oracle.credits import SubscriptionView, money
 from tests.oracle.history import TICKET_EVENTS, Event, History, active, is_valid, record_event, window
 from tests.oracle.imports import WaitingCorrections
 from tests.oracle.late_credits import creditable_tickets, late_credits, month_closes
+from tests.oracle.merges import merged_into, pass_on_deadline, pass_on_work
 from tests.oracle.periods import months_due
+from tests.oracle.quota import Year, change_midnights, recompute_year, years_due
 from tests.oracle.resolution import plan_resolution
-from tests.oracle.support import PlannedEvent, Year, plan_events, price_days, recompute_year, years_due
+from tests.oracle.support import PlannedEvent, plan_events
 from tests.oracle.target_states import uptime_events
 from tests.oracle.termination import may_terminate
 from tests.oracle.terms import TERMS_EVENTS
@@ -221,11 +238,17 @@ class Oracle:
         if not is_valid(self.history, event, now):
             emitted.append({"type": "EventRejected", "source": line.get("source")})
             return emitted
-        effective = self.waiting.admit(event, now)
+        effective, served = self.waiting.admit(event, now), in_service(self.history)
         for one in effective:
             record_event(self.history, one, now)
         if event["type"] in TERMS_EVENTS and event["major"]:
             emitted += self._notices(event, self.history.local_date(now))
+        if other := merged_into(self.history, event):
+            pass_on_work(
+                self.history, self.history.tickets[event["ticket"]], self.history.tickets[other], now
+            )
+            pass_on_deadline(self.history.tickets[event["ticket"]], self.history.tickets[other], now)
+            emitted += self._restate_all_years(now) + self._apply_ticket_event(other)
         if event["type"] in TICKET_EVENTS:
             emitted += self._apply_ticket_event(event["ticket"])
         affected = {name for one in effective for name in self._affected_subscriptions(one)}
@@ -237,6 +260,17 @@ class Oracle:
             if subscription in affected and is_about_uptime:
                 emitted += self._restate_uptime(subscription, now)
             emitted += self._restate_years(subscription, now)
+        if event["type"] == "RulesCorrected":
+            emitted += [
+                one for name in sorted(self.history.tickets) for one in self._apply_ticket_event(name)
+            ]
+        if event["type"].startswith("Subscription"):
+            serve_tickets(self.history, served)
+        for name in coverable_tickets(self.history):
+            self.history.reached.add(f"covered by {event['type']}")
+            cover(self.history, self.history.tickets[name], now)
+            emitted += sorted(self._apply_ticket_event(name), key=lambda one: "at" in one)  # a response last
+            emitted += self._restate_all_years(now)
         return emitted + self._pass_time(now, computed_at=now)
 
     def _pass_time(self, until: int, computed_at: int | None) -> list[dict[str, Any]]:
@@ -256,7 +290,7 @@ class Oracle:
             for instant, first in years_due(self.history, subscription, until):
                 if first not in self.years.get(subscription, {}):
                     at(instant, subscription).years.append(first)
-            for instant in price_days(self.history, subscription):
+            for instant in change_midnights(self.history, subscription):
                 if self.now < instant <= until:
                     at(instant, subscription)
             if creditable_tickets(self.history, subscription):
@@ -315,6 +349,10 @@ class Oracle:
             )
             emitted += events
         return emitted
+
+    def _restate_all_years(self, now: int) -> list[dict[str, Any]]:
+        subscriptions = sorted(self.history.starts, key=self._sort_key)
+        return [event for name in subscriptions for event in self._restate_years(name, now)]
 
     def _sort_key(self, subscription: str) -> tuple[str, str]:
         return str(self.history.starts[subscription]["account"]), subscription

@@ -1,22 +1,22 @@
 """Deadlines for closing a ticket."""
 
 from tests.oracle.clock import parse, show
-from tests.oracle.history import Event, Ticket
+from tests.oracle.history import TURNS, Event, Ticket
 from tests.oracle.support import NO_DEADLINE, PlannedEvent, ResponsePlan
 
 
 def closed_at(events: list[Event]) -> int | None:
     """When a ticket was closed, by the close or reopening with the latest `at`; None: it is open."""
-    turns = [event for event in events if event["type"] in ("TicketClosed", "TicketReopened")]
+    turns = [event for event in events if event["type"] in TURNS]
     turns.sort(key=lambda event: event["at"])
     return parse(turns[-1]["at"]) if turns and turns[-1]["type"] == "TicketClosed" else None
 
 
 def plan_resolution(ticket: Ticket) -> list[PlannedEvent]:
-    return _ResolutionPlan(ticket).planned if ticket.support().get("resolution") else []
+    return ResolutionPlan(ticket).planned if ticket.support().get("resolution") else []
 
 
-class _ResolutionPlan(ResponsePlan):
+class ResolutionPlan(ResponsePlan):
     """The clock and the rules of severity are those of the first response."""
 
     name, table = "Resolution", "resolution"
@@ -24,6 +24,13 @@ class _ResolutionPlan(ResponsePlan):
     def __init__(self, ticket: Ticket) -> None:
         self.seen: list[Event] = []
         super().__init__(ticket)
+
+    def _catch_up(self, _: int, events: list[Event]) -> None:
+        """The ticket is open when it becomes covered, so of its turns only the last reopening matters."""
+        self.seen = [event for event in events if event["type"] in TURNS][-1:]
+
+    def _has_verdict(self) -> bool:
+        return self.due != NO_DEADLINE and (self.missed or closed_at(self.seen) is not None)
 
     def _is_settled(self) -> bool:
         return self.missed or self.withdrawn or closed_at(self.seen) is not None
@@ -33,12 +40,27 @@ class _ResolutionPlan(ResponsePlan):
             super()._plan_due(now)
 
     def _apply(self, now: int, event: Event) -> None:
-        if event["type"] != "FirstResponseSent":
+        if event["type"] == "Merged":
+            if not self._is_settled() and self.instants(event["wait"], event["spans"])[0] < self.due:
+                self.reached.add("resolution taken over")
+                self.fair, self.spans, self.left = event["wait"], event["spans"], {}
+                self._publish(self.fair, "merged")
+                self._plan_due(now)
+        elif event["type"] != "FirstResponseSent":
             super()._apply(now, event)
+        if self.withdrawn:
+            return
         before = closed_at(self.seen)
         self.seen.append(event)
         closed = closed_at(self.seen)
-        if closed == before or self.withdrawn or self.due == NO_DEADLINE:
+        if closed == before:
+            return
+        if before is not None and closed is None:
+            self.spans += ((before, parse(event["at"])),)
+            self.missed = False
+            if self.is_corrected and self._correct(now, "closed time"):
+                return
+        if self.due == NO_DEADLINE:
             return
         was_missed, self.missed = self.missed, closed is not None and closed > self.due
         if closed is None:

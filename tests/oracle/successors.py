@@ -16,6 +16,14 @@ def charged_for_work(history: History, subscription: str, day: date) -> str | No
     return visited[-1]
 
 
+def successors(history: History, subscription: str) -> list[str]:
+    """The subscriptions in which it goes on, one after the other."""
+    visited = [subscription]
+    while (end := ends_on(history, visited[-1])) and (following := _successor(history, visited, end)):
+        visited.append(following)
+    return visited[1:]
+
+
 def _successor(history: History, visited: list[str], end: date) -> str | None:
     old = visited[-1]
     on_time = [

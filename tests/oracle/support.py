@@ -1,18 +1,15 @@
-"""First-response deadlines and quota years, as a function of the history so far.
+"""First-response deadlines, as a function of the history so far.
 
 After each event of a ticket, all events that it will ever cause are planned again from its opening on, as if
 nothing more were recorded about it. The model emits those that are due and were not emitted before.
 """
 
-from dataclasses import dataclass, field
-from datetime import date
 from fractions import Fraction
 from functools import cache
 from typing import Any, NamedTuple
 
-from tests.oracle.clock import later, next_day, parse, show
-from tests.oracle.history import History, Ticket, ends_on, in_force, starts_on, terms_of
-from tests.oracle.successors import charged_for_work
+from tests.oracle.clock import parse, show
+from tests.oracle.history import Event, Ticket
 from tests.oracle.support_hours import ELAPSED_TIME, MINUTE, OpenMinutes, hours_of_terms
 
 HOUR_MINUTES = 60
@@ -28,6 +25,16 @@ class PlannedEvent(NamedTuple):
     event: dict[str, Any]
 
 
+Span = tuple[int, int]  # from a closing to its reopening
+
+
+class Wait(NamedTuple):
+    """What sets a deadline."""
+
+    severity: str
+    since: int
+
+
 def allowance(body: dict[str, Any], deployment: str, severity: str, table: str = "first_response") -> int:
     """Milliseconds of open time: `30m`, `4h`, or `2bd` of the terms' business day."""
     text = body["support"][table][deployment][severity]
@@ -37,22 +44,37 @@ def allowance(body: dict[str, Any], deployment: str, severity: str, table: str =
 
 
 @cache
-def _instants(support_hours: OpenMinutes, since: int, length: int, percent: Fraction) -> tuple[int, int]:
-    """(due, at risk) of an allowance that starts at an instant."""
-    return support_hours.after(since, length), support_hours.after(since, length * percent / 100)
+def _run_out(hours: OpenMinutes, since: int, length: Fraction | int, spans: tuple[Span, ...]) -> int:
+    """When an allowance that starts at `since` is used up. The clock stands still during the spans."""
+    end = hours.after(since, length)
+    for closed, reopened in spans:
+        if closed <= end and since < reopened:
+            length -= hours.between(since, closed)
+            since = reopened
+            end = hours.after(since, length)
+    return end
 
 
 def plan_events(ticket: Ticket) -> list[PlannedEvent]:
     """Every event that a ticket causes if nothing more is recorded about it, in order."""
-    opened = ticket.events[0][1]
-    if ticket.subscription is None or ticket.terms is None:
-        about = {"account": opened["account"], "ticket": opened["ticket"]}
-        return [PlannedEvent(ticket.events[0][0], True, {"type": "TicketUncovered", **about})]
-    return ResponsePlan(ticket).planned if ticket.support() else []
+    (recorded_at, opened), planned = ticket.events[0], []
+    about = {"account": opened["account"], "ticket": opened["ticket"]}
+    covered = [at for at, event in ticket.events if event["type"] == "Covered"]
+    if covered or ticket.subscription is None:
+        planned.append(PlannedEvent(recorded_at, True, {"type": "TicketUncovered", **about}))
+    if ticket.support():
+        return planned + ResponsePlan(ticket).planned
+    lifted = {"type": "DeadlineLifted", **about, "subscription": ticket.subscription}
+    return planned + [
+        PlannedEvent(at, True, lifted | {"revision": 0, "deadline": "response"}) for at in covered
+    ]
 
 
 class ResponsePlan:
-    """Goes through the events of a covered ticket once, from its opening on."""
+    """Goes through the events of a covered ticket once, from its opening on.
+
+    `fair` is the wait that the corrected rules give. Before the marker, `due` can be that of another one.
+    """
 
     name, table = "Response", "first_response"
 
@@ -60,65 +82,94 @@ class ResponsePlan:
         body = ticket.terms.body
         self.ticket, self.body = ticket, body
         self.grace = body["support"]["news_grace_minutes"] * MINUTE
-        opened = ticket.events[0][1]
-        self.about = {name: opened[name] for name in ("account", "subscription", "ticket")}
+        (now, opened), *events = ticket.events
+        self.about = {
+            "account": ticket.account,
+            "subscription": ticket.subscription,
+            "ticket": opened["ticket"],
+        }
         self.planned: list[PlannedEvent] = []
         self.revision = 0
-        self.received = parse(opened["received_at"])
-        self.severity = opened["severity"]
-        self.due, self.at_risk = self._due_and_at_risk(self.received)
+        self.is_corrected = ticket.is_after_marker
+        self.severity, self.received = opened["severity"], parse(opened["received_at"])
+        self.earliest = 0  # no wait begins before the ticket was covered
+        self.left: dict[str, tuple[int, Wait]] = {}  # when it last left each severity, and with which wait
+        self.spans: tuple[Span, ...] = ()  # the closed time that the corrected rules leave out
         self.reached: set[str] = set()  # as in History
-        self._keep_clock(self.received, "received")
         self.planned_risks: set[int] = set()  # each due instant that has a ResponseAtRisk
-        self.missed = self.withdrawn = False
+        self.missed = self.withdrawn = self.void = False
         self.response_at: int | None = None  # the earliest response
-        (recorded_at, _), *later_events = self.ticket.events
-        self._plan_due(recorded_at)
-        for at, event in later_events:
+        types = [event["type"] for _, event in events]
+        uncovered = [event for _, event in events[: types.index("Covered") + 1]] if "Covered" in types else []
+        if uncovered:
+            now, events = events[len(uncovered) - 1][0], events[len(uncovered) :]
+            self.severity = [one["severity"] for one in (opened, *uncovered) if "severity" in one][-1]
+            self.received = self.earliest = now
+            self.is_corrected = True
+        self.fair = Wait(self.severity, self.received)
+        self._publish(self.fair, "received")
+        self._plan_due(now)
+        if uncovered:
+            self._catch_up(now, uncovered)
+        for at, event in events:
             self._pass_time(until=at)
             self._apply(at, event)
         self._pass_time(until=None)
 
-    def _table_and_clock(self, since: int) -> tuple[str, OpenMinutes]:
-        """The table with the allowance of a wait that begins at `since`, and the hours in which it runs."""
+    def _catch_up(self, now: int, events: list[Event]) -> None:
+        """Takes in what happened before the ticket was covered."""
+        if self.due == NO_DEADLINE:
+            self._plan(now, "DeadlineLifted", revision=0, deadline="response")
+        if responses := [event for event in events if event["type"] == "FirstResponseSent"]:
+            self.reached.add("answered before it was covered")
+            self._apply(now, min(responses, key=lambda event: event["at"]))
+
+    def _table_and_clock(self, wait: Wait) -> tuple[str, OpenMinutes]:
+        """The table with the allowance of a wait, and the hours in which it runs."""
         table = self.body["support"].get("out_of_hours") if self.table == "first_response" else None
         if (
             table
-            and table[self.ticket.deployment][self.severity]
-            and not hours_of_terms(self.body).is_open(since)
+            and table[self.ticket.deployment][wait.severity]
+            and not hours_of_terms(self.body).is_open(wait.since)
         ):
             return "out_of_hours", ELAPSED_TIME
-        return self.table, hours_of_terms(self.body, self.severity)
+        return self.table, hours_of_terms(self.body, wait.severity)
 
-    def _keep_clock(self, since: int, cause: str) -> None:
-        """Lateness runs on the clock of the wait that gave the due."""
-        table, self.support_hours = self._table_and_clock(since)
+    def _publish(self, wait: Wait, cause: str) -> None:
+        """Makes the wait's deadline the ticket's. Lateness runs on the clock of that wait."""
+        self.due, self.at_risk = self.instants(wait, self.spans if self.is_corrected else ())
+        table, self.support_hours = self._table_and_clock(wait)
         self.is_out_of_hours = table == "out_of_hours"
         if self.is_out_of_hours:
             support = self.body["support"]
             self.reached.add(f"{cause} out of hours")
-            if self.severity in support.get("always_open", []):
+            if wait.severity in support.get("always_open", []):
                 self.reached.add("always open out of hours")
-            if hours_of_terms({**self.body, "support": {**support, "holidays": []}}).is_open(since):
+            if hours_of_terms({**self.body, "support": {**support, "holidays": []}}).is_open(wait.since):
                 self.reached.add("holiday out of hours")
 
-    def _due_and_at_risk(self, since: int) -> tuple[int, int]:
+    def instants(self, wait: Wait, spans: tuple[Span, ...]) -> tuple[int, int]:
+        """(due, at risk) of a wait."""
         percent = Fraction(self.body["support"]["at_risk_percent"])
-        table, hours = self._table_and_clock(since)
-        text = self.body["support"][table][self.ticket.deployment][self.severity]
+        table, hours = self._table_and_clock(wait)
+        text = self.body["support"][table][self.ticket.deployment][wait.severity]
         if text is None:
             return NO_DEADLINE, NO_DEADLINE
         if text == "nbd":
-            length = hours.between(since, hours.next_closing(since))
+            length = hours.between(wait.since, hours.next_closing(wait.since))
         else:
-            length = allowance(self.body, self.ticket.deployment, self.severity, table)
-        return _instants(hours, since, length, percent)
+            length = allowance(self.body, self.ticket.deployment, wait.severity, table)
+        due, at_risk = (_run_out(hours, wait.since, one, spans) for one in (length, length * percent / 100))
+        return due, at_risk
 
     def _plan(self, due: int, kind: str, immediate: bool = True, **more: Any) -> None:
         self.planned.append(PlannedEvent(due, immediate, {"type": kind, **self.about, **more}))
 
     def _is_settled(self) -> bool:
         return self.missed or self.withdrawn or self.response_at is not None
+
+    def _has_verdict(self) -> bool:
+        return self.due != NO_DEADLINE and (self.missed or self.response_at is not None)
 
     def _pass_time(self, until: int | None) -> None:
         """Plans what becomes due by `until` if nothing is recorded before."""
@@ -132,23 +183,21 @@ class ResponsePlan:
             self.missed = True
             self._plan(missed_at, f"{self.name}Missed", immediate=False, due_at=show(self.due))
 
-    def _apply(self, now: int, event: dict[str, Any]) -> None:
+    def _apply(self, now: int, event: Event) -> None:
         kind = event["type"]
-        if kind == "TicketWithdrawn":
+        if kind == "RulesCorrected":
+            self.is_corrected = True
+            if not self._is_settled() and self.due != NO_DEADLINE:
+                self._correct(now, f"{self.name} corrected at the marker")
+        elif kind == "TicketWithdrawn":
+            if event.get("void") is True and not self.void:
+                self.void = True
+                if self._has_verdict():
+                    self.reached.add(f"{self.name} void")
+                    self._lift(now)
             self.withdrawn = True
         elif kind == "SeverityChanged" and event["severity"] != self.severity:
-            raised = SEVERITIES.index(event["severity"]) > SEVERITIES.index(self.severity)
-            self.severity, at = event["severity"], parse(event["at"])
-            if not self._is_settled() and at <= self.due:
-                since = at if raised else self.received
-                new = self._due_and_at_risk(since)
-                if (new[0] < self.due) if raised else (new[0] > self.due):
-                    self.due, self.at_risk = new
-                    self._keep_clock(since, "raised" if raised else "lowered")
-                    if self.due == NO_DEADLINE:
-                        self.revision += 1
-                        self._plan(now, "DeadlineLifted", revision=self.revision, deadline=self.name.lower())
-            self._plan_due(now)
+            self._change_severity(now, event["severity"], parse(event["at"]))
         elif kind == "FirstResponseSent" and not self.withdrawn:
             at = parse(event["at"])
             if self.response_at is None or at < self.response_at:
@@ -163,6 +212,41 @@ class ResponsePlan:
                         now, "ResponseLate", **about, late_by_ms=self.support_hours.between(self.due, at)
                     )
 
+    def _correct(self, now: int, rule: str) -> bool:
+        """Publishes the deadline of the corrected rules if it is another one. Returns whether it is."""
+        if self.instants(self.fair, self.spans)[0] == self.due:
+            return False
+        self.reached.add(rule)
+        self._publish(self.fair, "corrected")
+        if self.due == NO_DEADLINE:
+            self._lift(now)
+        self._plan_due(now)
+        return True
+
+    def _change_severity(self, now: int, severity: str, at: int) -> None:
+        before, self.severity = self.severity, severity
+        if not self._is_settled() and at <= self.due:
+            is_raised = SEVERITIES.index(severity) > SEVERITIES.index(before)
+            ordinary = Wait(severity, max(at, self.earliest) if is_raised else self.received)
+            due = self.instants(ordinary, self.spans if self.is_corrected else ())[0]
+            wait = ordinary if (due < self.due if is_raised else due > self.due) else None
+            self.left[before], self.fair = (at, self.fair), wait or self.fair
+            left_at, earlier = self.left.pop(severity, (0, self.fair))
+            if at - left_at <= HOUR_MINUTES * MINUTE:
+                self.fair = earlier
+                if self.is_corrected:
+                    self.reached.add(f"{self.name} returns {'up' if is_raised else 'down'}")
+                    wait = earlier if self.instants(earlier, self.spans)[0] != self.due else None
+            if wait:
+                self._publish(wait, "raised" if is_raised else "lowered")
+                if self.due == NO_DEADLINE:
+                    self._lift(now)
+        self._plan_due(now)
+
+    def _lift(self, now: int) -> None:
+        self.revision += 1
+        self._plan(now, "DeadlineLifted", revision=self.revision, deadline=self.name.lower())
+
     def _plan_due(self, now: int) -> None:
         if self.due == NO_DEADLINE:
             return
@@ -176,143 +260,3 @@ class ResponsePlan:
             at_risk_at=show(self.at_risk),
             terms=self.ticket.terms.version if self.ticket.terms else None,
         )
-
-
-# Quota years
-
-
-@dataclass
-class Year:
-    """What was last published about a subscription year."""
-
-    quota: int
-    terms: str
-    used: dict[str, int]  # minutes by ticket, none of them 0
-    warned: set[Any] = field(default_factory=set)
-
-
-def _quota_rule(history: History, subscription: str, first: date) -> dict[str, Any] | None:
-    """A year's section `quota`, with `chf_per_hour` in the subscription's currency; None: it has no quota."""
-    rule = terms_of(history, subscription, first).body["quota"]
-    if rule is None or not rule.get("per_hour"):
-        return rule
-    price = rule["per_hour"].get(history.starts[subscription]["currency"])
-    history.reached.add("quota by currency" if price else "currency without quota")
-    return {**rule, "chf_per_hour": price} if price else None
-
-
-def years_due(history: History, subscription: str, until: int) -> list[tuple[int, date]]:
-    """(due, first day) of the years with a quota that begin by `until` and before the window's end."""
-    origin, ends = starts_on(history, subscription), ends_on(history, subscription)
-    due, number = [], 0
-    while history.day_start(first := later(origin, 12 * number)) <= until and (ends is None or first < ends):
-        if _quota_rule(history, subscription, first) is not None:
-            due.append((history.day_start(first), first))
-        number += 1
-    return due
-
-
-def price_days(history: History, subscription: str) -> list[int]:
-    """The midnights at which a new price takes effect."""
-    changes = history.changes.get(subscription, [])
-    return [
-        history.day_start(date.fromisoformat(one["effective_on"]))
-        for one in changes
-        if one.get("price") is not None
-    ]
-
-
-def year_after(history: History, subscription: str, first: date) -> date:
-    """The first day of the year after the one that begins on `first`."""
-    origin, number = starts_on(history, subscription), 1
-    while later(origin, 12 * number) <= first:
-        number += 1
-    return later(origin, 12 * number)
-
-
-def quota_minutes(history: History, subscription: str, first: date, today: date) -> int:
-    """An hour for each full `chf_per_hour` of the highest annual price of the year's dates up to today."""
-    quota = _quota_rule(history, subscription, first)
-    if quota is None:
-        return 0
-    highest_prices = _highest(history, subscription, first)
-    price = Fraction(highest_prices[min(max((today - first).days, 0) + 1, len(highest_prices)) - 1])
-    annual = (
-        price * {"year": 1, "half-year": 2, "quarter": 4, "month": 12}[history.starts[subscription]["term"]]
-    )
-    hours = annual // Fraction(quota["chf_per_hour"])
-    return int(hours) * HOUR_MINUTES
-
-
-def _highest(history: History, subscription: str, first: date) -> list[str]:
-    """For each date of the year the highest price in force on it or before; computed once for each change."""
-    key = (subscription, first, len(history.changes.get(subscription, [])))
-    if key not in history.highest_prices:
-        changes = history.changes.get(subscription, [])
-        turns = {first} | {date.fromisoformat(one["effective_on"]) for one in changes}
-        day, after, highest = first, year_after(history, subscription, first), "0"
-        prices: list[str] = []
-        while day < after:
-            if day in turns:
-                price = in_force(history, subscription, "price", day)
-                highest = max(highest, price, key=Fraction)
-            prices.append(highest)
-            day = next_day(day)
-        history.highest_prices[key] = prices
-    return history.highest_prices[key]
-
-
-def work(history: History, subscription: str, first: date) -> dict[str, int]:
-    """Minutes of each ticket that count in the year; no ticket with none."""
-    after = year_after(history, subscription, first)
-    minutes_by_ticket: dict[str, int] = {}
-    for name, ticket in history.tickets.items():
-        if ticket.subscription is None or ticket.kind() != "account":
-            continue
-        for minutes, at in ticket.entries().values():
-            day = history.local_date(at)
-            if not (first <= day < after and minutes):
-                continue
-            if charged_for_work(history, ticket.subscription, day) != subscription:
-                continue
-            if ticket.subscription != subscription and day < history.decided.get(subscription, date.min):
-                history.reached.add("year that was over at the marker")
-                continue
-            minutes_by_ticket[name] = minutes_by_ticket.get(name, 0) + minutes
-    return minutes_by_ticket
-
-
-def recompute_year(
-    history: History, subscription: str, first: date, today: date, year: Year | None
-) -> tuple[Year, list[dict[str, Any]]]:
-    """The new state of a year, and the events that lead to it; `year` is None when it opens."""
-    terms = terms_of(history, subscription, first)
-    quota = quota_minutes(history, subscription, first, today)
-    rule, emitted = _quota_rule(history, subscription, first), []
-    used = {} if rule is None else work(history, subscription, first)
-    account = history.starts[subscription]["account"]
-    about = {"account": account, "subscription": subscription, "year_starts_on": first.isoformat()}
-
-    before = year.used if year else used
-    running = sum(before.values())
-    if year is None or (year.quota, year.terms) != (quota, terms.version):
-        kind = "QuotaChanged" if year else "QuotaOpened"
-        figures = {"quota_minutes": quota, "used_minutes": running, "terms": terms.version}
-        emitted.append({"type": kind, **about, **figures})
-    for ticket in sorted(before.keys() | used.keys()):
-        if before.get(ticket, 0) != used.get(ticket, 0):
-            running += used.get(ticket, 0) - before.get(ticket, 0)
-            figures = {"ticket": ticket, "used_minutes": running, "quota_minutes": quota}
-            emitted.append({"type": "QuotaUsed", **about, **figures})
-    warned = set()
-    percents = set(rule["warn_percent"]) if rule else year.warned if year else set()
-    for percent in sorted(percents):
-        crossed = running > 0 and running * 100 >= percent * quota
-        was_warned = year is not None and percent in year.warned
-        if crossed:
-            warned.add(percent)
-        if crossed != was_warned:
-            kind = "QuotaWarned" if crossed else "QuotaRestored"
-            figures = {"percent": percent, "used_minutes": running, "quota_minutes": quota}
-            emitted.append({"type": kind, **about, **figures})
-    return Year(quota, terms.version, used, warned), emitted

@@ -14,6 +14,7 @@ import pytest
 
 from tests.effort import tries
 from tests.oracle.compare import (
+    compare_corrected_history,
     compare_exclusion_history,
     compare_history,
     compare_plan_history,
@@ -28,11 +29,13 @@ from tests.oracle.compare import (
 from tests.oracle.history import Event
 from tests.oracle.model import Line, Oracle, end_of_history
 from tests.oracle.random_calendars import compare_support_hours
+from tests.oracle.random_corrected_histories import corrected_history
 from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_successor_histories import successor_history
 from tests.oracle.random_v3_histories import v3_history
 from tests.oracle.random_v4_histories import v4_history
 from tests.oracle.random_v5_histories import v5_history
+from tests.oracle.resolution import ResolutionPlan
 from tests.oracle.support import ResponsePlan
 
 # These histories are slow, so their sample is chosen: few seeds that together reach every rule.
@@ -78,7 +81,21 @@ EXCLUSION_RULES = {
 }
 SUCCESSOR_SAMPLE = (1, 6, 12, 15, 19, 25, 29, 30, 31, 40, 44, 49)
 SUCCESSOR_RULES = {"named successor", "successor in two steps", "year that was over at the marker"}
+CORRECTED_SAMPLE = (0, 8, 14, 18, 29, 38, 42, 43)
+CORRECTED_RULES = {
+    *(f"{name} returns {way}" for name in ("Response", "Resolution") for way in ("up", "down")),
+    *(
+        f"{name} {case}"
+        for name in ("Response", "Resolution")
+        for case in ("void", "corrected at the marker")
+    ),
+    *(f"covered by {kind}" for kind in ("SubscriptionStarted", "SubscriptionCancelled")),
+    *("covered by TicketReopened", "covered by RulesCorrected", "answered before it was covered"),
+    *("closed time", "resolution taken over", "work of a merged ticket"),
+    *("quota of a better plan", "year that opens late"),
+}
 SAMPLES: dict[object, Sequence[int]] = {
+    compare_corrected_history: CORRECTED_SAMPLE,
     compare_exclusion_history: EXCLUSION_SAMPLE,
     compare_successor_history: SUCCESSOR_SAMPLE,
     compare_v3_history: V3_SAMPLE,
@@ -105,6 +122,7 @@ def pool() -> Iterator[ProcessPoolExecutor]:
         (compare_history, 2_000),
         (compare_support_history, 2_000),
         (compare_successor_history, 1_000),
+        (compare_corrected_history, 1_000),
         (compare_plan_history, 500),
         (compare_plan_support_history, 500),
         (compare_v3_history, 500),
@@ -130,6 +148,7 @@ def reached_rules(lines: list[Line]) -> set[str]:
     oracle = Oracle(end_of_history(lines))
     emitted = [event for line in lines for event in oracle.apply(line)]
     plans = [ResponsePlan(ticket) for ticket in oracle.history.tickets.values() if ticket.support()]
+    plans += [ResolutionPlan(plan.ticket) for plan in plans if plan.ticket.support().get("resolution")]
     reached = oracle.history.reached.union(*(plan.reached for plan in plans), cases_of_years(emitted))
     return reached | {event["type"] for event in emitted}
 
@@ -171,6 +190,7 @@ def cases_of_years(emitted: list[Event]) -> Iterator[str]:
         (v5_history, V5_SAMPLE, V5_RULES),
         (exclusion_history, EXCLUSION_SAMPLE, EXCLUSION_RULES),
         (successor_history, SUCCESSOR_SAMPLE, SUCCESSOR_RULES),
+        (corrected_history, CORRECTED_SAMPLE, CORRECTED_RULES),
     ],
 )
 def test_the_sample_reaches_each_rule_of_its_form(

@@ -191,7 +191,7 @@ def test_a_void_ticket_loses_its_misses_and_its_credit(merged_into):
     assert list(totals(desk.emitted).values()) == ["13.70"]
     emitted = desk.tell("13:00", events.TicketWithdrawn, ticket="T-2", merged_into=merged_into, void=True)
     assert names(emitted) == ["DeadlineLifted", "DeadlineLifted", "CreditAdjusted"]
-    assert list(totals(desk.emitted).values()) == ["0.00"]
+    assert totals(desk.emitted) == {}
     assert [desk.outcomes(one) for one in ("T-1", "T-2")] == [("met", "met"), ("withdrawn", None)]
 
 
