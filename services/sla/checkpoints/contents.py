@@ -103,14 +103,14 @@ def _encode_tickets(history: History) -> dict[str, bytes]:
             is_kept = (ticket.response_at is None and not ticket.withdrawn) or name in late
         else:
             key = uncovered_key(ticket.account)
-            is_kept = min(ending.answered_at, ending.withdrawn_at, ending.closed_at) == NEVER
+            is_kept = min(ending.answered_at, ending.withdrawn_at) == NEVER
         if is_kept:
             kept.setdefault(key, {})[name] = replace(ticket, work={}, resolution=None)
     return {key: encode_state(tickets) for key, tickets in kept.items()}
 
 
 def uncovered_key(account: str) -> str:
-    """The name under which the account's waiting, uncovered tickets are kept, which may yet be late."""
+    """The name under which the account's unanswered, uncovered tickets are kept, which may yet be late."""
     return f"uncovered/{account}"
 
 
