@@ -31,6 +31,7 @@ from shared.kafka.blocking_reader import Record
 from shared.kafka.ordered_producer import partition_of
 from shared.topics import JOURNAL
 from tests.effort import tries
+from tests.oracle.random_corrected_histories import corrected_history
 from tests.oracle.random_exclusions import add_exclusions, exclusion_history
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
@@ -169,6 +170,7 @@ def edge_exclusions(seed):
         v5_history,
         exclusion_history,
         edge_exclusions,
+        corrected_history,
     ],
 )
 @pytest.mark.parametrize("seed", range(tries(24)))
@@ -202,6 +204,7 @@ def test_a_later_file_has_every_fact_of_an_earlier_one_and_shows_what_was_true_t
         (plan_history, [*range(tries(12)), 176]),
         (support_history, range(tries(12))),
         (plan_support_history, [*range(tries(12)), 966]),
+        (corrected_history, range(tries(40))),
         (v3_history, range(tries(8))),
         (v4_history, range(tries(16))),
         (v5_history, range(tries(16))),
@@ -240,6 +243,7 @@ def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(
         (history, range(tries(12))),
         (plan_history, [*range(tries(12)), 13]),
         (plan_support_history, range(tries(12))),
+        (corrected_history, range(tries(40))),
         (v3_history, [*range(tries(8)), 5, 7, 26, 29, 65]),
         (v4_history, range(tries(16))),
         (v5_history, range(tries(16))),

@@ -27,6 +27,7 @@ from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.security.signatures import public_pem, sign
 from tests.audit.test_evidence import Entries, edge_history
 from tests.effort import tries
+from tests.oracle.random_corrected_histories import corrected_history
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_v4_histories import v4_history
@@ -156,7 +157,8 @@ def test_an_erasure_cannot_pass_for_the_probes_own(story):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "random_history", [edge_history, history, plan_history, plan_support_history, v4_history, v5_history]
+    "random_history",
+    [edge_history, history, plan_history, plan_support_history, v4_history, v5_history, corrected_history],
 )
 @pytest.mark.parametrize("seed", range(tries(12)))
 def test_an_honest_vendor_is_never_accused(random_history, seed):

@@ -36,6 +36,7 @@ from shared.figures.late_wording import word_late_fact
 from shared.kafka.blocking_reader import Record
 from shared.terms.credit_periods import read_period
 from tests.effort import tries
+from tests.oracle.random_corrected_histories import corrected_history
 from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
@@ -596,6 +597,7 @@ def test_late_facts_lead_to_what_the_projection_has_published():
             v4_history,
             v5_history,
             exclusion_history,
+            corrected_history,
         ],
         range(tries(12)),
     ):

@@ -29,6 +29,7 @@ from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_keys import granted_credits
 from shared.calendar import day_start, local_date
 from tests.effort import tries
+from tests.oracle.random_corrected_histories import corrected_history
 from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
@@ -46,6 +47,7 @@ SEEDS = {
     history: range(tries(12)),
     support_history: range(tries(16)),
     exclusion_history: range(tries(24)),
+    corrected_history: range(tries(40)),
 }
 NEVER_LATE = (
     *(

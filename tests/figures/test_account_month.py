@@ -17,6 +17,7 @@ from garant.time import MINUTE, parse_instant
 from services.sla.figures.account_month import read_account_month
 from services.sla.figures.report_months import tally_account
 from tests.figures.replicas import replica_of
+from tests.oracle.random_corrected_histories import corrected_history
 from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_successor_histories import successor_history
@@ -275,7 +276,7 @@ def test_the_outages_of_a_closed_month_add_up_to_its_downtime(random_history, se
 
 
 @pytest.mark.parametrize("seed", [0, 1, *(pytest.param(one, marks=pytest.mark.slow) for one in range(2, 8))])
-@pytest.mark.parametrize("random_history", [plan_support_history, successor_history])
+@pytest.mark.parametrize("random_history", [plan_support_history, successor_history, corrected_history])
 def test_the_work_that_is_listed_adds_up_to_the_quota_that_is_used(random_history, seed):
     story = story_of(random_history(seed))
     replica, years = replica_of(story), {}

@@ -19,9 +19,11 @@ from garant.terms import BUILT_IN
 from garant.time import DAY
 from services.sla.figures import report_store
 from services.sla.figures.period_figures import month_of_credit
+from services.sla.figures.responses import counted_severity
 from services.sla.projections.measures.subscriptions import daily_rate
 from shared import calendar
 from tests.figures.reported_story import Reported
+from tests.oracle.random_corrected_histories import corrected_history
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
@@ -60,6 +62,7 @@ def counts_of_events(story):
     zone, last, severities, received = story.projection.history.terms.zone, {}, {}, {}
     for name, ticket in story.projection.history.tickets.items():
         received[name] = f"{calendar.local_date(ticket.received_at, zone):%Y-%m}"
+        severities[name] = counted_severity(ticket)
     outcomes = {
         events.ResponseMet: "in_time",
         events.ResponseLate: "late",
@@ -75,8 +78,8 @@ def counts_of_events(story):
                 one, zone, story.projection.history.subscriptions[one.subscription].ends_on
             )
             last[one.credit] = one.account, month, {f"credits {one.currency}": one.total}
-        elif isinstance(one, events.ResponseDue):
-            severities[one.ticket] = one.severity
+        elif isinstance(one, events.DeadlineLifted) and one.deadline == "response":
+            last.pop(one.ticket, None)
         elif type(one) in outcomes:
             last[one.ticket] = one.account, received[one.ticket], {outcomes[type(one)]: 1}
         elif isinstance(one, events.QuotaOpened | events.QuotaUsed):
@@ -90,7 +93,8 @@ def counts_of_events(story):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "make_history", [history, support_history, plan_history, plan_support_history, v4_history]
+    "make_history",
+    [history, support_history, plan_history, plan_support_history, v4_history, corrected_history],
 )
 def test_months_customers_and_events_agree_in_random_histories(make_history):
     seen = Counter()
@@ -129,7 +133,8 @@ def test_months_customers_and_events_agree_in_random_histories(make_history):
         assert report.total.uptime.lowest_percent == lowest, seed
         assert_fees_are_the_daily_rates(story, report)
         seen += by_month
-    assert seen["used"] if "support" in make_history.__name__ else seen["missed"] and seen["credits CHF"]
+    has_work = make_history in (support_history, plan_support_history, corrected_history)
+    assert seen["used"] if has_work else seen["missed"] and seen["credits CHF"]
 
 
 def assert_fees_are_the_daily_rates(story, report):

@@ -17,6 +17,7 @@ from garant.events.codec import Undecodable, decode_event, encode_state, state_d
 from garant.time import DAY, format_instant, parse_instant
 from services.sla.runtime.sla_snapshots import Snapshot
 from tests.effort import tries
+from tests.oracle.random_corrected_histories import corrected_history
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
@@ -32,7 +33,7 @@ def lines_of(history: list[dict[str, Any]]) -> list[Line]:
 
 
 SEEDS = st.integers(0, 2_000)
-RANDOM_HISTORIES = history, support_history, plan_history, plan_support_history, v4_history
+RANDOM_HISTORIES = history, support_history, plan_history, plan_support_history, v4_history, corrected_history
 any_history = st.one_of(*map(SEEDS.map, RANDOM_HISTORIES)).map(lines_of)
 """The histories that tests/oracle compares."""
 
