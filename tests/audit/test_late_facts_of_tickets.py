@@ -70,3 +70,11 @@ def test_a_backdated_closing_is_judged_by_the_deadline_that_a_merge_brought():
     desk.tell("14:10", events.TicketWithdrawn, ticket="T-2", merged_into="T-1", void=True)
     desk.do("15:30", events.TicketClosed("A-1", "T-1", instant(on("14:50"))))
     assert [(one.kind, one.resolution_missed_before) for one in late(desk)] == [("closing", True)]
+
+
+def test_a_withdrawal_before_the_marker_is_not_described_as_a_merge():
+    desk = Desk(marked=False)
+    desk.open("09:00")
+    desk.do("13:00", events.TicketWithdrawn("A-1", "T-1", instant(on("09:30")), "T-2", void=True))
+    desk.pass_time("2026-12-02 00:00")
+    assert {(one.kind, one.detail) for one in late(desk)} == {("withdrawal", "")}

@@ -64,7 +64,7 @@ def _of_account(shared: SharedFacts, account: str) -> Iterator[LateFact]:
     tickets: dict[str, list[Fact]] = {}
     tickets_of: dict[str | None, list[list[Fact]]] = {}
     moved: dict[int, list[Fact]] = {}
-    for fact in shared.of_account(account):
+    for fact in (_without_ignored_fields(one, shared.history) for one in shared.of_account(account)):
         match event := fact.event:  # what comes before a start or an opening was rejected
             case events.TicketOpened():
                 if event.ticket not in tickets:
@@ -92,6 +92,14 @@ def _of_account(shared: SharedFacts, account: str) -> Iterator[LateFact]:
                 for facts in tickets_of.get(predecessor, ())
             ]
             yield from _Finder(shared, subscription, own, tickets_of.get(name, []), moved).find(inherited)
+
+
+def _without_ignored_fields(fact: Fact, history: History) -> Fact:
+    """Before the marker, a withdrawal makes nothing void, so it must not be described as spam or a merge."""
+    is_corrected = history.rules_corrected and fact.offset > history.marker_offset
+    if is_corrected or not isinstance(fact.event, events.TicketWithdrawn):
+        return fact
+    return replace(fact, event=replace(fact.event, merged_into=None, void=False))
 
 
 class _Finder:
