@@ -23,10 +23,12 @@ def in_service(history: History) -> set[tuple[str, str]]:
 
 def serve_tickets(history: History, before: set[tuple[str, str]]) -> None:
     """Notes who serves which ticket after a start or a new end. `before`: `in_service` before that event."""
-    pairs = in_service(history)
-    for name, subscription in pairs - before:
-        if (name, history.tickets[name].served_by) not in pairs:
-            history.tickets[name].served_by = subscription
+    for name, subscription in in_service(history) - before:
+        history.tickets[name].offers.append(subscription)
+
+
+def _served_by(history: History, ticket: Ticket) -> str | None:
+    return next((one for one in ticket.offers if active(history, one, _day(history, ticket))), None)
 
 
 def coverable_tickets(history: History) -> list[str]:
@@ -34,7 +36,7 @@ def coverable_tickets(history: History) -> list[str]:
     found = [
         (ticket.account, name)
         for name, subscription in in_service(history)
-        if (ticket := history.tickets[name]).served_by == subscription
+        if _served_by(history, ticket := history.tickets[name]) == subscription
         if ticket.is_open() and not ticket.instants("TicketWithdrawn")
     ]
     return [name for _, name in sorted(found)] if history.marked_at is not None else []
@@ -42,7 +44,7 @@ def coverable_tickets(history: History) -> list[str]:
 
 def cover(history: History, ticket: Ticket, now: int) -> None:
     """Gives a ticket the terms, plan and deployment of its day under the subscription that serves it."""
-    subscription, day = str(ticket.served_by), _day(history, ticket)
+    subscription, day = str(_served_by(history, ticket)), _day(history, ticket)
     ticket.subscription, ticket.terms = subscription, terms_of(history, subscription, day)
     ticket.deployment = in_force(history, subscription, "deployment", day)
     ticket.events.append((now, {"type": "Covered"}))

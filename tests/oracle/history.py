@@ -37,7 +37,7 @@ class Ticket:
     deployment: str
     events: list[tuple[int, Event]]
     is_after_marker: bool = False  # it was opened after the marker
-    served_by: str | None = None  # the subscription that will cover it as soon as it is open
+    offers: list[str] = field(default_factory=list)  # the subscriptions that may cover it once it is open
     works_for: str | None = None  # the earlier subscription of a ticket that was merged into it
 
     @property

@@ -81,7 +81,7 @@ def handle_event(
             current = _warning_id("at-risk", event, event.due_at)
             _cancel_notifications(connection, event, ("at-risk",), "the deadline has moved", keep=current)
         case events.DeadlineLifted():
-            _cancel_notifications(connection, event, ("at-risk",), "the deadline was lifted")
+            _cancel_notifications(connection, event, ("at-risk", "missed"), "the deadline was lifted")
         case events.ResponseAtRisk() | events.ResolutionAtRisk():
             notify("at-risk", _warning_id("at-risk", event, event.due_at), event)
         case events.ResponseMissed() | events.ResolutionMissed():

@@ -189,12 +189,10 @@ class Tickets:
         return emitted + self._resolve(name, ticket, ResolutionClock.start)
 
     def _try_cover(self, name: str) -> list[EmittedEvent]:
-        history, ticket = self.history, self.history.tickets[name]
-        if not self._uncovered.can_be_covered(ticket):
+        history = self.history
+        if (covered_by := self._uncovered.find_cover(history.tickets[name])) is None:
             return []
-        return self.apply_outside(
-            name, OutsideChange(history.position, history.recorded_at, ticket.served_by)
-        )
+        return self.apply_outside(name, OutsideChange(history.position, history.recorded_at, covered_by))
 
     def _cover_late(self, name: str, ticket: TicketHistory, covered_by: str, now: int) -> list[EmittedEvent]:
         """Covers an uncovered ticket from `now` (ms). An earlier response is in time, and all work counts."""

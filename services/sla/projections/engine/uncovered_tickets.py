@@ -32,23 +32,24 @@ class UncoveredTickets:
 
     def offer(self, subscription: SubscriptionHistory, since: date) -> list[str]:
         """Offers a subscription whose service has changed from the date `since` on to the tickets that it now
-        serves, and returns their sorted ids. A ticket keeps the first subscription that serves it."""
+        serves, and returns their sorted ids."""
         tickets, served = self._history.tickets, []
         for name, received_at in sorted(self._received_at.get(subscription.account, {}).items()):
             day = calendar.local_date(received_at, self._history.terms.zone)
             if since <= day and is_active(subscription, day):
                 served.append(name)
-                if not self._is_served(ticket := tickets[name]):
-                    ticket.served_by = subscription.subscription
+                if subscription.subscription not in (ticket := tickets[name]).offers:
+                    ticket.offers += (subscription.subscription,)
                     tickets[name] = ticket
         return served
 
-    def can_be_covered(self, ticket: TicketHistory) -> bool:
-        """Whether the corrected rules cover the ticket now: it is open, and was received in service."""
-        is_open = ticket.ending is not None and ticket.ending.closed_at == NEVER and not ticket.withdrawn
-        return self._history.rules_corrected and is_open and not ticket.covered and self._is_served(ticket)
-
-    def _is_served(self, ticket: TicketHistory) -> bool:
-        subscription = self._history.subscriptions.get(ticket.served_by or "")
-        day = calendar.local_date(ticket.received_at, self._history.terms.zone)
-        return subscription is not None and is_active(subscription, day)
+    def find_cover(self, ticket: TicketHistory) -> str | None:
+        """Returns the subscription that now covers an open, uncovered ticket by the corrected rules, or None.
+        It is the first of those offered that is still in service on the ticket's day."""
+        history, ending = self._history, ticket.ending
+        is_open = ending is not None and ending.closed_at == NEVER and not ticket.withdrawn
+        if not history.rules_corrected or not is_open or ticket.covered:
+            return None
+        day = calendar.local_date(ticket.received_at, history.terms.zone)
+        offered = (history.subscriptions[name] for name in ticket.offers if name in history.subscriptions)
+        return next((one.subscription for one in offered if is_active(one, day)), None)

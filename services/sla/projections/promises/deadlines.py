@@ -181,8 +181,8 @@ class TicketHistory(Struct, array_like=True, gc=False):
     """For each earlier severity, when the ticket last left it (ms), and the basis that it had then."""
     void: bool = False
     """Whether the ticket was withdrawn as spam or as a duplicate, and so counts in no figure."""
-    served_by: str | None = None
-    """For an uncovered ticket, a subscription that has turned out to be in service on its day."""
+    offers: tuple[str, ...] = ()
+    """For an uncovered ticket, the subscriptions that have turned out to be in service on its day."""
     predecessor: str | None = None
     """The earlier subscription of a ticket that was merged into this one with its work."""
     outside_changes: tuple[OutsideChange, ...] = ()
@@ -307,8 +307,7 @@ def record_response(
         return []
     if ticket.response_at is not None and at >= ticket.response_at:
         return []
-    ticket.response_at = at
-    ticket.timer_at = None
+    ticket.response_at, ticket.timer_at, ticket.left = at, None, {}
     if ticket.due_at == NEVER:
         return []
     ids = ticket.account, ticket.subscription, name, Instant(ticket.due_at), Instant(at)

@@ -280,6 +280,14 @@ def test_a_closed_ticket_is_covered_when_it_is_reopened_and_a_withdrawn_one_neve
     assert (desk.ticket().subscription, desk.ticket("T-2").covered) == ("S-1", False)
 
 
+def test_a_reopened_ticket_is_covered_by_the_subscription_that_still_serves_its_day():
+    desk = lapsed(BUILT_IN)
+    desk.tell("09:30", events.TicketClosed)
+    desk.do("10:00", cancelled(None), started("S-2"), cancelled("2026-11-20"))
+    desk.tell("11:00", events.TicketReopened)
+    assert desk.ticket().subscription == "S-2"
+
+
 @pytest.mark.parametrize(
     "event", [started("S-2", starts_on="2026-11-24"), started("S-2", "A-2"), cancelled("2026-11-23")]
 )
