@@ -52,6 +52,10 @@ Shorter text, such as "Merci", may equal a line of an earlier email by chance.""
 _INSERTED_LEAST = 300
 """The fewest characters that count as a further quote inside or below a quote. The limit is high, because an
 answer written there may repeat an earlier sentence."""
+_WHOLE_LEAST = 20
+"""The fewest characters that count as a quote of a whole email, unless that email is the latest."""
+_WITH_BANNER_MOST = 1_000
+"""The most characters of a mail server's banner and a short email together."""
 
 
 class Passage(NamedTuple):
@@ -86,6 +90,8 @@ class QuotedHistory:
         self._texts: set[tuple[str, bool]] = set()
         self._places: dict[str, tuple[_Section, int]] = {}
         self._subjects: dict[str, set[str]] = {}
+        self._own_starts: set[str] = set()
+        self._latest = _Section([], 0, 0, 0)
         for text in earlier:
             self.remember(text)
 
@@ -105,6 +111,7 @@ class QuotedHistory:
                 is_unmarked = True
             quoted = [i for i, n in enumerate(section.body) if is_unmarked or lines[n].startswith(">")]
             known, has_opening = self._find_known(section, quoted, is_marked=not is_unmarked)
+            known.update(self._find_below_banner(section, quoted, sections[0].text))
             # The heading above a forwarded email stays visible, because it says who wrote that email.
             is_repeated = has_opening or 0 < len(known) == len(quoted)
             # So does a new subject above a known text, as when an alert about another server is forwarded.
@@ -119,6 +126,7 @@ class QuotedHistory:
         return _list_passages(lines, folded, is_unmarked)
 
     def _index(self, sections: list[_Section]) -> None:
+        self._latest = sections[0]
         for section in sections:
             self._subjects.setdefault(section.text, set()).add(section.subject)
             if (identity := (section.text, not section.heading)) not in self._texts:
@@ -126,6 +134,26 @@ class QuotedHistory:
                 for key, at in zip(section.keys[::-1], section.offsets[-2::-1], strict=True):
                     for start in _list_starts(section.text, at, key):
                         self._places[start] = section, at
+                        if not section.heading:
+                            self._own_starts.add(start)
+
+    def _find_below_banner(self, section: _Section, quoted: list[int], top: str) -> list[int]:
+        """Return the `quoted` lines of an email that is too short for `_find_known`, if a banner stands above
+        it here or stood above it when it came. That email must be all the rest of the quote. A banner is text
+        that no earlier sender wrote, or that also begins `top`, the text of the quoting email."""
+        keys, latest, at = [section.keys[i] for i in quoted], self._latest, 0
+        if len(text := "".join(keys)) > _WITH_BANNER_MOST:
+            return []
+        if latest.text.endswith(text) and len(latest.text) - len(text) in latest.breaks:
+            return quoted
+        for n, key in enumerate(keys):
+            rest = text[at:]
+            if rest == latest.text or (len(rest) >= _WHOLE_LEAST and (rest, True) in self._texts):
+                return quoted[n:]
+            if not top.startswith(key, at) and not self._own_starts.isdisjoint(_list_starts(text, at, key)):
+                break  # this may be a quoted question, and the rest its answer
+            at += len(key)
+        return []
 
     def _find_known(self, section: _Section, quoted: list[int], *, is_marked: bool) -> tuple[set[int], bool]:
         """Return the `quoted` lines that repeat earlier emails, and whether they include an email's start."""

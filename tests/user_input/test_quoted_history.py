@@ -250,3 +250,46 @@ def test_own_words_leave_out_a_quote_that_no_known_email_has(heading):
     marked = textwrap.indent(REQUEST, "> ", lambda _: True)
     assert read_own_words(f"{NEW}\n\n{heading}\n\n{REQUEST}") == NEW
     assert read_own_words(f"{NEW}\n\n{heading}\n{marked}\n\nBea") == f"{NEW}\n\nBea"
+
+
+BANNERS = [
+    BANNER,
+    "[EXTERNAL]",
+    "CAUTION: This email originated from outside the organisation.\nDo not open its attachments.",
+    "External email\n\n________________________________",
+]
+SHORT = "Bonjour,\n\nEst-ce résolu ?\n\nEve"
+
+
+@pytest.mark.parametrize("banner", BANNERS)
+@pytest.mark.parametrize("form", [str, mark])
+@pytest.mark.parametrize("known", ["Alors ?", SHORT])
+def test_a_short_email_is_folded_below_a_banner_whether_or_not_the_banner_is_known(banner, form, known):
+    for heading in HEADINGS:
+        history = QuotedHistory([REQUEST])
+        for quoted in (known, "Et maintenant ?"):
+            history.remember(quoted)
+            first, *_, last = history.fold(join(NEW, heading, form(join(banner, quoted))))
+            assert (first.text[: len(NEW)], first.is_folded) == (NEW, False)
+            assert (last.text.endswith(form(quoted)), last.is_folded) == (True, True)
+
+
+def test_a_short_email_that_came_with_a_banner_is_folded_without_it():
+    assert read_new_text(join(NEW, OUTLOOK, SHORT), [join(BANNER, SHORT)]) == NEW
+
+
+def test_below_a_banner_an_older_email_is_folded_unless_it_may_be_equal_by_chance():
+    assert "résolu" not in read_new_text(join(NEW, OUTLOOK, BANNER, SHORT), [SHORT, REQUEST])
+    forward = join(NEW, OUTLOOK, BANNER, "Le port 443 est-il bloqué ?", "Oui")
+    assert read_new_text(forward, EARLIER) == forward
+
+
+@pytest.mark.parametrize("question", QUESTIONS)
+def test_an_answer_that_equals_the_latest_email_is_shown_below_its_question(question):
+    text = join(NEW, OUTLOOK, BANNER, question, "Oui")
+    assert read_new_text(text, [*EARLIER, "Oui"]).endswith(join(question, "Oui"))
+
+
+def test_a_short_email_is_folded_if_both_mail_servers_add_the_same_banner():
+    text = join(BANNER, NEW, OUTLOOK, BANNER, SHORT)
+    assert "résolu" not in read_new_text(text, [join(BANNER, REQUEST), SHORT])
