@@ -22,6 +22,7 @@ from services.support.help_desks.organizations import count_unmatched
 from services.support.help_desks.polling import list_polls
 from services.support.inbox.watch_mailbox import mailbox_problems
 from services.support.installation.backups.review import BACKED_UP_AT, is_review_open
+from services.support.installation.profile.store import is_outage_severity_unchosen
 from services.support.notifications.recipients import list_alert_recipients, receives_alerts
 from services.support.settings import SupportSettings
 from services.support.tables import backup_failures, counters, messages, outgoing_emails, staff, tickets
@@ -136,5 +137,7 @@ def _find_in_tickets(connection: Connection, settings: SupportSettings, now: int
             yield "help_desk_failing", ConditionCase(subject=poll.title, detail=poll.problem)
         if poll.uncertain_tickets:
             yield "help_desk_uncertain", ConditionCase(subject=poll.title, value=len(poll.uncertain_tickets))
+    if is_outage_severity_unchosen(connection):
+        yield "outage_severity_unchosen", ConditionCase()
     if unmatched := count_unmatched(connection):
         yield "organizations_unmatched", ConditionCase(value=unmatched)

@@ -121,3 +121,16 @@ def test_a_page_does_not_wait_for_a_service_that_hangs_but_reloads(console, monk
     assert "data-waiting" not in other
     eventually(lambda: "no_probe_results" in console.get("/targets").text)
     assert "data-waiting" not in console.get("/targets").text
+
+
+@pytest.mark.parametrize(("button", "saved"), [("off", "off"), ("on", "")])
+def test_today_asks_about_emails_during_an_outage_with_a_button_for_each_answer(
+    console, findings, request, button, saved
+):
+    request.addfinalizer(lambda: SUPPORT.request("PATCH", "/profile", {"outage_severity": ""}))
+    SUPPORT.request("PATCH", "/profile", {"outage_severity": "" if saved else "off"})
+    findings.append(("outage_severity_unchosen", ConditionCase()))
+    page = console.get("/today").text
+    assert f'name="{button}"' in page.partition('action="/today/outage-severity"')[2].partition("</form>")[0]
+    console.post("/today/outage-severity", data={"form": form_token(page), button: "1"})
+    assert SUPPORT.get("/profile")["outage_severity"] == saved

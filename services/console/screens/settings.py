@@ -78,7 +78,10 @@ def save(request: StaffRequest) -> Response:
     body["languages"] = ",".join(offered) if len(offered) < len(LANGUAGES) else ""
     if "outage_severity_before" in form.values:  # the checkbox is shown only where tickets are used
         chosen = "" if "outage_severity" in form.values else "off"
-        body |= {"outage_severity": chosen} if chosen != form.values["outage_severity_before"] else {}
+        stored = request.support.call(GET_PROFILE).outage_severity
+        # An untouched box confirms the setting, but must not undo what a colleague has saved meanwhile.
+        if chosen != form.values["outage_severity_before"] or chosen == stored:
+            body["outage_severity"] = chosen
     if (logo := request.read_file("logo_file")) or "remove_logo" in form.values:
         body["logo_file"] = b64encode(logo or b"").decode()
     if logo is not None and not 0 < len(logo) <= MAX_LOGO_BYTES:

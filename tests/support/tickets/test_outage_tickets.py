@@ -7,17 +7,17 @@ from email import message_from_bytes, policy
 import pytest
 from msgspec import convert, json
 from msgspec.structs import replace
+from sqlalchemy import insert, update
 from sqlalchemy import text as sql
-from sqlalchemy import update
 
 from garant.choices import LANGUAGES
 from garant.events import FirstResponseSent, ResponseDue, SeverityChanged, TicketOpened
 from garant.terms import BUILT_IN, BUILT_IN_SUPPORT, SupportTerms
 from garant.time import DAY, HOUR, MINUTE, format_instant
-from services.support.installation.profile.store import read_profile
+from services.support.installation.profile.store import is_outage_severity_unchosen, read_profile
 from services.support.subscriptions.outages import may_down_be_slower
 from services.support.subscriptions.store import apply_subscription_events
-from services.support.tables import SUPPORT_DATABASE, outgoing_emails, tickets
+from services.support.tables import SUPPORT_DATABASE, outgoing_emails, profile, tickets
 from services.support.tickets.ticket_commands import record_response
 from services.support.tickets.ticket_events import lock_ticket
 from shared.database import migrate, open_engine, write_transaction
@@ -243,7 +243,24 @@ def test_an_upgrade_switches_raising_off_where_a_late_response_costs_money(
         migrate(engine, SUPPORT_DATABASE)
         with engine.connect() as connection:
             assert read_profile(connection).outage_severity == expected
+            assert is_outage_severity_unchosen(connection) is bool(expected)
         engine.dispose()
+
+
+@pytest.mark.parametrize("answer", ["", "off"])
+def test_the_question_about_the_setting_needs_a_late_credit_and_ends_with_either_answer(engine, http, answer):
+    def is_asked():
+        with engine.connect() as connection:
+            return is_outage_severity_unchosen(connection)
+
+    with write_transaction(engine) as connection:
+        connection.execute(insert(profile).values(field="outage_severity", value="off"))
+    assert not is_asked()
+    store_terms(engine, replace(BUILT_IN, support=support_terms({}, late_credit={"percent_of_fee": "5"})))
+    http.patch("/profile", json={"company": "Spree"})
+    assert is_asked()
+    http.patch("/profile", json={"outage_severity": answer})
+    assert not is_asked()
 
 
 def acknowledge(inbox, ticket):

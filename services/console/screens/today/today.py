@@ -29,7 +29,7 @@ from garant.client.status.targets import (
 from garant.client.status.terms import LIST_TERMS
 from garant.client.support.inbox import LIST_QUARANTINE, MessageWithText
 from garant.client.support.outbox import ListedEmail
-from garant.client.support.profile import GET_PROFILE
+from garant.client.support.profile import GET_PROFILE, UPDATE_PROFILE
 from garant.client.support.rejections import RESOLVE_REJECTIONS
 from garant.client.support.setup import GET_SETUP, SKIP_SETUP_STEP
 from garant.client.support.tickets import Ticket
@@ -214,6 +214,15 @@ def resolve_rejection(request: StaffRequest, rejection: int) -> Response:
 @SCREEN.post("/region", Role.ADMIN)
 def save_region(request: StaffRequest) -> Response:
     return first_start.save_answers(request) or show(request)
+
+
+@SCREEN.post("/outage-severity", Role.ADMIN)
+def choose_outage_severity(request: StaffRequest) -> Response:
+    """Saves whether emails during an outage are urgent, which ends that question for everybody."""
+    body = {"outage_severity": "off" if "off" in request.form.values else ""}
+    request.console.profile.keep(request.support.call(UPDATE_PROFILE, body=body))
+    request.announce("system")
+    return request.redirect("/today", request.locale.text("region_saved"))
 
 
 @SCREEN.post("/steps/{step}/skip", *SKIPPING_ROLES)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 
 from sqlalchemy import Connection, select
@@ -9,8 +10,11 @@ from sqlalchemy import Connection, select
 from garant.client.support.profile import Profile
 from services.support.email.writing.brand_email import read_brand
 from services.support.settings import SupportSettings
-from services.support.tables import profile
+from services.support.tables import profile, terms_records
 from shared.database import upsert
+
+_OUTAGE_CHOSEN = "outage_chosen"
+"""The row that exists once a person has saved `outage_severity`."""
 
 
 def read_profile(connection: Connection) -> Profile:
@@ -21,6 +25,18 @@ def read_profile(connection: Connection) -> Profile:
 def update_profile(connection: Connection, changes: Mapping[str, str]) -> None:
     for field, value in sorted(changes.items()):
         upsert(connection, profile, {"field": field, "value": value})
+    if "outage_severity" in changes:
+        upsert(connection, profile, {"field": _OUTAGE_CHOSEN, "value": "yes"})
+
+
+def is_outage_severity_unchosen(connection: Connection) -> bool:
+    """Whether `outage_severity` may be off only because an upgrade found terms with a late credit. This
+    repeats the test of the migration `20270110_outages_and_domains`, which left no other trace."""
+    fields = select(profile).where(profile.c.field.in_(("outage_severity", _OUTAGE_CHOSEN)))
+    if dict(connection.execute(fields).all()) != {"outage_severity": "off"}:
+        return False
+    terms = connection.scalars(select(terms_records.c.value)).all()
+    return any(re.search(rb'"late_credit"\s*:\s*\{', bytes(one)) for one in terms)
 
 
 def apply_profile(connection: Connection, settings: SupportSettings) -> SupportSettings:
