@@ -9,7 +9,7 @@ from msgspec import Struct
 from garant.client.support.contacts import NO_CUSTOMER
 from garant.client.support.inbox import MessageState
 from garant.email_address import domain_of
-from garant.events import FirstResponseSent, TicketEvent, TicketReopened
+from garant.events import FirstResponseSent, Severity, TicketEvent, TicketReopened
 from garant.time import DAY, Instant
 from services.support.email.reading.attachments import list_attachments
 from services.support.email.reading.own_addresses import is_colleague, is_our_mailbox, is_staff
@@ -18,6 +18,15 @@ from services.support.inbox.email_context import EmailContext, ReferencedTicket
 from services.support.inbox.received_email import ReceivedEmail
 from services.support.inbox.staff_email import find_why_internal, is_written_by_program, went_to_customer
 from services.support.settings import SupportSettings
+from services.support.tickets.requester import Requester
+
+
+class UrgentReply(Struct, frozen=True):
+    """A reply to the ticket `answered` that opens its own. `severity` is None if an outage is the reason."""
+
+    answered: str
+    requester: Requester
+    severity: Severity | None
 
 
 class Decision(Struct, frozen=True):
@@ -35,6 +44,7 @@ class Decision(Struct, frozen=True):
     forward: bool = False
     is_note: bool = False
     is_repeated: bool = False
+    urgent: UrgentReply | None = None
 
 
 def classify_email(email: ReceivedEmail, context: EmailContext, settings: SupportSettings) -> Decision:
@@ -73,9 +83,6 @@ def classify_email(email: ReceivedEmail, context: EmailContext, settings: Suppor
             return _classify_staff_email(email, context, settings)
         if (ticket := _find_internal_discussion(email, context, settings)) is not None:
             return _note("it is a part of an internal discussion", ticket)
-    if context.is_from_customer and parsed.automatic is None:
-        # People report an outage by answering any old email, and a reopened ticket would get no deadline.
-        joinable = [one for one in joinable if not one.predates_outage]
     if (ticket := _first(one for one in joinable if _can_be_joined(one, email, settings))) is not None:
         return _join(email, ticket)
     if parsed.automatic is not None and not context.is_from_customer:

@@ -34,6 +34,7 @@ from services.support.inbox.email_context import EmailContext, find_domain_accou
 from services.support.inbox.ingest_email import apply_decision
 from services.support.inbox.received_email import ReceivedEmail, parse_received_email
 from services.support.inbox.store import RELEASABLE
+from services.support.inbox.urgent_replies import route_urgent_reply
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import read_severity_words
 from services.support.tables import messages, ticket_message_ids
@@ -85,7 +86,7 @@ def release_email(
     # Our own address is the sender of web forms, too, and earlier releases stored it for our Google group.
     is_by_staff = sender in settings.staff
     if not is_by_staff and is_staff(sender, settings):
-        email = _parse_again(connection, settings, row, clock)
+        email = parse_again(connection, settings, row, clock)
         is_by_staff = is_staff(email.sender, settings) and not is_for_outsider(email, settings)
     if ticket is not None:
         joined = lock_current_ticket(connection, ticket)
@@ -93,7 +94,7 @@ def release_email(
     forwarded = find_forwarded_sender(row.text or "") if is_by_staff else None
     if account is None and subscription is None and severity is None:
         is_request = forwarded is not None and not referenced_ticket_ids(
-            connection, _parse_again(connection, settings, row, clock).parsed
+            connection, parse_again(connection, settings, row, clock).parsed
         )
         if not is_request:
             return _release_as_authenticated(connection, settings, row, contact, clock, is_by_staff)
@@ -179,18 +180,19 @@ def split_email(
         connection, settings, account, person, row.received_at, preferred=old.subscription
     )
     ticket, new = _open_ticket(connection, settings, row, requester, severity, clock)
-    connection.execute(
-        update(messages)
-        .where(messages.c.message == message)
-        .values(state="opened", ticket=ticket, reason=_SPLIT, contact=requester.contact)
-    )
+    move_email(connection, row, ticket, state="opened", reason=_SPLIT, contact=requester.contact)
+    copy_choices(connection, old.ticket, ticket)
+    return ticket, new
+
+
+def move_email(connection: Connection, row: Row[Any], ticket: str, **values: object) -> None:
+    """Move an email (a row of `messages`) to `ticket`, where replies to it follow. Also sets `values`."""
+    connection.execute(update(messages).filter_by(message=row.message).values(ticket=ticket, **values))
     if row.message_id is not None:
         own_link = ticket_message_ids.c.digest == message_id_digest(row.message_id)
         connection.execute(update(ticket_message_ids).where(own_link).values(ticket=ticket))
-    copy_choices(connection, old.ticket, ticket)
-    for changed in (old.ticket, ticket):
+    for changed in (row.ticket, ticket):
         index_ticket(connection, changed)
-    return ticket, new
 
 
 def _find_sender(connection: Connection, row: Row[Any]) -> Contact | None:
@@ -206,7 +208,7 @@ def _find_account(
     """Return the account for a new ticket from an email (a row of `messages`), as ingestion chooses it."""
     if contact is not None or row.sender is None:  # an erased email has no sender and cannot be parsed
         return choose_account(contact, ())
-    email = _parse_again(connection, settings, row, clock)
+    email = parse_again(connection, settings, row, clock)
     return choose_account(None, find_domain_accounts(connection, email))
 
 
@@ -227,7 +229,7 @@ def _open_ticket(
     severity = severity or parse_severity(row.subject or "", (), settings.address, names)
     if severity is None:
         with suppress(InvalidRequest):  # it was erased
-            email = _parse_again(connection, settings, row, clock)
+            email = parse_again(connection, settings, row, clock)
             severity = email.severity if email.names_severity else None
     new = NewTicket(
         requester,
@@ -251,7 +253,7 @@ def _release_as_authenticated(
 ) -> tuple[str | None, bool]:
     """Process a released email, skipping the checks for a forged sender and for automatic emails. But the
     sender's domain selects a customer only if our mail server authenticated the sender."""
-    email = received = _parse_again(connection, settings, row, clock)
+    email = received = parse_again(connection, settings, row, clock)
     sender = email.parsed.sender
     if contact is not None:
         person = get_contact(connection, contact)
@@ -273,7 +275,9 @@ def _release_as_authenticated(
         read_referenced_tickets(connection, received.parsed, settings),
         domain_accounts=find_domain_accounts(connection, received) if contact is None else (),
     )
+    as_written = replace(email, parsed=replace(email.parsed, automatic=received.parsed.automatic))
     decision = classify_email(email, context, settings)
+    decision = route_urgent_reply(connection, settings, as_written, row.message, context, decision)
     if decision.state in ("quarantined", "automatic") and decision.ticket is None:
         raise InvalidRequest(f"nothing follows from email {row.message}: {decision.reason}")
     restored = None
@@ -288,9 +292,10 @@ def _release_as_authenticated(
     return handled.ticket, decision.state == "opened" and restored is None
 
 
-def _parse_again(
+def parse_again(
     connection: Connection, settings: SupportSettings, row: Row[Any], clock: Clock
 ) -> ReceivedEmail:
+    """Parse a stored email (a row of `messages`). Raises InvalidRequest if it was erased."""
     try:
         raw = read_raw_message(connection, row.message)
     except NotFound as error:

@@ -18,12 +18,10 @@ from services.support.email.reading.own_addresses import is_colleague, is_no_rep
 from services.support.email.reading.parse_email import ParsedEmail
 from services.support.email.reading.threads import find_linked_ticket, referenced_ticket_ids
 from services.support.email.writing.compose_email import has_own_form
+from services.support.inbox.continued_tickets import list_continuations
 from services.support.inbox.received_email import ReceivedEmail
 from services.support.notifications.recipients import list_ticket_emails
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import accepted_terms
-from services.support.subscriptions.outages import KnownOutages
-from services.support.subscriptions.successors import find_current_subscription
 from services.support.tables import messages, tickets
 from services.support.tickets.people.participants import Participants, read_participants
 from services.support.tickets.people.recipient import BY_CUSTOMER, find_recipient
@@ -33,8 +31,7 @@ from services.support.tickets.people.staff_emails import (
     find_repeated_subject,
     select_staff_emails,
 )
-from services.support.tickets.ticket_events import follow_move, get_ticket, lock_current_ticket
-from shared.calendar import local_date
+from services.support.tickets.ticket_events import follow_move, lock_current_ticket
 from shared.database import lock_name
 
 _TO_CUSTOMER = re.compile(r"<(?:acknowledgement|uncovered|reply|copy)\.(T-\d+)[.@]")
@@ -66,9 +63,6 @@ class ReferencedTicket(Struct, frozen=True):
     answers_unknown_email: bool = False
     answered_subject: str = ""
     forward_to: Participants = Participants(None)
-    predates_outage: bool = False
-    """Whether the ticket was closed before an outage began, and the email arrived during that outage. Only an
-    outage of the ticket's subscription counts."""
 
 
 class EmailContext(Struct, frozen=True):
@@ -102,10 +96,7 @@ def read_context(
     team = list_ticket_emails(connection, settings or SupportSettings())
     return EmailContext(
         find_by_sender(connection, email.sender),
-        tuple(
-            replace(ticket, predates_outage=_predates_outage(connection, ticket, email.received_at))
-            for ticket in read_referenced_tickets(connection, email.parsed, settings)
-        ),
+        read_referenced_tickets(connection, email.parsed, settings),
         _earlier_copy(connection, email.content_digest),
         _opened_lately(connection, email.sender, email.received_at),
         find_domain_accounts(connection, email),
@@ -161,16 +152,11 @@ def read_referenced_tickets(
         is_internal = bool(internal) and answered.sender not in ticket.customers
         return replace(ticket, in_internal_thread=is_internal, answered_subject=answered.subject or "")
 
-    return tuple(describe(row) for row in rows.values())
+    def is_continued(row: Row[Any]) -> bool:
+        return len(rows) > 1 and not rows.keys().isdisjoint(list_continuations(connection, row))
 
-
-def _predates_outage(connection: Connection, ticket: ReferencedTicket, at: int) -> bool:
-    if ticket.status != "closed" or not (known := KnownOutages(connection)).raises_tickets:
-        return False
-    subscription = get_ticket(connection, ticket.ticket).subscription
-    day = local_date(at, accepted_terms(connection).zone)
-    outage = known.find_outage(find_current_subscription(connection, subscription, day), at)
-    return outage is not None and (ticket.closed_at or at) < outage.starts_at
+    # The emails after an urgent reply belong to its ticket, though their subject may still name the old one.
+    return tuple(describe(row) for row in sorted(rows.values(), key=is_continued))
 
 
 def _find_received_email(connection: Connection, ticket: str, message_id: str) -> Row[Any] | None:

@@ -22,13 +22,15 @@ from services.support.email.reading.severity import parse_severity
 from services.support.email.reading.threads import find_linked_ticket, link_automated_thread, link_message
 from services.support.email.sending.outbox import is_own_message
 from services.support.email.sending.record_bounce import record_bounce
-from services.support.inbox.classify_email import Decision, classify_email
+from services.support.inbox.classify_email import Decision, UrgentReply, classify_email
+from services.support.inbox.continued_tickets import link_continuation
 from services.support.inbox.email_context import EmailContext, read_context
 from services.support.inbox.forwarded_bounces import find_bounces
 from services.support.inbox.received_email import ReceivedEmail, parse_received_email
 from services.support.inbox.reread_email import revise_decision
 from services.support.inbox.store import HandledEmail, advance_position, store_message
 from services.support.inbox.unsent_answers import report_unsent_answer
+from services.support.inbox.urgent_replies import route_urgent_reply
 from services.support.installation.sign_in.links import find_quoted_links, revoke_links
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import read_severity_words
@@ -148,7 +150,8 @@ def _handle_email(
     if (handled := _handle_bounce(connection, settings, email, clock)) is not None:
         return handled
     context = read_context(connection, email, settings)
-    decision = as_classified = classify_email(email, context, settings)
+    decision = classify_email(email, context, settings)
+    decision = as_classified = route_urgent_reply(connection, settings, email, number, context, decision)
     if email.fetched.uid != NO_UID:
         decision = revise_decision(connection, email, context, decision)
     handled = apply_decision(connection, settings, email, number, context, decision, clock)
@@ -172,11 +175,14 @@ def apply_decision(
     contact = context.contact if email.authenticated_domain or decision.state == "opened" else None
     if decision.state == "opened":
         account = choose_account(contact, context.domain_accounts)
-        who = find_requester(connection, settings, account, contact, email.received_at)
+        urgent, at = decision.urgent, email.received_at
+        who = urgent.requester if urgent else find_requester(connection, settings, account, contact, at)
         if ticket is None:
-            ticket = _open_ticket(connection, settings, email, number, who, clock)
+            ticket = _open_ticket(connection, settings, email, number, who, urgent, clock)
         else:
             ticket = complete_ticket(connection, ticket, email_origin(number), email.parsed.subject, who)
+        if urgent and urgent.answered != ticket:  # staff may have merged them before a restore
+            link_continuation(connection, settings, urgent.answered, ticket, number, email.sender, at)
     needs_us = decision.state == "joined"
     if ticket is not None and decision.is_repeated:
         needs_us &= (get_ticket(connection, ticket).responded_at or 0) < email.received_at
@@ -214,18 +220,20 @@ def _open_ticket(
     email: ReceivedEmail,
     number: int,
     who: Requester,
+    urgent: UrgentReply | None,
     clock: Clock,
 ) -> str:
     names = read_severity_words(connection, email.received_at).values()
     named = parse_severity(email.parsed.subject, (), settings.address, names)
+    named = urgent.severity if urgent else named or (email.severity if email.names_severity else None)
     new = NewTicket(
         who,
-        named or email.severity,
+        named or settings.default_severity,
         email.received_at,
         email_origin(number),
         subject=email.parsed.subject,
-        acknowledge=not email.parsed.reply_unwanted and email.parsed.return_path != "",
-        severity_is_assumed=not (named or email.names_severity or email.parsed.automatic),
+        acknowledge=email.wants_acknowledgement,
+        severity_is_assumed=not (named or email.parsed.automatic),
     )
     ticket, _ = open_ticket(connection, new, clock)
     return ticket

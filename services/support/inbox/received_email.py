@@ -31,6 +31,7 @@ class ReceivedEmail(Struct, frozen=True):
     - `raw_digest` covers all bytes, even our server's headers. `content_digest` detects duplicate emails.
     - `compressed` is the raw email (zlib). `unreadable` says why the email cannot be parsed.
     - `names_severity` is false if `severity` is only the default.
+    - `recipients` are in To, Cc and Delivered-To.
     """
 
     fetched: FetchedEmail
@@ -44,6 +45,11 @@ class ReceivedEmail(Struct, frozen=True):
     compressed: Raw
     unreadable: str | None
     names_severity: bool = False
+    recipients: tuple[str, ...] = ()
+
+    @property
+    def wants_acknowledgement(self) -> bool:
+        return not self.parsed.reply_unwanted and self.parsed.return_path != ""
 
     @property
     def sender(self) -> str:
@@ -83,4 +89,5 @@ def parse_received_email(fetched: FetchedEmail, settings: SupportSettings, clock
         spool(compress_raw_message(raw)),
         unreadable,
         severity is not None,
+        recipients,
     )

@@ -10,7 +10,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 from sqlalchemy import Connection
 
-from garant.events import TicketReopened
+from garant.events import SeverityChanged, TicketReopened
 from services.support.inbox.classify_email import Decision
 from services.support.inbox.email_context import EmailContext
 from services.support.inbox.received_email import ReceivedEmail
@@ -33,7 +33,8 @@ def revise_decision(
         # If the email had reopened a ticket that was already closed, Kafka would have that event.
         is_in_doubt = not (opens or (isinstance(decision.event, TicketReopened) and decision.event.at == at))
         if ticket := find_restored_ticket(connection, account, at, is_in_doubt=is_in_doubt):
-            return Decision("opened", "it returned to its ticket after a restore", ticket, is_repeated=True)
+            why = "it returned to its ticket after a restore"
+            return Decision("opened", why, ticket, is_repeated=True, urgent=decision.urgent)
     if (
         not read_counter(connection, counters, REREAD_SINCE)
         <= at
@@ -43,15 +44,19 @@ def revise_decision(
     if at > read_counter(connection, counters, LAST_RESTORED_AT):
         # Follow-ups and second answers leave no event in Kafka. And a follow-up's ticket may since have been
         # merged, or its sender added.
-        is_follow_up = opens and any(one.status != "closed" for one in context.tickets)
+        is_follow_up = (
+            opens and not decision.urgent and any(one.status != "closed" for one in context.tickets)
+        )
         is_second_answer = decision.forward and get_ticket(connection, decision.ticket or "").responded_at
         return _IN_DOUBT if is_follow_up or is_second_answer else decision
+    if (urgent := decision.urgent) and (get_ticket(connection, urgent.answered).responded_at or 0) > at:
+        return Decision("joined", "it came before the first response", urgent.answered, is_repeated=True)
     if opens:
         return _IN_DOUBT
     if decision.ticket is not None and decision.event is not None:
         row = get_ticket(connection, decision.ticket)
         was_closed_later = isinstance(decision.event, TicketReopened) and row.closed_at >= at
-        if was_closed_later or row.status == "withdrawn":
+        if was_closed_later or isinstance(decision.event, SeverityChanged) or row.status == "withdrawn":
             decision = replace(decision, event=None)
         elif decision.forward and (row.responded_at is None or row.responded_at > at):
             return _IN_DOUBT

@@ -37,8 +37,9 @@ class KnownOutages:
     """The status service's last report of outages and incidents. `raises_tickets` says whether tickets get a
     higher severity during an outage. It is false if nothing was down or the vendor has switched that off."""
 
-    def __init__(self, connection: Connection) -> None:
-        stored = connection.scalar(select(recent_outages.c.report))
+    def __init__(self, connection: Connection, report: RecentOutages | None = None) -> None:
+        """Read the stored report, or a newer `report` that is not stored yet."""
+        stored = report.model_dump_json() if report else connection.scalar(select(recent_outages.c.report))
         self._targets, self._incidents = _index_report(stored) if stored else ({}, {})
         self.raises_tickets = bool(self._targets) and read_profile(connection).outage_severity != "off"
 

@@ -39,7 +39,7 @@ from shared.requests.support.outages import (
     RecentOutages,
 )
 
-_RAISED_WITHIN_MS = HOUR
+RAISED_WITHIN_MS = HOUR
 """An outage raises a ticket's severity only if it becomes known within this time of the ticket's receipt."""
 _FIRST_LINES_LENGTH = 240
 
@@ -53,7 +53,7 @@ def note_outages(connection: Connection, report: RecentOutages, clock: Clock) ->
     known, now, c = KnownOutages(connection), clock(), tickets.c
 
     def is_to_be_raised(row: Row[Any]) -> bool:
-        is_recent = row.status == "open" and row.received_at > now - _RAISED_WITHIN_MS
+        is_recent = row.status == "open" and row.received_at > now - RAISED_WITHIN_MS
         return known.raises_tickets and is_recent and row.severity_is_assumed and row.severity != "down"
 
     changes = {}

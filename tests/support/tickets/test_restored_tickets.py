@@ -286,3 +286,17 @@ def test_emails_that_name_somebody_erased_since_do_not_bring_the_person_back(sto
     assert [row.text is None for row in sorted(story.rows(messages))] == [False, False, True]
     story.do("/tickets/T-000001/response", text="Hello")
     assert {row.recipient for row in story.rows(outgoing_emails)} == {ANNA}
+
+
+def test_urgent_replies_return_to_their_tickets_and_raise_nothing_again(story: Story) -> None:
+    story.write("Export")
+    story.write("[serious] Export [T-000001]")
+    story.do("/tickets/T-000001/severity", severity="limited")
+    story.write("[serious] Export [T-000001]")
+    story.do("/tickets/T-000001/response")
+    story.write("[down] No login [T-000001]")
+    story.write("[down] Here too [T-000001]")
+    story.do("/tickets/T-000002/response")
+    before = story.columns("origin", "subject"), [one.ticket for one in sorted(story.rows(messages))]
+    handled = story.restore()
+    assert (story.columns("origin", "subject"), [one.ticket for one in handled]) == before

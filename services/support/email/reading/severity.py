@@ -10,7 +10,7 @@ from typing import get_args
 
 from garant.choices import LANGUAGES
 from garant.events import Severity
-from services.support.email.reading.threads import strip_subject
+from services.support.email.reading.threads import SUBJECT_LENGTH, strip_subject
 from services.support.email.writing.translations import severity_keywords, severity_names
 
 SEVERITIES: tuple[Severity, ...] = get_args(Severity)
@@ -51,6 +51,22 @@ def parse_severity(
         at = found.end()
     details = [_plain(plus_detail(one, our_address) or "") for one in recipients]
     return next((_WORDS[detail] for detail in details if detail in _WORDS), None)
+
+
+def parse_new_severity(
+    subject: str,
+    earlier_subjects: Iterable[str],
+    recipients: Iterable[str],
+    our_address: str,
+    own_names: Collection[Mapping[str, str]] = (),
+) -> Severity | None:
+    """Like `parse_severity`, but a tag that a reply has kept from one of the `earlier_subjects` names
+    nothing: "Re: [down] Export" after "[down] Export"."""
+    text = strip_subject(subject).casefold()
+    for one in sorted(earlier_subjects, key=len, reverse=True):
+        if parse_severity(one, (), our_address, own_names):
+            text = text.replace(strip_subject(one)[:SUBJECT_LENGTH].rstrip().casefold(), " ")
+    return parse_severity(text, recipients, our_address, own_names)
 
 
 def plus_detail(address: str, our_address: str) -> str | None:

@@ -43,7 +43,7 @@ _REPLY_PREFIXES = (
 _PREFIX = rf"({'|'.join(sorted({*FORWARD_PREFIXES, *_REPLY_PREFIXES}))})\.?(?:\[\d+\])?\s*[:\uff1a]\s*"
 _REPLY_PREFIX = re.compile(rf"^\s*(?:{_PREFIX})+", re.IGNORECASE)
 _PREFIX_OR_TAG = re.compile(rf"{_PREFIX}|(?:\[[^\]]*\]|\*+[^*]*\*+|ext(?:ernal|ern)?\s*:)\s*", re.IGNORECASE)
-_SUBJECT_LENGTH = 200
+SUBJECT_LENGTH = 200
 
 
 def referenced_ticket_ids(connection: Connection, parsed: ParsedEmail) -> list[str]:
@@ -121,4 +121,4 @@ def subject_prefixes(subject: str) -> list[str]:
 def reply_subject(ticket: str, subject: str) -> str:
     """The subject of an email about a ticket: "Re: ... [T-000017]"."""
     text = strip_subject(subject)
-    return f"Re: {text[:_SUBJECT_LENGTH]} [{ticket}]" if text else f"[{ticket}]"
+    return f"Re: {text[:SUBJECT_LENGTH]} [{ticket}]" if text else f"[{ticket}]"

@@ -7,8 +7,9 @@ from sqlalchemy import Engine
 
 from garant.client.support.outages import IncidentTickets, SentReplies
 from garant.errors import InvalidRequest, NotFound
+from services.support.inbox.outage_replies import apply_outage_report
 from services.support.settings import SupportSettings
-from services.support.tickets.outage_tickets import list_incident_tickets, note_outages, send_incident_reply
+from services.support.tickets.outage_tickets import list_incident_tickets, send_incident_reply
 from shared.database import Clock, read_transaction, write_transaction
 from shared.requests.support.outages import IncidentReply, IncidentTicketQuery, RecentOutages
 from shared.web.api import IdempotencyKey
@@ -21,7 +22,7 @@ def outage_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
     def put_outages(body: RecentOutages) -> None:
         """Replace what support knows of recent outages and incidents. The status service calls this."""
         with write_transaction(engine) as connection:
-            note_outages(connection, body, clock)
+            apply_outage_report(connection, settings, body, clock)
 
     @routes.post("/incident-tickets/search")
     def search(body: IncidentTicketQuery) -> IncidentTickets:
