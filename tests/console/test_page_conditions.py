@@ -130,6 +130,8 @@ def test_today_asks_about_emails_during_an_outage_with_a_button_for_each_answer(
     request.addfinalizer(lambda: SUPPORT.request("PATCH", "/profile", {"outage_severity": ""}))
     SUPPORT.request("PATCH", "/profile", {"outage_severity": "" if saved else "off"})
     findings.append(("outage_severity_unchosen", ConditionCase()))
+    assert "/today/outage-severity" not in console.get("/today").text
+    sign_in(console, "ida")
     page = console.get("/today").text
     assert f'name="{button}"' in page.partition('action="/today/outage-severity"')[2].partition("</form>")[0]
     console.post("/today/outage-severity", data={"form": form_token(page), button: "1"})
