@@ -111,3 +111,17 @@ def test_a_delayed_reply_shows_why_it_waits_and_then_when_it_left(inbox, browser
     sent = show_reply(sent_at=left_at)
     assert f'Sent · <time datetime="{format_instant(left_at)}"' in sent
     assert "451" not in sent
+
+
+def test_a_refused_reply_or_reminder_says_what_happened_and_keeps_the_text(inbox, browser):
+    typed = read_form(browser.get(TICKET).text) | {"text": "Understood."}
+    SUPPORT._replace(author="max").post(f"{TICKET}/response", {"text": "Done."})
+    page = browser.post(f"{TICKET}/reply", data=typed).text
+    assert ("replied while you were writing" in page, read_form(page)["text"]) == (True, "Understood.")
+    inbox.receive(email(RE, message_id="<2@x>"))
+    page = browser.post(f"{TICKET}/reply", data=read_form(page)).text
+    assert ("wrote while you were typing" in page, read_form(page)["text"]) == (True, "Understood.")
+    reminder = {"form": form_token(page), "received": "1", "remind_on": "2099-01-01"}
+    assert "no reminder was set" in browser.post(f"{TICKET}/reminder", data=reminder).text
+    assert [browser.post(f"{TICKET}/reply", data=read_form(page)).status_code for _ in "12"] == [303, 303]
+    assert len(SUPPORT.get(TICKET)["emails"]) == 2

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from hashlib import sha256
 
 from msgspec.structs import replace
@@ -39,6 +39,7 @@ def answer_ticket(
     copies_to: Sequence[str] | None = None,
     *,
     is_personal: bool = False,
+    check: Callable[[], None] | None = None,
 ) -> bool:
     """Email `text` and the attachments to the customer, and record the response. Returns False for a repeat.
 
@@ -50,7 +51,7 @@ def answer_ticket(
 
     Without a key, the same text is sent only once, in case of a double click. A new key sends it again.
     Raises Conflict if the key was used with another text, and InvalidRequest if a recipient is missing or
-    invalid.
+    invalid. `check` can refuse the reply: it is called under the ticket's lock, but not for a repeat.
     """
     row = lock_ticket(connection, ticket)
     text_digest = _digest(text, attachments)
@@ -66,6 +67,8 @@ def answer_ticket(
         return False
     if key is not None and any(one.startswith(f"{_digest(key)}.") for one in sent):
         raise Conflict(f"idempotency key {key!r} was already used for a different text; choose a new one")
+    if check is not None:
+        check()
     people = address_reply(connection, row, read_participants(connection, settings, row))
     if copies_to is not None:
         people = replace(people, copies=tuple(copies_to))

@@ -25,6 +25,7 @@ from shared.requests.request_body import RequestBody
 from shared.user_input.encoded_words import sanitize_header
 
 Minutes = Annotated[int, Field(ge=0, le=100_000, strict=True)]
+_Count = Annotated[int, Field(ge=0, le=1_000_000_000)]
 
 
 def _check_not_blank(text: str) -> str:
@@ -95,6 +96,16 @@ class ChangeSeverity(ChangeTicket):
     severity: events.Severity
 
 
+class Seen(RequestBody):
+    """What the sender of a request has seen of a ticket. A field that is left out is not compared."""
+
+    replies: _Count | None = Field(default=None, description="How many `emails` had the purpose reply")
+    received: _Count | None = Field(
+        default=None, description="How many `messages` were opened, joined or released, without notes"
+    )
+    recipient: Line | None = Field(default=None, description="The address of the ticket's `recipient`")
+
+
 class Respond(ChangeTicket):
     """A response by a staff member. If there is a `text`, it is emailed to the customer now. Otherwise the
     request only records that somebody responded at `at`."""
@@ -112,6 +123,7 @@ class Respond(ChangeTicket):
         "author's signature and a quote. Otherwise each recipient gets an email of their own",
     )
     keep_open: bool = Field(default=False, description="The ticket then waits for us, not for the customer")
+    seen: Seen | None = Field(default=None, description="The text is not sent if the ticket has changed")
 
     @model_validator(mode="after")
     def _text_is_sent_now(self) -> Respond:
@@ -119,8 +131,8 @@ class Respond(ChangeTicket):
             raise ValueError(
                 "a text goes out now: leave `at` out, or leave the text out if you answered before"
             )
-        if self.text is None and (self.attachments or self.copies_to):
-            raise ValueError("attachments and copies need a text that goes out")
+        if self.text is None and (self.attachments or self.copies_to or self.seen):
+            raise ValueError("attachments, copies and `seen` need a text that goes out")
         return self
 
 
@@ -128,6 +140,7 @@ class SetReminder(RequestBody):
     """When the ticket returns to the work list. Without `at`, the reminder is removed."""
 
     at: RequestTime | None = None
+    seen: Seen | None = Field(default=None, description="No reminder is set if the ticket has changed")
 
 
 class PutSignature(RequestBody):

@@ -4,8 +4,11 @@ sent."""
 from __future__ import annotations
 
 from base64 import b64encode
-from typing import NamedTuple
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any, NamedTuple
 
+from garant.client import RequestRefused
 from garant.client.support.inbox import MessageWithFiles
 from garant.client.support.outbox import EmailWithText
 from garant.client.support.staff import LIST_REPLY_TEMPLATES
@@ -36,32 +39,37 @@ def list_customer_emails(details: TicketDetails) -> list[MessageWithFiles]:
     ]
 
 
-def has_changed_meanwhile(request: RequestContext, details: TicketDetails) -> bool:
-    """Whether the customer or a colleague has written since the person began to type, the ticket was moved,
-    or its recipient has changed. If so, adds a form error, so that the person can check their text."""
-    replies, received = list_replies(details), list_customer_emails(details)
-    if details.moved_to is not None:
-        request.form.refuse("text", "merged", ticket=details.ticket)
-    elif _exceeds_seen(request, "replies", len(replies)) and replies[-1].author != request.person.id:
-        who = request.who_and_when(replies[-1].author, replies[-1].created_at)
-        request.form.refuse("text", "answered_meanwhile", **who)
-    elif has_customer_written(request, details):
-        request.form.refuse(
-            "text", "written_meanwhile", name=received[-1].sender_name or received[-1].sender or "?"
-        )
-    elif (to := details.recipient) and request.form.values.get("to", to.address) != to.address:
-        request.form.refuse("text", "recipient_changed", to=to.address)
-    return "text" in request.form.errors
+def read_seen(request: RequestContext) -> dict[str, Any]:
+    """What the form's page showed of the ticket, as the field `seen` of a request to support."""
+    values = request.form.values
+    counts = {name: int(values[name]) for name in ("replies", "received") if values.get(name, "").isdecimal()}
+    return {**counts, "recipient": values.get("to")}
 
 
-def has_customer_written(request: RequestContext, details: TicketDetails) -> bool:
-    """Whether the ticket has more emails from the customer than when the form was shown."""
-    return _exceeds_seen(request, "received", len(list_customer_emails(details)))
-
-
-def _exceeds_seen(request: RequestContext, field: str, count: int) -> bool:
-    seen = request.form.values.get(field, "")
-    return seen.isdecimal() and count > int(seen)
+@contextmanager
+def explaining_conflict(request: RequestContext, ticket: str, field: str) -> Iterator[None]:
+    """Wraps a request with `seen`. If support refuses it because the ticket has changed, the error of `field`
+    says what has happened, in the person's language."""
+    try:
+        yield
+    except RequestRefused as refusal:
+        if refusal.status != 409 or request.form.key in str(refusal):
+            raise
+        details, seen = request.support.call(GET_TICKET, ticket), read_seen(request)
+        received = list_customer_emails(details)[seen.get("received", 0) :]
+        replies = list_replies(details)[seen.get("replies", 0) :]
+        if details.moved_to is not None:
+            request.form.refuse(field, "merged", ticket=ticket)
+        elif field == "remind_on":
+            request.form.refuse(field, "remind_written_meanwhile")
+        elif replies := [one for one in replies if one.author != request.person.id]:
+            who = request.who_and_when(replies[-1].author, replies[-1].created_at)
+            request.form.refuse(field, "answered_meanwhile", **who)
+        elif received:
+            name = received[-1].sender_name or received[-1].sender or "?"
+            request.form.refuse(field, "written_meanwhile", name=name)
+        else:
+            request.form.refuse(field, "recipient_changed", to=getattr(details.recipient, "address", "?"))
 
 
 def find_note(details: TicketDetails, number: str) -> MessageWithFiles | None:

@@ -187,13 +187,14 @@ def reply(request: StaffRequest, ticket: str) -> Response:
     details = request.support.call(GET_TICKET, ticket)
     text, copies_to = request.form.text("text", 100_000), reply_form.read_copies(request, details)
     severity = request.form.values.get("next_severity") and request.form.choice("next_severity", SEVERITIES)
-    if not request.form.errors and not reply_form.has_changed_meanwhile(request, details):
-        with request.form.sending():
+    if not request.form.errors:
+        with request.form.sending(), reply_form.explaining_conflict(request, ticket, "text"):
             answer: dict[str, Any] = {
                 "text": text,
                 "attachments": [*reply_form.read_note_files(request, details), *request.read_files("files")],
                 "copies_to": copies_to,
                 "personal": True,
+                "seen": reply_form.read_seen(request),
             }
             if request.form.values.get("then") == "keep":
                 answer["keep_open"] = True
@@ -227,12 +228,16 @@ def set_reminder(request: StaffRequest, ticket: str) -> Response:
     day = None if "cancel" in request.form.values else request.form.day("remind_on")
     if day is not None and day <= request.today:
         request.form.refuse("remind_on", "remind_in_the_past")
-    elif day is not None and reply_form.has_customer_written(
-        request, request.support.call(GET_TICKET, ticket)
-    ):
-        request.form.refuse("remind_on", "remind_written_meanwhile")
-    at = day and format_instant(day_start(day, request.zone))
-    return _act(request, ticket, SET_REMINDER.path_to(ticket), {"at": at})
+    if not request.form.errors:
+        body = {
+            "at": day and format_instant(day_start(day, request.zone)),
+            "seen": reply_form.read_seen(request),
+        }
+        with request.form.sending(), reply_form.explaining_conflict(request, ticket, "remind_on"):
+            request.support.call(SET_REMINDER, ticket, body=body)
+            request.announce("tickets", ticket)
+            return request.redirect(_address(ticket))
+    return show(request, ticket)
 
 
 @SCREEN.post("/{ticket}/severity", Role.SUPPORT)

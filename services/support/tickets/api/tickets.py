@@ -7,11 +7,12 @@ ticket is applied to its successor. Requests that could do harm there, such as a
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Annotated, Literal
+from functools import partial
+from typing import Annotated, Any, Literal
 
 from fastapi import APIRouter, Path, Query, Response
 from msgspec.structs import replace
-from sqlalchemy import Connection, Engine
+from sqlalchemy import Connection, Engine, Row
 
 from garant import events
 from garant.client.author import current_author
@@ -28,6 +29,7 @@ from services.support.subscriptions.remaining_quota import work_has_quota
 from services.support.subscriptions.successors import find_current_subscription
 from services.support.tickets import ticket_commands
 from services.support.tickets.api.large_requests import make_route_class
+from services.support.tickets.api.unseen_changes import refuse_unseen
 from services.support.tickets.find_tickets import list_tickets
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.move_ticket import merge_tickets, reassign_ticket
@@ -96,6 +98,10 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             event = make_event(row.account, row.ticket, clock() if at is None else Instant(at))
             return answer(connection, row.ticket, response, record_event(connection, event, clock, key))
 
+    def refuse_changed(connection: Connection, ticket: str, current: Row[Any], seen: bodies.Seen) -> None:
+        _refuse_moved(ticket, current.ticket)
+        refuse_unseen(connection, settings, current, seen)
+
     def read_files(attachments: Sequence[bodies.NewAttachment]) -> tuple[AttachedFile, ...]:
         size, most = sum(len(one.content) for one in attachments), settings.max_attachment_bytes
         if size > most:
@@ -150,10 +156,12 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
         ticket: TicketId, body: bodies.Respond, response: Response, key: IdempotencyKey = None
     ) -> Ticket:
         """Record a response by a person, and email its text, if any. Only the earliest response counts for
-        the deadline. A repeated text is sent again only with a new idempotency key."""
+        the deadline. A repeated text is sent again only with a new idempotency key. With `seen`, the
+        answer is 409 if somebody else has written since, or the recipient or ticket number has changed."""
         files = read_files(body.attachments)
         with write_transaction(engine) as connection:
             row = lock_current_ticket(connection, ticket)
+            check = partial(refuse_changed, connection, ticket, row, body.seen) if body.seen else None
             ticket = row.ticket
             if body.text is not None:
                 is_new = answer_ticket(
@@ -166,6 +174,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
                     files,
                     body.copies_to,
                     is_personal=body.personal,
+                    check=check,
                 )
             else:
                 is_new = ticket_commands.record_response(connection, ticket, body.at, clock, key)
@@ -256,7 +265,9 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
         """Take the ticket off the work list until a time. It returns earlier if the customer writes, or if
         one of its deadlines is at risk."""
         with write_transaction(engine) as connection:
-            _refuse_moved(ticket, lock_current_ticket(connection, ticket).ticket)
+            refuse_changed(
+                connection, ticket, lock_current_ticket(connection, ticket), body.seen or bodies.Seen()
+            )
             set_reminder(connection, ticket, body.at, clock)
             return read_ticket(connection, ticket, clock())
 
