@@ -24,6 +24,7 @@ from garant.client.support.inbox import MessageWithFiles
 from garant.client.support.outbox import EmailWithText
 from garant.client.support.tickets import (
     ADD_NOTE,
+    CHANGE_REQUESTER,
     CHANGE_SEVERITY,
     CHANGE_STATUS,
     CHOOSE_PARTICIPANT,
@@ -154,6 +155,9 @@ def _print_participants(ticket: TicketDetails) -> None:
         click.echo(one_line(f"replies go to: {', '.join([ticket.recipient.address, *ticket.copies_to])}"))
         if left_out := [one for one in ticket.others if one not in ticket.copies_to]:
             click.echo(one_line(f"not to: {', '.join(left_out)}"))
+    elif ticket.possible_requesters:
+        command = f"garant ticket requester {ticket.ticket} {ticket.possible_requesters[0].address}"
+        click.echo(one_line(f"replies go to nobody; choose a requester, such as with: {command}"))
 
 
 def _list_texts(ticket: TicketDetails) -> Iterator[tuple[int, str, MessageWithFiles | EmailWithText | Note]]:
@@ -255,6 +259,17 @@ def _choose_participants(ticket: str, people: list[Any], *, gets_replies: bool) 
     for one in people:
         choice = {"address": one.address, "gets_replies": gets_replies}
         _print_participants(SUPPORT.call(CHOOSE_PARTICIPANT, ticket, body=choice))
+
+
+@app.command("requester")
+@click.argument("ticket")
+@click.argument("address")
+def change_requester(ticket: str, address: str) -> None:
+    """Give a ticket another requester.
+
+    ADDRESS belongs to a contact of the customer, or to somebody who has written in the ticket.
+    """
+    _print_participants(SUPPORT.call(CHANGE_REQUESTER, ticket, body={"address": address}))
 
 
 @app.command("note")

@@ -284,6 +284,8 @@ tickets = Table(
     Column("remind_at", BigInteger),
     Column("last_reply", String(300)),
     Column("reply_problem", String(20)),
+    Column("first_contact", String(200)),
+    Column("requester_email", BigInteger),
     _news_column(),
     _partial_index("tickets_to_announce", "is_news", "number"),
     _partial_index("tickets_by_reply_problem", "reply_problem IS NOT NULL", "reply_problem"),
@@ -298,6 +300,9 @@ tickets = Table(
 """The current state of each ticket.
 - `number`: a serial number, which is also the ticket's key in `ticket_words`.
 - `origin`: where the ticket came from, such as "email/17", "api" or "zammad/4711".
+- `first_contact` and `requester_email` are NULL until staff choose another requester. Then the first is the
+  `contact` who opened the ticket ("" if none), and the second the number of an email that the present
+  requester wrote (0 if none).
 - `responded_at` is the time of the earliest response, and `closed_at` is the time of the latest closing.
 - `covered`, `deadline_revision` (0 without a deadline), `due_at`, `at_risk_at`, `response`, `late_by_ms`, and
   `resolution` (waiting, at-risk, met, missed, or NULL without a deadline) with its times come from

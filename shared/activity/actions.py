@@ -108,6 +108,7 @@ _CAUSES = {
     ],
     "ticket.answered": ["POST /tickets/{}/response", "POST /incident-tickets/replies", "FirstResponseSent"],
     "ticket.participants": ["POST /tickets/{}/participants"],
+    "ticket.requester": ["POST /tickets/{}/requester"],
     "ticket.classified": ["POST /tickets/{}/kind", "TicketClassified"],
     "ticket.severity": ["POST /tickets/{}/severity", "SeverityChanged"],
     "ticket.moved": ["POST /tickets/{}/assign"],

@@ -125,3 +125,15 @@ def test_a_refused_reply_or_reminder_says_what_happened_and_keeps_the_text(inbox
     assert "no reminder was set" in browser.post(f"{TICKET}/reminder", data=reminder).text
     assert [browser.post(f"{TICKET}/reply", data=read_form(page)).status_code for _ in "12"] == [303, 303]
     assert len(SUPPORT.get(TICKET)["emails"]) == 2
+
+
+def test_a_ticket_whose_requester_has_left_proposes_the_colleague(inbox, browser):
+    inbox.receive(
+        email(RE, more=[f"Cc: {EVA}"], message_id="<2@x>"), email(RE, sender=EVA, message_id="<3@x>")
+    )
+    SUPPORT.request("DELETE", "/contacts/C-1")
+    page = browser.get(TICKET).text
+    assert ('id="change-requester" open' in page, f'<option value="{EVA}"' in page) == (True, True)
+    browser.post(f"{TICKET}/requester", data={"form": form_token(page), "requester": EVA})
+    browser.post(f"{TICKET}/reply", data=read_form(browser.get(TICKET).text) | {"text": "Understood."})
+    assert [one["recipient"] for one in SUPPORT.get(TICKET)["emails"]] == [EVA]

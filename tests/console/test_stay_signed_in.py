@@ -74,6 +74,7 @@ ROUTINE = """
 /tickets/{ticket}/presence
 /tickets/{ticket}/reminder
 /tickets/{ticket}/reply
+/tickets/{ticket}/requester
 /tickets/{ticket}/response
 /tickets/{ticket}/severity
 /tickets/{ticket}/work

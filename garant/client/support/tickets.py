@@ -146,6 +146,9 @@ class TicketDetails(Ticket):
     copies_to: list[str] = Field(
         default=[], description="The addresses in `others` that get a copy of the next reply"
     )
+    possible_requesters: list[Recipient] = Field(
+        default=[], description="Who else can become the requester. Those who wrote last come first"
+    )
     quota: RemainingQuota | None = Field(
         description="The remaining support quota of the ticket's subscription"
     )
@@ -243,6 +246,7 @@ GET_LIMITS = Endpoint("GET", "/limits", Limits)
 OPEN_TICKET = Endpoint("POST", "/tickets", Ticket)
 RESPOND = Endpoint("POST", "/tickets/{ticket}/response", Ticket)
 CHOOSE_PARTICIPANT = Endpoint("POST", "/tickets/{ticket}/participants", TicketDetails)
+CHANGE_REQUESTER = Endpoint("POST", "/tickets/{ticket}/requester", TicketDetails)
 CLASSIFY_TICKET = Endpoint("POST", "/tickets/{ticket}/kind", Ticket)
 CHANGE_SEVERITY = Endpoint("POST", "/tickets/{ticket}/severity", Ticket)
 CHANGE_STATUS = Endpoint("POST", "/tickets/{ticket}/{change}", Ticket)

@@ -94,6 +94,8 @@ def list_shared_emails(
     for email in emails:
         if email.has_opened_ticket and email.is_verified and email.sender in own:
             own.update(one for one in email.reply_to if not is_colleague(one, settings))
+        elif email.message == ticket.requester_email and not email.has_opened_ticket:
+            own.add(email.sender)  # staff have said that this person asks for the customer
     shared = [
         SharedEmail("messages", email.message, received_at[email.message], is_ours)
         for email, is_ours in _choose_received(emails, own, settings)

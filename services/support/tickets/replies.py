@@ -101,8 +101,8 @@ def queue_reply(
     row, to = get_ticket(connection, ticket), people.recipient
     if to is None:
         raise InvalidRequest(
-            f"ticket {ticket} has no known recipient (no contact, or an erased one): respond another way, "
-            "and record the response without a text"
+            f"ticket {ticket} has no known recipient (no contact, or an erased one): choose another "
+            "requester, or respond another way and record the response without a text"
         )
     settings = apply_profile(connection, settings)
     others = [one for one in people.copies if one.lower() != to.address.lower()]

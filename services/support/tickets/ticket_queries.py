@@ -16,6 +16,7 @@ from services.support.subscriptions.remaining_quota import list_remaining_quotas
 from services.support.subscriptions.successors import find_current_subscription
 from services.support.tables import messages, outbox, outgoing_emails, ticket_events
 from services.support.tickets.notes import list_notes
+from services.support.tickets.people.change_requester import list_possible_requesters
 from services.support.tickets.people.participants import read_participants
 from services.support.tickets.people.reply_recipients import address_reply
 from services.support.tickets.reminders import find_return_time
@@ -36,7 +37,8 @@ def read_ticket_details(
 ) -> TicketDetails:
     """The ticket with its work, events and emails, each in order. Raises NotFound."""
     row = get_ticket(connection, ticket)
-    people = address_reply(connection, row, read_participants(connection, settings, row))
+    participants = read_participants(connection, settings, row)
+    people = address_reply(connection, row, participants)
     events = (
         select(ticket_events, outbox.c.sent_at.label("published_at"))
         .join(outbox)
@@ -58,6 +60,7 @@ def read_ticket_details(
         "recipient": people.recipient,
         "others": people.others if people.recipient else [],
         "copies_to": people.copies if people.recipient else [],
+        "possible_requesters": list_possible_requesters(connection, row, participants),
         "quota": quotas[0] if quotas else None,
         "work": list(list_work(connection, ticket).values()),
         "events": connection.execute(events).all(),

@@ -22,12 +22,11 @@ from services.support.contacts.tagged_addresses import find_by_sender, read_owne
 from services.support.email.reading.own_addresses import is_colleague
 from services.support.settings import SupportSettings
 from services.support.tables import addresses, contacts, messages, tickets
-from services.support.tickets.people.recipient import BY_CUSTOMER
+from services.support.tickets.people.recipient import BY_CUSTOMER, find_requester_email
 from services.support.tickets.people.thread_emails import find_emails_naming, read_thread_emails
 from services.support.tickets.ticket_events import (
     email_origin,
     lock_current_ticket,
-    opening_email,
     update_ticket,
 )
 from shared.database import Clock, lock_name
@@ -38,10 +37,11 @@ _MAX_SUGGESTIONS = 10
 def describe_sender(
     connection: Connection, settings: SupportSettings, ticket: Row[Any]
 ) -> TicketSender | None:
-    """Describe the sender of the email that opened `ticket` (a row of `tickets`). Returns None if the ticket
-    has a contact, if no email opened it, or if that email was erased or has moved to another ticket."""
+    """Describe the requester of `ticket` (a row of `tickets`) by their email. Returns None if the ticket has
+    a contact, if no email opened it, or if that email was erased or has moved to another ticket."""
     emails = read_thread_emails(connection, settings, ticket.ticket) if ticket.contact is None else []
-    email = next((email for email in emails if email_origin(email.message) == ticket.origin), None)
+    origin = email_origin(ticket.requester_email) if ticket.requester_email else ticket.origin
+    email = next((email for email in emails if email_origin(email.message) == origin), None)
     if email is None:
         return None
     address, is_ours = email.sender, is_colleague(email.sender, settings)
@@ -96,7 +96,7 @@ def add_sender_as_contact(
     row = lock_current_ticket(connection, ticket)
     if row.account == NO_CUSTOMER:
         raise InvalidRequest(f"ticket {row.ticket} has no customer; assign it first")
-    email, sender = opening_email(connection, row), describe_sender(connection, settings, row)
+    email, sender = find_requester_email(connection, row), describe_sender(connection, settings, row)
     known = find_by_sender(connection, email.sender or "") if email else None
     if known is not None and known.account == row.account:
         return known, False

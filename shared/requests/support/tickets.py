@@ -156,6 +156,12 @@ class ChooseParticipant(RequestBody):
     gets_replies: bool
 
 
+class ChangeRequester(RequestBody):
+    """The address of the ticket's new requester, who is one of its `possible_requesters`."""
+
+    address: EmailAddress
+
+
 class LogWork(ChangeTicket):
     """Logs `minutes` of work done at `at`. `entry` is an id that you choose, by default the next number."""
 

@@ -19,6 +19,7 @@ from garant.client.support.tickets import (
     ADD_NOTE,
     ADD_SENDER_AS_CONTACT,
     ASSIGN_TICKET,
+    CHANGE_REQUESTER,
     CHANGE_SEVERITY,
     CHANGE_STATUS,
     CHOOSE_PARTICIPANT,
@@ -220,6 +221,14 @@ def leave_out(request: StaffRequest, ticket: str) -> Response:
     """Stops replies to the first recipient, who has no checkbox. The page then shows who gets them."""
     choice = {"address": request.form.text("address", 254), "gets_replies": False}
     return _act(request, ticket, CHOOSE_PARTICIPANT.path_to(ticket), choice)
+
+
+@SCREEN.post("/{ticket}/requester", Role.SUPPORT)
+def change_requester(request: StaffRequest, ticket: str) -> Response:
+    """Gives the ticket another requester, who gets the next reply."""
+    return _act(
+        request, ticket, CHANGE_REQUESTER.path_to(ticket), {"address": request.form.text("requester", 254)}
+    )
 
 
 @SCREEN.post("/{ticket}/reminder", Role.SUPPORT)

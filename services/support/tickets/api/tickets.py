@@ -34,6 +34,7 @@ from services.support.tickets.find_tickets import list_tickets
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.move_ticket import merge_tickets, reassign_ticket
 from services.support.tickets.notes import add_note
+from services.support.tickets.people.change_requester import change_requester
 from services.support.tickets.people.participants import choose_participant
 from services.support.tickets.reminders import set_reminder
 from services.support.tickets.replies import answer_ticket
@@ -191,6 +192,17 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
         with write_transaction(engine) as connection:
             _refuse_moved(ticket, lock_current_ticket(connection, ticket).ticket)
             choose_participant(connection, settings, ticket, body.address, gets_replies=body.gets_replies)
+            return read_ticket_details(connection, settings, ticket, clock())
+
+    @routes.post("/{ticket}/requester")
+    def choose_requester(ticket: TicketId, body: bodies.ChangeRequester) -> TicketDetails:
+        """Give the ticket another requester, who gets the next reply. The ticket's `contact` and `language`
+        follow. Its subscription and deadlines stay."""
+        with write_transaction(engine) as connection:
+            lock_name(connection, "contacts")  # before the ticket's lock, in the same order as an erasure
+            row = lock_current_ticket(connection, ticket)
+            _refuse_moved(ticket, row.ticket)
+            change_requester(connection, settings, row, body.address)
             return read_ticket_details(connection, settings, ticket, clock())
 
     @routes.post("/{ticket}/kind", status_code=201)

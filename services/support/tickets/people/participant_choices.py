@@ -39,6 +39,11 @@ def include_people(connection: Connection, ticket: str, addresses: Iterable[str]
     _store(connection, ticket, map(address_digest, addresses), included_until=newest)
 
 
+def end_inclusion(connection: Connection, ticket: str, address: str) -> None:
+    """Let a participant get only the replies to emails that they wrote or got."""
+    _store(connection, ticket, [address_digest(address)], included_until=0)
+
+
 def remove_people(connection: Connection, ticket: str, addresses: Iterable[str]) -> None:
     """Take people out of the ticket: only a later email can bring them back."""
     values = {"gets_replies": None, "left_after": _find_newest_email(connection) or 1}

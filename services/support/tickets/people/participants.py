@@ -42,7 +42,8 @@ class Participants(Struct, frozen=True):
     in the opening email's Reply-To. Emails from `members` are added to the ticket. `insiders` appear only in
     internal notes. `readers` says who wrote or got an email, by its number. `newest_email` is the number of
     the newest one that a person on the customer's side wrote, or 0. `names` are the contacts' names.
-    `is_stand_in` means that `recipient` only takes the requester's place.
+    `is_stand_in` means that `recipient` only takes the requester's place. `writers` are the people on the
+    customer's side who wrote and can be answered, each with the number of their newest email.
     """
 
     recipient: Recipient | None
@@ -55,6 +56,7 @@ class Participants(Struct, frozen=True):
     newest_email: int = 0
     names: dict[str, str] = {}
     is_stand_in: bool = False
+    writers: dict[str, int] = {}
 
 
 def read_participants(connection: Connection, settings: SupportSettings, ticket: Row[Any]) -> Participants:
@@ -119,6 +121,7 @@ class _Thread:
         self._recipient, self._erased = requester, erased
         self._readers: dict[int, frozenset[str]] = {}
         self._newest_email = 0
+        self._writers: dict[str, int] = {}
         self._is_sure: dict[str, bool] = {}
         self._members: set[str] = set()
         self._insiders: set[str] = set()
@@ -152,8 +155,13 @@ class _Thread:
         if is_trusted and (email.has_opened_ticket or not email.is_automatic):
             self._newest_email = email.message
         reply_to = tuple(self._list_reply_addresses(email))
-        if self._ticket.origin == email_origin(email.message):
+        is_request = self._ticket.origin == email_origin(email.message)
+        if is_request and self._ticket.requester_email in (None, email.message):
             self._redirect_replies(email, reply_to)
+        # A web form writes in the name of its Reply-To.
+        writer = reply_to[0] if is_request and reply_to and email.sender not in reply_to else email.sender
+        if is_trusted and self._can_be_written_to(writer, email.message) and not self._is_internal(writer):
+            self._writers[writer] = email.message
         # A mailing list puts itself into Reply-To, in place of the author.
         if not reply_to or email.is_from_list:
             is_sure = is_trusted and email.adds_copies and not self._is_internal(email.sender)
@@ -195,6 +203,7 @@ class _Thread:
             self._newest_email,
             {one: self._owners[one].name or "" for one in copies if self._is_contact(one)},
             is_stand_in=to != self._recipient,
+            writers=self._writers,
         )
 
     def _choose_recipient(self) -> Recipient | None:

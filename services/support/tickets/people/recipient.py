@@ -17,10 +17,17 @@ BY_CUSTOMER = ("opened", "joined", "released")
 """The states of emails that customers wrote."""
 
 
+def find_requester_email(connection: Connection, ticket: Row[Any]) -> Row[Any] | None:
+    """The email that opened the ticket or, if staff chose another requester, an email of that person."""
+    if ticket.requester_email is None:
+        return opening_email(connection, ticket)
+    return connection.execute(select(messages).filter_by(message=ticket.requester_email)).one_or_none()
+
+
 def find_recipient(connection: Connection, ticket: Row[Any]) -> Recipient | None:
-    """The requester of a ticket (a row of `tickets`). In order of preference: the opening email's sender,
-    unless the ticket's contact is somebody else; the contact's first address; or, if there is no opening
-    email, the last customer who wrote. Returns None if nobody is known or the contact was erased.
+    """The requester of a ticket (a row of `tickets`). In order of preference: the sender of the requester's
+    email, unless the ticket's contact is somebody else; the contact's first address; or, if there is no such
+    email, the last customer who wrote. Returns None if nobody is known, or the contact was removed or erased.
     `read_participants` decides where replies actually go."""
     contact = None
     if ticket.contact is not None:
@@ -28,7 +35,7 @@ def find_recipient(connection: Connection, ticket: Row[Any]) -> Recipient | None
             contact = get_contact(connection, ticket.contact)
         except NotFound:
             return None
-    email = opening_email(connection, ticket)
+    email = find_requester_email(connection, ticket)
     if email and email.sender and (contact is None or find_by_sender(connection, email.sender) == contact):
         name = (contact.name if contact else "") or email.sender_name or ""
         return Recipient(email.sender, name, ticket.language, ticket.contact)
