@@ -311,6 +311,7 @@ def change_severity(ticket: str, severity: str, at: str | None, key: str | None)
 @click.argument("minutes", type=MINUTES)
 @click.option("--entry", help="An id that you choose; the next number if left out.")
 @click.option("--description", help="What was done. The customer reads it in the portal.")
+@click.option("--kind", type=_KINDS, help="Also set the ticket's kind. A terminal asks if that is needed.")
 @at_option
 @key_option
 def log_work(
@@ -321,6 +322,10 @@ def log_work(
     MINUTES is a number, or a duration such as 1.5h or 1:30.
     """
     body = {"minutes": minutes, "entry": entry, "at": at, **more}
+    if body["kind"] is None and sys.stdin.isatty() and sys.stdout.isatty():
+        details = SUPPORT.call(GET_TICKET, ticket)
+        if details.kind == "unclassified" and details.has_quota:
+            body["kind"] = click.prompt("Only `account` uses up the quota. Kind of ticket", type=_KINDS)
     logged = SUPPORT.call(LOG_WORK, ticket, body=body, key=key)
     click.echo(f"logged: {minutes} min on {logged.ticket} as entry {logged.entry}")
     if logged.kind == "unclassified" and logged.has_quota:

@@ -218,3 +218,12 @@ def test_one_email_is_erased(engine: Engine) -> None:
 )
 def test_what_does_not_exist_is_an_error_that_says_where_to_look(engine: Engine, command: str) -> None:
     assert "`garant " in refusal(command)
+
+
+def test_time_is_logged_with_its_kind_and_a_colleague_takes_over(engine: Engine) -> None:
+    add_subscription(engine)
+    garant("contact put C-1", *CONTACT)
+    garant("ticket open --account A-1 --severity serious")
+    assert "classify" not in garant("ticket log T-000001 25 --kind account")
+    assert "garant ticket requester T-000001 emilie@example.ch" in garant("ticket show T-000001")
+    assert "replies go to: emilie@example.ch" in garant("ticket requester T-000001 emilie@example.ch")

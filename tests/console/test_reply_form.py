@@ -137,3 +137,21 @@ def test_a_ticket_whose_requester_has_left_proposes_the_colleague(inbox, browser
     browser.post(f"{TICKET}/requester", data={"form": form_token(page), "requester": EVA})
     browser.post(f"{TICKET}/reply", data=read_form(browser.get(TICKET).text) | {"text": "Understood."})
     assert [one["recipient"] for one in SUPPORT.get(TICKET)["emails"]] == [EVA]
+
+
+def test_the_time_form_asks_for_the_type_once_and_names_the_possible_days(inbox, browser):
+    page = browser.get(TICKET).text
+    work = {
+        "form": form_token(page),
+        "sent": "log-work",
+        "minutes": "20",
+        "at": "2024-11-20",
+        "work_kind": "",
+    }
+    assert 'id="field-work_kind-error"' in browser.post(f"{TICKET}/work", data=work).text
+    work["work_kind"] = "account"
+    assert "Enter a date from 2025-01-01 to " in browser.post(f"{TICKET}/work", data=work).text
+    assert browser.post(f"{TICKET}/work", data=work | {"at": "2026-11-20"}).status_code == 303
+    ticket = SUPPORT.get(TICKET)
+    assert (ticket["kind"], len(ticket["work"])) == ("account", 1)
+    assert ("work_kind" in page, "work_kind" in browser.get(TICKET).text) == (True, False)

@@ -127,6 +127,7 @@ def test_work_gets_a_description_and_a_reminder_hides_the_ticket_until_the_custo
     expect(page.get_by_role("article").filter(has_text="Nous regardons.")).to_be_visible()
     page.get_by_label("Minutes").fill("20")
     page.get_by_label("Description (visible").fill("Analyse des journaux")
+    page.locator("#log-work").get_by_label("Type de ticket").select_option("account")
     page.get_by_label("Réponse à").fill("Nous avons trouvé.")
     page.get_by_role("button", name="Envoyer et attendre le client").click()
     expect(page.get_by_text("Il reste à enregistrer")).to_be_visible()

@@ -152,6 +152,7 @@ class TicketDetails(Ticket):
     quota: RemainingQuota | None = Field(
         description="The remaining support quota of the ticket's subscription"
     )
+    has_quota: bool = Field(default=False, description="Whether a support quota applies to work done today")
     work: list[WorkEntry]
     events: list[RecordedEvent]
     messages: list[MessageWithFiles]
@@ -200,8 +201,7 @@ class LoggedWork(Ticket):
     entry: str
     has_quota: bool = Field(
         default=True,
-        description="Whether the terms include a support quota for the subscription year in which the work "
-        "was done",
+        description="Whether a support quota applies on the day of the work",
     )
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from datetime import date
+from datetime import date, timedelta
 from functools import lru_cache
 from typing import Any
 
@@ -11,11 +11,12 @@ from sqlalchemy import ColumnElement, Connection, Select, bindparam, case, func,
 
 from garant.client.support.contacts import RemainingQuota
 from services.support.subscriptions.accepted_terms import accepted_terms
-from services.support.subscriptions.plans import is_always_promised, plan_on, read_plans
+from services.support.subscriptions.plans import is_always_promised, list_all_terms, plan_on, read_plans
 from services.support.subscriptions.successors import find_current_subscription
-from services.support.tables import quotas, subscriptions, work_entries
+from services.support.tables import quotas, subscriptions
 from shared.calendar import local_date, term_of
 
+_DAY = timedelta(days=1)
 _FULL = 1e9
 """The used share of a 0-minute quota that has logged work. It is huge so that such a quota sorts first."""
 
@@ -89,31 +90,37 @@ def list_remaining_quotas(
     ][:limit]
 
 
-def work_has_quota(connection: Connection, subscription: str | None, ticket: str, entry: str) -> bool:
-    """Whether a support quota applies to a work entry, judged by the year in which the work was done. After
-    the end of the ticket's `subscription`, that is a year of its successor."""
-    versions, c = accepted_terms(connection), work_entries.c
-    if is_always_promised(versions, "quota"):
-        return True
-    if (at := connection.scalar(select(c.at).where(c.ticket == ticket, c.entry == entry))) is None:
-        return True
-    day = local_date(at, versions.zone)
+def has_quota_on(connection: Connection, subscription: str | None, day: date) -> bool:
+    """Whether a support quota applies to work on `day`. After the end of `subscription`, that is the quota of
+    its successor."""
+    versions = accepted_terms(connection)
     current = find_current_subscription(connection, subscription, day)
+    # Only the SLA service knows whether terms with an amount for each currency list this subscription's.
+    if any(terms.quota and terms.quota.per_hour for terms in list_all_terms(versions)):
+        is_opened = select(quotas).filter_by(subscription=current).exists()
+        if not connection.scalar(select(is_opened)):
+            return False
     return read_quota_promises(connection, subscriptions.c.subscription == current)(current, day)
 
 
 def read_quota_promises(
     connection: Connection, *conditions: ColumnElement[bool]
 ) -> Callable[[str | None, date], bool]:
-    """Returns a function that says whether a subscription has a quota in the year that contains a date.
-    `conditions` select the subscriptions whose plans are loaded. Others get the base terms of that date."""
+    """Returns a function that says whether a subscription has a quota on a date: since its year began, or
+    since a change of plan within that year. `conditions` select the subscriptions whose plans are loaded.
+    Others get the base terms of that date."""
     versions, all_plans = accepted_terms(connection), read_plans(connection, *conditions)
 
     def has_quota(subscription: str | None, day: date) -> bool:
         if (plans := all_plans.get(subscription or "")) is None:
             return versions.on(day).terms.quota is not None
         starts_on = min(plans)
-        year_starts_on = term_of(max(day, starts_on), starts_on, 12)[0]
-        return versions.on(year_starts_on).terms.for_plan(plan_on(plans, year_starts_on)).quota is not None
+        first_day = term_of(max(day, starts_on), starts_on, 12)[0]
+        changes = (
+            one for one in plans if first_day < one <= day and plans[one] != plan_on(plans, one - _DAY)
+        )
+        return any(
+            versions.on(one).terms.for_plan(plan_on(plans, one)).quota for one in (first_day, *changes)
+        )
 
     return has_quota

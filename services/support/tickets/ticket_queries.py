@@ -12,7 +12,7 @@ from services.support.email.sending.outbox import with_text
 from services.support.email.sending.packed_emails import read_emails
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
-from services.support.subscriptions.remaining_quota import list_remaining_quotas
+from services.support.subscriptions.remaining_quota import has_quota_on, list_remaining_quotas
 from services.support.subscriptions.successors import find_current_subscription
 from services.support.tables import messages, outbox, outgoing_emails, ticket_events
 from services.support.tickets.notes import list_notes
@@ -62,6 +62,7 @@ def read_ticket_details(
         "copies_to": people.copies if people.recipient else [],
         "possible_requesters": list_possible_requesters(connection, row, participants),
         "quota": quotas[0] if quotas else None,
+        "has_quota": has_quota_on(connection, row.subscription, today),
         "work": list(list_work(connection, ticket).values()),
         "events": connection.execute(events).all(),
         "messages": [with_files(connection, email) for email in connection.execute(received).all()],

@@ -168,6 +168,7 @@ class LogWork(ChangeTicket):
     entry: Id | None = None
     minutes: Minutes
     description: Line | None = Field(default=None, description="What was done. The customer reads it")
+    kind: events.TicketKind | None = Field(default=None, description="Also sets the ticket's kind")
 
 
 class CorrectWork(ChangeTicket):

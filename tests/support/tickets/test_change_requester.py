@@ -5,7 +5,7 @@ import pytest
 from services.support.tables import tickets
 from tests.support.helper import ANNA, STAFF, open_ticket
 from tests.support.tickets.test_participants import CARLA, EVA, FIRST, FORM, RE, UGO, ZOE, api_settings, desk
-from tests.support.tickets.test_portal_tickets import ask
+from tests.support.tickets.test_portal_tickets import TOKEN, ask
 
 __all__ = ["api_settings", "desk"]
 
@@ -45,7 +45,8 @@ def test_the_colleague_is_proposed_and_answered_after_the_requester_has_left(joi
     assert joined.answer() == {UGO}
 
 
-def test_the_portal_shows_the_emails_of_a_requester_with_a_private_address(desk):
+def test_the_portal_shows_the_emails_of_a_requester_with_a_private_address(desk, monkeypatch):
+    monkeypatch.setenv("GARANT_PORTAL_TOKEN", TOKEN)
     desk.receive(ANNA, "It is slow", f"Cc: {ZOE}")
     desk.receive(ZOE, RE)
     assert len(ask(desk, f"/{FIRST}").json()["emails"]) == 1

@@ -348,8 +348,12 @@ def add_note(request: StaffRequest, ticket: str) -> Response:
 
 @SCREEN.post("/{ticket}/work", Role.SUPPORT)
 def log_work(request: StaffRequest, ticket: str) -> Response:
-    """Logs minutes of work, done today or on another day."""
-    return _act(request, ticket, LOG_WORK.path_to(ticket), _read_work(request, least=1), "work_logged")
+    """Logs minutes of work, done today or on another day. An unclassified ticket needs its kind too, if that
+    decides whether the work uses up a quota."""
+    work, details = _read_work(request, least=1), request.support.call(GET_TICKET, ticket)
+    if details.kind == "unclassified" and details.has_quota:
+        work["kind"] = request.form.choice("work_kind", KINDS[:-1])
+    return _act(request, ticket, LOG_WORK.path_to(ticket), work, "work_logged")
 
 
 @SCREEN.get("/{ticket}/work/{entry}")
@@ -424,9 +428,9 @@ def _list_people(request: RequestContext) -> list[tuple[str, str]]:
 def _read_work(request: RequestContext, least: int) -> dict[str, Any]:
     """Reads a time entry of at least `least` minutes from the form. Its time is now if the day is today, and
     otherwise noon of that day."""
-    minutes, day = _read_minutes(request, least), request.form.day("day")
+    minutes, day = _read_minutes(request, least), request.form.day("at")
     if day is not None and day > request.today:
-        request.form.refuse("day", "in_the_future")
+        request.form.refuse("at", "in_the_future")
     is_earlier = day is not None and day != request.today
     at = day_start(day, request.zone) + 12 * HOUR if day and is_earlier else request.now
     description = request.form.line("description", 300, required=False)

@@ -11,6 +11,7 @@ from functools import partial
 from typing import Annotated, Any, Literal
 
 from fastapi import APIRouter, Path, Query, Response
+from fastapi.exceptions import RequestValidationError
 from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, Row
 
@@ -19,14 +20,15 @@ from garant.client.author import current_author
 from garant.client.fields import ID
 from garant.client.support.contacts import Contact
 from garant.client.support.tickets import LoggedWork, Ticket, TicketDetails, TicketSender, Viewer
-from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.errors import Conflict, InvalidRequest, InvalidValue, NotFound
 from garant.time import Instant
 from services.support.email.writing.compose_email import AttachedFile
 from services.support.notifications.handover import hand_over
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
-from services.support.subscriptions.remaining_quota import work_has_quota
+from services.support.subscriptions.remaining_quota import has_quota_on
 from services.support.subscriptions.successors import find_current_subscription
+from services.support.subscriptions.work_days import check_work_day
 from services.support.tickets import ticket_commands
 from services.support.tickets.api.large_requests import make_route_class
 from services.support.tickets.api.unseen_changes import refuse_unseen
@@ -75,11 +77,6 @@ def _refuse_moved(ticket: str, current: str) -> None:
         raise Conflict(f"ticket {ticket} is now {current}: check there whether this still applies")
 
 
-def _logged_work(connection: Connection, ticket: Ticket, entry: str) -> LoggedWork:
-    has_quota = work_has_quota(connection, ticket.subscription, ticket.ticket, entry)
-    return LoggedWork(entry=entry, has_quota=has_quota, **dict(ticket))
-
-
 def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
     routes = APIRouter(prefix="/tickets", tags=["tickets"], route_class=make_route_class())
 
@@ -98,6 +95,28 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             row = lock_current_ticket(connection, ticket)
             event = make_event(row.account, row.ticket, clock() if at is None else Instant(at))
             return answer(connection, row.ticket, response, record_event(connection, event, clock, key))
+
+    def answer_work(
+        connection: Connection, ticket: str, entry: str, response: Response, is_new: bool
+    ) -> LoggedWork:
+        """Describes a stored work entry. If it is new and its day is refused, the transaction is undone."""
+        row, work = get_ticket(connection, ticket), ticket_commands.list_work(connection, ticket).get(entry)
+        try:
+            if is_new and work and work.minutes:
+                check_work_day(connection, row, work.at, clock())
+        except InvalidValue as error:
+            mistake = {
+                "loc": ("body", "at"),
+                "type": "value_error",
+                "msg": str(error),
+                "ctx": {"error": error},
+            }
+            raise RequestValidationError([mistake]) from None
+        day = local_date(work.at if work else clock(), local_zone(connection, settings))
+        has_quota = has_quota_on(connection, row.subscription, day)
+        return LoggedWork(
+            entry=entry, has_quota=has_quota, **dict(answer(connection, ticket, response, is_new))
+        )
 
     def refuse_changed(connection: Connection, ticket: str, current: Row[Any], seen: bodies.Seen) -> None:
         _refuse_moved(ticket, current.ticket)
@@ -312,15 +331,21 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
     def log_work(
         ticket: TicketId, body: bodies.LogWork, response: Response, key: IdempotencyKey = None
     ) -> LoggedWork:
-        """Log time on a ticket. Without an entry id or idempotency key, each call adds a new entry."""
+        """Log time on a ticket. Without an entry id or idempotency key, each call adds a new entry. A day
+        outside the service of a subscription with a quota is refused."""
         with write_transaction(engine) as connection:
-            ticket = lock_current_ticket(connection, ticket).ticket
+            row = lock_current_ticket(connection, ticket)
+            ticket = row.ticket
             entry, is_new = ticket_commands.log_work(
                 connection, ticket, body.entry, body.minutes, body.at, clock, key
             )
             if is_new:  # a late retry must not undo a correction
                 ticket_commands.describe_work(connection, ticket, entry, body.description)
-            return _logged_work(connection, answer(connection, ticket, response, is_new), entry)
+                if body.kind is not None:
+                    record_event(
+                        connection, events.TicketClassified(row.account, ticket, body.kind, clock()), clock
+                    )
+            return answer_work(connection, ticket, entry, response, is_new)
 
     @routes.post("/{ticket}/work/corrections", status_code=201)
     def correct_work(
@@ -336,7 +361,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             )
             if "description" in body.model_fields_set and not is_retry:
                 is_new |= ticket_commands.describe_work(connection, ticket, body.entry, body.description)
-            return _logged_work(connection, answer(connection, ticket, response, is_new), body.entry)
+            return answer_work(connection, ticket, body.entry, response, is_new)
 
     @routes.post("/{ticket}/{change}", status_code=201)
     def change_status(
