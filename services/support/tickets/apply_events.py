@@ -7,12 +7,13 @@ from typing import Any
 from sqlalchemy import Connection, Row, select
 
 from garant import events
+from services.support.email.sending.outbox import cancel_waiting
 from services.support.metrics import AcknowledgementResult
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import accepted_terms
-from services.support.tables import tickets
+from services.support.tables import outgoing_emails, tickets
 from services.support.tickets.acknowledgements import acknowledge_ticket
-from services.support.tickets.ticket_events import update_ticket
+from services.support.tickets.ticket_events import get_ticket, update_ticket
 from shared.database import Clock
 
 ResolutionEvent = (
@@ -56,6 +57,12 @@ def apply_deadline_event(
     ticket = connection.execute(select(tickets).where(tickets.c.ticket == event.ticket)).one_or_none()
     if ticket is None or ticket.account != event.account:
         return None  # other programs may publish ticket events, too
+    if (
+        ticket.covered is False
+        and not ticket.without_support
+        and not isinstance(event, events.TicketUncovered)
+    ):
+        ticket = _cover_late(connection, event.ticket, event.subscription)
     if isinstance(event, events.ResponseDue) and not accepted_terms(connection).is_promised(event.terms):
         return drop_deadline(connection, settings, event.ticket, clock)
     if isinstance(event, events.DeadlineLifted) and event.deadline == "response":
@@ -72,6 +79,18 @@ def apply_deadline_event(
         case events.ResolutionDue(severity=ticket.severity) if ticket.covered is None:
             return drop_deadline(connection, settings, event.ticket, clock)  # a ResponseDue would come first
     return None
+
+
+def _cover_late(connection: Connection, ticket: str, subscription: str) -> Row[Any]:
+    """Give an uncovered ticket the subscription that has turned out to cover it, and return its row. If the
+    email that calls it uncovered has not left yet, the usual acknowledgement replaces it."""
+    c = outgoing_emails.c
+    is_untrue = (c.ticket == ticket) & (c.purpose == "uncovered")
+    if set(connection.scalars(select(c.state).where(is_untrue))) == {"waiting"}:
+        update_ticket(connection, ticket, acknowledged=False)
+    cancel_waiting(connection, is_untrue, reason="the ticket is covered after all")
+    update_ticket(connection, ticket, subscription=subscription)
+    return get_ticket(connection, ticket)
 
 
 def drop_deadline(

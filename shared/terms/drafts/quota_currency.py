@@ -24,7 +24,7 @@ _MIN_EUROS, _MAX_EUROS = 200, 50_000
 QUOTA_WARNING = (
     "{currency} {annual_price} a year includes {hours} support hours, because the terms give one for each "
     "{per_hour} in any currency. If that is not intended, use terms with an amount for each currency "
-    "(`per_hour`). A subscription year keeps the quota rule of its first day"
+    "(`per_hour`). New terms do not change a subscription year that has begun"
 )
 
 

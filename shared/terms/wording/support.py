@@ -48,6 +48,7 @@ def describe_quota(locale: TermsLocale, quota: QuotaTerms) -> Iterator[Block]:
     else:
         yield locale.paragraph("quota", amount=locale.number(quota.chf_per_hour))
     yield locale.paragraph("quota_price")
+    yield locale.paragraph("quota_plan")
     yield locale.paragraph("quota_work")
     if quota.warn_percent:
         percents = locale.listing([locale.share(percent) for percent in sorted(set(quota.warn_percent))])
