@@ -261,6 +261,7 @@ tickets = Table(
     Column("status", String(20), nullable=False),
     Column("received_at", BigInteger, nullable=False),
     Column("responded_at", BigInteger),
+    Column("other_responses", JSON(none_as_null=True)),
     Column("closed_at", BigInteger),
     Column("covered", Boolean),
     Column("deadline_revision", Integer, nullable=False),
@@ -304,6 +305,7 @@ tickets = Table(
   `contact` who opened the ticket ("" if none), and the second the number of an email that the present
   requester wrote (0 if none).
 - `responded_at` is the time of the earliest response, and `closed_at` is the time of the latest closing.
+- `other_responses`: the times of further responses. In a merge, one of them may answer the other ticket.
 - `covered`, `deadline_revision` (0 without a deadline), `due_at`, `at_risk_at`, `response`, `late_by_ms`, and
   `resolution` (waiting, at-risk, met, missed, or NULL without a deadline) with its times come from
   sla.deadlines.

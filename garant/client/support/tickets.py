@@ -89,6 +89,37 @@ class Ticket(Answer):
     )
 
 
+class LiftedMiss(Answer):
+    """A missed deadline that a merge or a withdrawal takes away. The customer sees that as a late fact."""
+
+    ticket: str
+    deadline: Literal["response", "resolution", "delay"] = Field(
+        description="delay: the first response stays late, but by less"
+    )
+    credit: str | None = Field(description="The id of the credit for the late response, if there is one")
+
+
+class WithdrawalPreview(Answer):
+    """What a merge or a withdrawal would do. From `stays` on, the fields describe the merged ticket."""
+
+    withdrawn: str
+    is_void: bool = Field(description="Whether the withdrawn ticket then counts in no figure")
+    lifted: list[LiftedMiss]
+    stays: str | None = None
+    due_at: Time | None = None
+    responded_at: Time | None = None
+    response: Literal["waiting", "met", "missed", "late"] | None = None
+    digest: str = Field(default="", description="Send this as `previewed` to get this outcome or a 409")
+
+
+class PreviewedTicket(Ticket):
+    """A ticket after a merge or a withdrawal. In a dry run it is unchanged."""
+
+    preview: WithdrawalPreview | None = Field(
+        default=None, description="Only in a dry run, and null if the change was made before"
+    )
+
+
 class RecordedEvent(Answer):
     """An event in a ticket's history. `published_at` is the time at which Kafka acknowledged the event, or
     null if Kafka has not done so yet."""
@@ -253,7 +284,8 @@ CHANGE_STATUS = Endpoint("POST", "/tickets/{ticket}/{change}", Ticket)
 REASSIGN_TICKET = Endpoint("POST", "/tickets/{ticket}/assign", Ticket)
 GET_TICKET_SENDER = Endpoint("GET", "/tickets/{ticket}/sender", TicketSender)
 ADD_SENDER_AS_CONTACT = Endpoint("POST", "/tickets/{ticket}/contact", Contact)
-MERGE_TICKETS = Endpoint("POST", "/tickets/{ticket}/merge", Ticket)
+MERGE_TICKETS = Endpoint("POST", "/tickets/{ticket}/merge", PreviewedTicket)
+WITHDRAW_TICKET = Endpoint("POST", "/tickets/{ticket}/withdraw", PreviewedTicket)
 ASSIGN_TICKET = Endpoint("POST", "/tickets/{ticket}/assignee", Ticket)
 ADD_NOTE = Endpoint("POST", "/tickets/{ticket}/notes", Ticket)
 REPORT_VIEWER = Endpoint("POST", "/tickets/{ticket}/viewers", list[Viewer])

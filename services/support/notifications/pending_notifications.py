@@ -94,7 +94,8 @@ def handle_event(
         case events.ResolutionMet():
             _cancel_notifications(connection, event, ("at-risk", "missed"), "the ticket was closed in time")
         case events.TicketWithdrawn():
-            _cancel_notifications(connection, event, ("at-risk",), "the ticket was withdrawn")
+            kinds: Sequence[Kind] = ("at-risk", "missed") if event.void else ("at-risk",)
+            _cancel_notifications(connection, event, kinds, "the ticket was withdrawn")
         case events.TermsPublished():
             key = {"version": event.version, "effective_on": event.effective_on}
             upsert(connection, terms, key | {"document": encode(event.terms).decode()})

@@ -19,9 +19,10 @@ from services.support.contacts.domains import list_domains
 from services.support.contacts.tagged_addresses import read_owners
 from services.support.email.reading.own_addresses import is_colleague, is_same_organization
 from services.support.settings import SupportSettings
-from services.support.tables import addresses, contacts, messages, outgoing_emails, ticket_events, tickets
+from services.support.tables import addresses, contacts, messages, outgoing_emails, tickets
 from services.support.tickets.people.reply_recipients import reply_key
 from services.support.tickets.people.thread_emails import ThreadEmail, read_thread_emails
+from services.support.tickets.ticket_events import find_move_time
 
 
 class SharedEmail(Struct, frozen=True):
@@ -39,55 +40,71 @@ class SharedEmail(Struct, frozen=True):
 
 
 def read_own_subjects(connection: Connection, account: str, own: Sequence[Row[Any]]) -> dict[str, str]:
-    """The subjects of the account's ticket rows `own`, by ticket id. A ticket that was moved here from
-    another customer is left out, because that customer wrote its subject."""
-    pasts = _find_foreign_pasts(connection, account, own)
+    """The subjects of the account's ticket rows `own`, by ticket id. A ticket that began with another
+    customer is left out, because that customer wrote its subject."""
+    stays = _find_foreign_stays(connection, account, own)
     return {
         row.ticket: row.subject
         for row in own
-        if row.subject and all(one.received_at != row.received_at for one in pasts.get(row.ticket, ()))
+        if row.subject
+        and all(home or one.received_at != row.received_at for home, one in stays.get(row.ticket, ()))
     }
 
 
-def _find_foreign_pasts(
+def _find_foreign_stays(
     connection: Connection, account: str, own: Sequence[Row[Any]]
-) -> dict[str, list[Row[Any]]]:
-    """Map each of the account's tickets to the other customers' tickets that were moved into it, if any.
+) -> dict[str, list[tuple[Row[Any] | None, Row[Any]]]]:
+    """Map each of the account's tickets to the other customers' tickets that went into it, if any. Each of
+    those comes after the account's own ticket that it had been before, or after None.
 
     `moved_to` has no index, so the search relies on two facts. A move to another account creates a new ticket
-    with the same `received_at`. A merge into an existing ticket never crosses accounts.
+    with the same `received_at` and `origin`. A merge into an existing ticket never crosses accounts.
     """
     c = tickets.c
-    moved: Select[Any] = select(c.ticket, c.account, c.moved_to, c.received_at)
+    moved: Select[Any] = select(c.ticket, c.number, c.account, c.moved_to, c.received_at, c.origin)
     moved = moved.where(c.moved_to.is_not(None))
     within = connection.execute(moved.where(c.account == account)).all()
     instants = {one.received_at for one in (*own, *within)}
     earlier = connection.execute(moved.where(c.received_at.in_(instants))).all()
-    successors = {one.ticket: one.moved_to for one in (*within, *earlier)}
-    pasts: dict[str, list[Row[Any]]] = {}
-    for one in earlier:
-        if one.account not in (account, NO_CUSTOMER):
-            ticket = one.ticket
-            while ticket in successors:
-                ticket = successors[ticket]
-            pasts.setdefault(ticket, []).append(one)
-    return pasts
+    others = {one.account for one in earlier} - {account, NO_CUSTOMER}
+    foreign = connection.execute(moved.where(c.account.in_(others))).all() if others else ()
+    rows = {one.ticket: one for one in (*within, *earlier, *foreign)}
+    homes: dict[str, Row[Any]] = {}
+    for home in sorted(within, key=lambda one: one.number):
+        one: Row[Any] | None = home
+        while one and (one := rows.get(one.moved_to)) and one.account != account:
+            if (one.received_at, one.origin) == (home.received_at, home.origin):
+                homes[one.ticket] = home
+    stays: dict[str, list[tuple[Row[Any] | None, Row[Any]]]] = {}
+    for row in foreign:
+        ticket = row.ticket
+        while ticket in rows:
+            ticket = rows[ticket].moved_to
+        stays.setdefault(ticket, []).append((homes.get(row.ticket), row))
+    return stays
 
 
 def list_shared_emails(
     connection: Connection, settings: SupportSettings, ticket: Row[Any]
 ) -> list[SharedEmail]:
     """The emails of the ticket (a row of `tickets`) that its customer may read, the oldest first."""
-    since = _find_last_move(connection, ticket)
+    away = [
+        range(find_move_time(connection, home) + 1 if home else 0, find_move_time(connection, one) + 1)
+        for home, one in _find_foreign_stays(connection, ticket.account, [ticket]).get(ticket.ticket, ())
+    ]
+
+    def was_here(*times: int | None) -> bool:
+        return not any(at in span for at in filter(None, times) for span in away)
+
     c = messages.c
-    arrived = select(c.message, c.received_at).where(c.ticket == ticket.ticket, c.ingested_at > since)
-    received_at = dict(connection.execute(arrived).all())
+    arrived = select(c.message, c.received_at, c.ingested_at, c.decided_at).where(c.ticket == ticket.ticket)
+    received_at = {one: at for one, at, *added in connection.execute(arrived) if was_here(*added)}
     emails = [
         one
         for one in read_thread_emails(connection, settings, ticket.ticket)
         if one.message in received_at and not one.is_note
     ]
-    replies = _list_replies(connection, ticket.ticket, since)
+    replies = [one for one in _list_replies(connection, ticket.ticket) if was_here(one.created_at)]
     named = {one for email in emails for one in (email.sender, *email.reply_to, *email.recipients)}
     named.update(one.recipient for one in replies)
     own = _find_own_addresses(connection, settings, ticket.account, named)
@@ -121,19 +138,11 @@ def _choose_received(
             yield email, is_by_us
 
 
-def _find_last_move(connection: Connection, ticket: Row[Any]) -> int:
-    """When (ms) another customer's ticket was last moved into this ticket, or 0 if that never happened."""
-    past = _find_foreign_pasts(connection, ticket.account, [ticket]).get(ticket.ticket, ())
-    c = ticket_events.c
-    opened = select(func.min(c.recorded_at)).where(c.ticket.in_({one.moved_to for one in past}))
-    return max(connection.execute(opened.group_by(c.ticket)).scalars(), default=0) if past else 0
-
-
-def _list_replies(connection: Connection, ticket: str, since: int) -> Sequence[Row[Any]]:
+def _list_replies(connection: Connection, ticket: str) -> Sequence[Row[Any]]:
     c = outgoing_emails.c
     query: Select[Any] = select(c.id, c.purpose, c.created_at, func.lower(c.recipient).label("recipient"))
     return connection.execute(
-        query.where(c.ticket == ticket, c.purpose.in_(("reply", "copy")), c.created_at > since)
+        query.where(c.ticket == ticket, c.purpose.in_(("reply", "copy")))
         .where(c.state != "cancelled", c.recipient.is_not(None), c.data.is_not(None))
         .order_by(c.created_at, c.id.desc())
     ).all()

@@ -19,8 +19,10 @@ from garant.time import MINUTE, SECOND
 from services.support.settings import SupportSettings
 from services.support.tables import EVENT_OUTBOX, counters, ticket_events, tickets
 from services.support.tickets.full_text import index_ticket
-from services.support.tickets.move_ticket import repeat_move
+from services.support.tickets.merge_tickets import join_threads
+from services.support.tickets.move_ticket import move_description, repeat_move
 from services.support.tickets.requester import Requester, find_requester
+from services.support.tickets.ticket_commands import list_work
 from services.support.tickets.ticket_events import (
     DESK_KEY,
     NewTicket,
@@ -53,14 +55,20 @@ def apply_lost_events(connection: Connection, lost: Sequence[PublishedEvent]) ->
             # After a restore, releases up to 0.5 could repeat events, which the SLA service rejected too.
             with suppress(Conflict, InvalidRequest, NotFound):
                 apply_event(connection, row, event)
-            # A merge logs work on one ticket and then zeroes it on the other. That correction did not come
-            # from the help desk.
-            is_merge = isinstance(previous, events.WorkLogged) and previous.ticket != event.ticket
-            if is_from_help_desk(row.origin) and one.author is None and not is_merge:
+            # A move or merge logs work on one ticket and then zeroes it on the other. That correction did not
+            # come from the help desk.
+            if isinstance(previous, events.WorkLogged) and previous.ticket != event.ticket:
+                if isinstance(event, events.WorkCorrected) and row.moved_to == previous.ticket:
+                    work = list_work(connection, row.ticket)[event.entry]
+                    move_description(connection, work, previous.ticket, previous.entry)
+            elif is_from_help_desk(row.origin) and one.author is None:
                 key = f"{DESK_KEY}{one.sequence}" if isinstance(event, events.WorkCorrected) else None
             # A move opens a ticket with the same time of receipt, and withdraws the old one as of that time.
             is_backdated = isinstance(event, events.TicketWithdrawn) and event.at == row.received_at
-            if (
+            if isinstance(event, events.TicketWithdrawn) and event.merged_into:
+                with suppress(NotFound):
+                    join_threads(connection, settings, lock_ticket(connection, event.merged_into), row)
+            elif (
                 is_backdated
                 and newest
                 and newest.received_at == row.received_at

@@ -10,7 +10,7 @@ from typing import Any
 
 from msgspec import Struct
 from msgspec.structs import replace
-from sqlalchemy import Connection, Row, insert, select, update
+from sqlalchemy import Connection, Row, func, insert, select, update
 
 from garant import events
 from garant.errors import Conflict, InvalidRequest, NotFound
@@ -226,6 +226,12 @@ def follow_move(connection: Connection, ticket: str) -> str:
     return ticket
 
 
+def find_move_time(connection: Connection, old: Row[Any]) -> int:
+    """When (ms) the ticket `old` was moved to another customer, which is when its successor was opened."""
+    opened = select(func.min(ticket_events.c.recorded_at)).filter_by(ticket=old.moved_to)
+    return connection.scalar(opened) or 0
+
+
 def lock_current_ticket(connection: Connection, ticket: str) -> Row[Any]:
     """Follow any moves and merges of `ticket`, lock the resulting ticket until the transaction ends, and
     return its row. Raises NotFound."""
@@ -256,6 +262,9 @@ def apply_event(connection: Connection, ticket: Row[Any], event: events.TicketEv
                 update_ticket(connection, event.ticket, last_reply=None, reply_problem=None)
             if (ticket.remind_at or 0) <= event.at:  # a reminder that is still to come stays
                 update_ticket(connection, event.ticket, waiting_for_customer=True, remind_at=None)
+            if ticket.responded_at not in (None, event.at):
+                others = {*(ticket.other_responses or ()), max(ticket.responded_at, event.at)}
+                update_ticket(connection, event.ticket, other_responses=sorted(others))
             if ticket.responded_at is not None and ticket.responded_at <= event.at:
                 return False  # only the earliest response counts
             update_ticket(connection, event.ticket, responded_at=event.at)

@@ -187,12 +187,30 @@ class ReassignTicket(RequestBody):
 
     account: Id
     subscription: Id | None = Field(
-        default=None, description="By default the contact's, or the active one that began first"
+        default=None,
+        description="By default the one that the ticket had there before, the contact's, or the active one "
+        "that began first. If it was not in service on the ticket's day, another is taken, or else the "
+        "answer is 422",
     )
     contact: Id | None = None
 
 
-class MergeTickets(RequestBody):
+class PreviewedChange(RequestBody):
+    """A change that can take away a miss or a credit."""
+
+    dry_run: bool = Field(default=False, description="Changes nothing, and answers with a `preview`")
+    previewed: Line | None = Field(
+        default=None, description="The `digest` of a preview. If the outcome differs now, the answer is 409"
+    )
+
+
+class WithdrawTicket(ChangeTicket, PreviewedChange):
+    """Why a ticket needs no response: by default, because the customer no longer needs help."""
+
+    spam: bool = Field(default=False, description="It was no request, so it loses its misses and its credit")
+
+
+class MergeTickets(PreviewedChange):
     """The ticket to merge with: another ticket of the same customer, about the same matter."""
 
     ticket: Id

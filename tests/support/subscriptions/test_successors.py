@@ -12,7 +12,6 @@ from sqlalchemy import delete, update
 
 from cli.local.ports import free_port
 from garant.client.support.contacts import Contact
-from garant.events import FirstResponseSent
 from garant.events.codec import encode
 from garant.terms import BUILT_IN, Plan
 from services.support.app import serve
@@ -20,7 +19,6 @@ from services.support.consumer import fill_targets
 from services.support.subscriptions.store import apply_subscription_events
 from services.support.subscriptions.successors import find_current_subscription
 from services.support.tables import SUPPORT_DATABASE, positions, subscriptions, target_changes
-from services.support.tickets.ticket_events import record_event
 from shared.database import migrate, open_engine, write_transaction
 from shared.database.consumer_offsets import advance_offsets, partition_name
 from shared.kafka import earlier_events
@@ -186,7 +184,7 @@ class Change:
         return used(story)
 
 
-@pytest.mark.parametrize(("stays", "before"), [("old", 1), ("new", 0)])
+@pytest.mark.parametrize(("stays", "before"), [("old", 1), ("new", 0), ("new", 1)])
 def test_work_counts_once_after_a_merge_across_the_change(engine, http, clock, stays, before):
     change = Change(engine, http, clock, before)
     counted = change.used()
@@ -196,19 +194,6 @@ def test_work_counts_once_after_a_merge_across_the_change(engine, http, clock, s
     merged = http.post(f"/tickets/{change.old}/merge", json={"ticket": change.new})
     assert merged.json()["ticket"] == getattr(change, stays)
     assert change.used() == counted
-
-
-def test_a_merge_that_would_lose_earlier_work_waits_for_the_response(engine, http, clock):
-    change = Change(engine, http, clock)
-    set_deadline(engine, change.old, "2027-01-03T09:00:00Z", None)
-    set_deadline(engine, change.new, "2027-01-02T09:00:00Z", None)
-    refusal = http.post(f"/tickets/{change.old}/merge", json={"ticket": change.new})
-    assert f"respond to {change.new} first" in refusal.text
-    assert change.used() == {"S-1": 1, "S-2": 110}
-    with write_transaction(engine) as connection:
-        record_event(connection, FirstResponseSent("A-1", change.new, clock()), clock)
-    merged = http.post(f"/tickets/{change.old}/merge", json={"ticket": change.new})
-    assert (merged.json()["ticket"], change.used()) == (change.old, {"S-1": 1, "S-2": 110})
 
 
 @pytest.mark.parametrize("subscription", [None, "S-1", "S-2"])
@@ -221,6 +206,17 @@ def test_work_counts_once_after_a_move_to_another_customer_and_back(
     assert (change.used()["S-9"], sum(change.used().values())) == (minutes, 111)
     assert change.move(moved, "A-1", subscription).status_code == 201
     assert change.used() == {"S-1": 1, "S-2": 110}
+
+
+def test_a_move_to_a_subscription_that_was_not_in_service_leaves_no_ticket_uncovered(engine, http, clock):
+    change = Change(engine, http, clock)
+    later = (
+        started(name, account, starts_on="2026-11-20") for name, account in (("S-7", "B-1"), ("S-8", "C-1"))
+    )
+    Support(engine).consume(*later)
+    refusal = change.move(change.old, "C-1", "S-8")
+    assert (refusal.status_code, "in service on 2026-11-03" in refusal.text) == (422, True)
+    assert change.move(change.old, "B-1", "S-7").json()["subscription"] == "S-9"
 
 
 @pytest.mark.parametrize(("ticket", "subscription"), [("old", "S-2"), ("new", "S-1")])

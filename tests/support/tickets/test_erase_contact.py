@@ -355,7 +355,7 @@ NOT_PERSONAL = {
     " incident author base series files",
     "shared_files": "digest",
     "tickets": "ticket account subscription contact language origin severity kind status response assignee"
-    " assigned_by moved_to resolution last_reply reply_problem first_contact",
+    " assigned_by moved_to resolution last_reply reply_problem first_contact other_responses",
     "ticket_events": "ticket idempotency_key event author",
     "staff": "person name email",
     "staff_email_tickets": "email ticket severity subject_digest",

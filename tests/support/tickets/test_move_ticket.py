@@ -9,7 +9,7 @@ import httpx2 as httpx
 import pytest
 from sqlalchemy import Engine, text
 
-from services.support.tickets.move_ticket import merge_tickets
+from services.support.tickets.merge_tickets import merge_tickets
 from shared.database import write_transaction
 from tests.support.helper import (
     ANNA,
@@ -197,14 +197,12 @@ def test_an_answered_ticket_does_not_answer_one_that_came_later(engine: Engine, 
     assert (stays["ticket"], stays["responded_at"], stays["sla_status"]) == (new, None, "waiting")
 
 
-def test_a_missed_response_cancels_no_promise_that_can_still_be_kept(
-    engine: Engine, http: httpx.Client
-) -> None:
+def test_a_merge_with_a_newer_ticket_erases_no_miss(engine: Engine, http: httpx.Client) -> None:
     missed, live = open_ticket(http, received_at="2026-11-20T08:00:00.000Z"), open_ticket(http)
     set_deadline(engine, missed, "2026-11-20T12:00:00.000Z", None, response="missed")
     set_deadline(engine, live, DUE_LATER, None)
     stays = http.post(f"/tickets/{live}/merge", json={"ticket": missed}).json()
-    assert (stays["ticket"], stays["sla_status"]) == (live, "waiting")
+    assert (stays["ticket"], stays["sla_status"]) == (missed, "overdue")
 
 
 def test_what_is_done_to_a_merged_ticket_is_done_to_the_one_that_it_is_now(

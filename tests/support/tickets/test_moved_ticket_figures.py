@@ -77,5 +77,5 @@ def test_a_move_there_and_back_does_not_hide_the_first_deadline(engine):
     assert "response" not in responses(desk, "A-2")[0].changes.first_deadlines
     move(desk, there, "A-1")
     (back,) = responses(desk, "A-1")
-    assert back.changes.first_deadlines["response"] == due_at
+    assert (back.due_at, back.outcome) == (due_at, "late")
     assert [one.severity for one in back.changes.severities] == ["serious", "down"]

@@ -8,7 +8,7 @@ from sqlalchemy import update
 
 from services.support.tables import messages
 from shared.database import write_transaction
-from tests.support.helper import ANNA, OUR_ADDRESS, STAFF, Inbox, add_customers
+from tests.support.helper import ANNA, OUR_ADDRESS, STAFF, Inbox, add_customers, set_deadline
 from tests.support.tickets.test_participants import CARLA, FIRST, MAX, RE, SUPPLIER, UGO, Desk, api_settings
 
 __all__ = ["api_settings"]
@@ -102,6 +102,52 @@ def test_what_came_before_a_move_from_another_customer_stays_hidden_also_after_a
     merged = ask(desk, f"/{moved}")
     assert (merged.json()["ticket"], merged.json()["subject"]) == (own, "Own")
     assert "secret" not in merged.text
+
+
+@ON_SQLITE
+@pytest.mark.parametrize("detour", [["B-1"], ["B-1", "Z-1"], ["unknown"], ["B-1", "A-1", "B-1"]])
+@pytest.mark.parametrize("is_stranger", [False, True])
+def test_a_ticket_that_is_moved_back_has_everything_again_and_nothing_of_others(desk, detour, is_stranger):
+    def move(ticket, account, **contact):
+        moved = later(desk).post(f"/tickets/{ticket}/assign", account=account, **contact)["ticket"]
+        later(desk)
+        return moved
+
+    def staff_view(ticket):
+        shown = desk.http.get(f"/tickets/{ticket}").json()
+        fields = ("subject", "contact", "language", "subscription", "recipient", "others", "copies_to")
+        return [shown[one] for one in (*fields, "notes", "work")]
+
+    sender = "zoe@elsewhere.example" if is_stranger else ANNA
+    desk.receive(sender, "Slow export", f"Cc: {UGO}", text="Question")
+    ticket = move(FIRST, "A-1", contact="C-1") if is_stranger else FIRST
+    later(desk).post(f"/tickets/{ticket}/response", text="Answer", copies_to=[UGO, SUPPLIER])
+    desk.post(f"/tickets/{ticket}/notes", text="Note")
+    desk.post(f"/tickets/{ticket}/work", minutes=10, description="Read the log")
+    before = staff_view(ticket), thread(desk, ticket), ask(desk, f"/{ticket}").json()["subject"]
+    assert (before[1][-1], before[2]) == ((True, "Answer"), "Slow export")
+
+    for account in detour:
+        ticket = move(ticket, account, **({"contact": "C-2"} if account == "B-1" else {}))
+        if account == "B-1":
+            seen = ask(desk, f"/{ticket}", account).text + str(staff_view(ticket)[4:7])
+            assert not any(one in seen for one in ("Slow export", "Question", "Answer", UGO, SUPPLIER))
+            desk.receive(CARLA, f"Re: [{ticket}]", "Cc: bob@other.example", text=f"secret {ticket}")
+            later(desk).post(f"/tickets/{ticket}/response", text=f"secret {ticket}", copies_to=[ANNA])
+    ticket = move(ticket, "A-1")
+    assert (staff_view(ticket), thread(desk, ticket), ask(desk, f"/{ticket}").json()["subject"]) == before
+
+
+@ON_SQLITE
+def test_another_customers_ticket_that_was_merged_in_stays_hidden_when_the_ticket_returns(desk):
+    desk.receive(ANNA, "Slow export", text="Question")
+    theirs = desk.receive(CARLA, "secret subject", f"Cc: {ANNA}", text="secret").ticket
+    moved = later(desk).post(f"/tickets/{FIRST}/assign", account="B-1")["ticket"]
+    for ticket, due_at in ((moved, "2026-11-27T10:00:00Z"), (theirs, "2026-11-27T12:00:00Z")):
+        set_deadline(desk.inbox.engine, ticket, due_at, None)
+    assert later(desk).post(f"/tickets/{moved}/merge", ticket=theirs)["ticket"] == moved
+    back = later(desk).post(f"/tickets/{moved}/assign", account="A-1")["ticket"]
+    assert "secret" not in ask(desk, f"/{back}").text
 
 
 @ON_SQLITE

@@ -15,7 +15,8 @@ from services.support import metrics
 from services.support.gauges import update_gauges
 from services.support.tables import ticket_events
 from services.support.tickets.find_tickets import count_tickets
-from services.support.tickets.move_ticket import merge_tickets, reassign_ticket
+from services.support.tickets.merge_tickets import merge_tickets
+from services.support.tickets.move_ticket import reassign_ticket
 from services.support.tickets.ticket_queries import read_ticket
 from shared.database import write_transaction
 from shared.topics import DEADLINES

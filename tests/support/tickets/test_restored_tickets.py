@@ -19,7 +19,14 @@ from services.support.help_desks.registry import HELP_DESKS
 from services.support.inbox.ingest_email import ingest_email
 from services.support.inbox.store import HandledEmail
 from services.support.settings import SupportSettings
-from services.support.tables import ERASURES, counters, messages, outgoing_emails, tickets, work_entries
+from services.support.tables import (
+    ERASURES,
+    counters,
+    messages,
+    outgoing_emails,
+    tickets,
+    work_entries,
+)
 from services.support.tickets.restored_tickets import DESK_NAMES
 from shared.database import write_transaction
 from shared.database.outbox_check import PublishedEvent
@@ -178,14 +185,30 @@ def test_the_emails_of_a_moved_ticket_go_to_the_new_one(story: Story, is_in_dump
     assert story.columns("moved_to")[0] == ("T-000002",)
 
 
-def test_the_emails_of_a_merged_ticket_open_and_answer_nothing(story: Story) -> None:
+def test_the_emails_of_a_merged_ticket_go_to_the_one_that_stays(story: Story) -> None:
     for subject in ("Export", "Export again"):
         ticket = story.write(subject).ticket
         set_deadline(story.engine, str(ticket), "2026-11-27T12:00:00.000Z", None)
     story.do("/tickets/T-000002/merge", ticket="T-000001")
     story.write("Re: [T-000002]", sender=STAFF)
     story.write("More [T-000002]")
-    assert [one.state for one in story.restore()] == ["opened", "opened", "staff", "quarantined"]
+    assert [one.state for one in story.restore()] == ["opened", "opened", "staff", "joined"]
+    assert {row.ticket for row in story.rows(messages)} == {"T-000001"}
+
+
+def test_a_merge_after_the_backup_moves_the_texts_again(story: Story) -> None:
+    for subject in ("Export", "Export again"):
+        ticket = str(story.write(subject).ticket)
+        set_deadline(story.engine, ticket, "2026-11-27T12:00:00.000Z", None)
+        story.do(f"/tickets/{ticket}/work", minutes=10, description=subject)
+    story.dump = dump_tables(story.engine)
+    story.do("/tickets/T-000002/merge", ticket="T-000001")
+    story.restore()
+    assert {row.ticket for row in story.rows(messages)} == {"T-000001"}
+    described = {
+        (row.ticket, row.entry): row.description for row in story.rows(work_entries) if row.description
+    }
+    assert described == {("T-000001", "1"): "Export", ("T-000001", "2"): "Export again"}
 
 
 @pytest.mark.parametrize("message_id", ["acknowledgement.T-000001", "reply.T-000001.0a1b"])

@@ -19,7 +19,14 @@ from garant import events
 from garant.client.author import current_author
 from garant.client.fields import ID
 from garant.client.support.contacts import Contact
-from garant.client.support.tickets import LoggedWork, Ticket, TicketDetails, TicketSender, Viewer
+from garant.client.support.tickets import (
+    LoggedWork,
+    PreviewedTicket,
+    Ticket,
+    TicketDetails,
+    TicketSender,
+    Viewer,
+)
 from garant.errors import Conflict, InvalidRequest, InvalidValue, NotFound
 from garant.time import Instant
 from services.support.email.writing.compose_email import AttachedFile
@@ -34,7 +41,13 @@ from services.support.tickets.api.large_requests import make_route_class
 from services.support.tickets.api.unseen_changes import refuse_unseen
 from services.support.tickets.find_tickets import list_tickets
 from services.support.tickets.full_text import index_ticket
-from services.support.tickets.move_ticket import merge_tickets, reassign_ticket
+from services.support.tickets.merge_tickets import (
+    check_previewed,
+    merge_tickets,
+    preview_merge,
+    preview_withdrawal,
+)
+from services.support.tickets.move_ticket import reassign_ticket
 from services.support.tickets.notes import add_note
 from services.support.tickets.people.change_requester import change_requester
 from services.support.tickets.people.participants import choose_participant
@@ -61,14 +74,7 @@ from shared.requests.support import tickets as bodies
 from shared.web.api import IdempotencyKey
 
 TicketId = Annotated[str, Path(pattern=ID)]
-StatusChange = Literal["close", "reopen", "withdraw"]
-_STATUS_EVENTS: dict[
-    StatusChange, type[events.TicketClosed | events.TicketReopened | events.TicketWithdrawn]
-] = {
-    "close": events.TicketClosed,
-    "reopen": events.TicketReopened,
-    "withdraw": events.TicketWithdrawn,
-}
+StatusChange = Literal["close", "reopen"]
 
 
 def _refuse_moved(ticket: str, current: str) -> None:
@@ -273,13 +279,37 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
         return contact
 
     @routes.post("/{ticket}/merge", status_code=201)
-    def merge(ticket: TicketId, body: bodies.MergeTickets, response: Response) -> Ticket:
-        """Merge two tickets, and answer with the ticket that stays. That is the one whose first response is
-        due first, or else whose resolution is due first, or else the older one. The other ticket is
-        withdrawn, and its emails, notes and work move over."""
+    def merge(ticket: TicketId, body: bodies.MergeTickets, response: Response) -> PreviewedTicket:
+        """Merge two tickets, and answer with the ticket that stays, normally the one with the earlier
+        deadline. The other ticket is withdrawn and counts in no figure. Its emails, notes and work move
+        over."""
         with write_transaction(engine) as connection:
-            stays, is_new = merge_tickets(connection, settings, ticket, body.ticket, clock)
-            return answer(connection, stays, response, is_new)
+            if body.dry_run:
+                preview = preview_merge(connection, ticket, body.ticket, clock())
+                stays, is_new = (preview and preview.stays) or follow_move(connection, ticket), False
+            else:
+                preview = None
+                stays, is_new = merge_tickets(
+                    connection, settings, ticket, body.ticket, clock, body.previewed
+                )
+            return PreviewedTicket(preview=preview, **dict(answer(connection, stays, response, is_new)))
+
+    @routes.post("/{ticket}/withdraw", status_code=201)
+    def withdraw(
+        ticket: TicketId, body: bodies.WithdrawTicket, response: Response, key: IdempotencyKey = None
+    ) -> PreviewedTicket:
+        """Withdraw a ticket that the customer took back or that is spam. No response is due then. A missed
+        deadline stays missed, unless the ticket is spam."""
+        with write_transaction(engine) as connection:
+            row, now = lock_current_ticket(connection, ticket), clock()
+            _refuse_moved(ticket, row.ticket)  # the customer still waits for the rest of that ticket
+            preview = preview_withdrawal(row, now, is_spam=body.spam)
+            check_previewed(preview, body.previewed)
+            at = now if body.at is None else Instant(body.at)
+            event = events.TicketWithdrawn(row.account, ticket, at, void=body.spam)
+            is_new = not body.dry_run and record_event(connection, event, clock, key)
+            result = answer(connection, ticket, response, is_new)
+            return PreviewedTicket(preview=preview if body.dry_run else None, **dict(result))
 
     @routes.post("/{ticket}/assignee", status_code=201)
     def assign_to_person(ticket: TicketId, body: bodies.AssignTicket, response: Response) -> Ticket:
@@ -371,15 +401,9 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
         response: Response,
         key: IdempotencyKey = None,
     ) -> Ticket:
-        """Close, reopen or withdraw the ticket. Closing does not count as a response, so an unanswered ticket
-        still needs one. Reopening sets no new deadline. Withdraw a ticket if the customer took it back or it
-        was opened by mistake; then no response is due."""
-
-        def make_event(account: str, current: str, at: Instant) -> events.TicketEvent:
-            if change == "withdraw":
-                _refuse_moved(ticket, current)  # the customer still waits for the rest of `current`
-            return _STATUS_EVENTS[change](account, current, at)
-
-        return record(ticket, response, key, body.at, make_event)
+        """Close or reopen the ticket. Closing does not count as a response, so an unanswered ticket still
+        needs one. Reopening sets no new deadline."""
+        event = events.TicketClosed if change == "close" else events.TicketReopened
+        return record(ticket, response, key, body.at, event)
 
     return routes
