@@ -15,10 +15,12 @@ from rich.console import Console, RenderableType
 from rich.text import Text
 
 from cli.commands.worklist import format_resolution, format_sla_status, format_worklist
+from cli.outages.options import yes_option
 from cli.terminal.options import SEVERITIES, account_option, at_option, json_option, key_option
-from cli.terminal.output import format_time, one_line, print_json, print_table, print_text
+from cli.terminal.output import format_time, is_interactive, one_line, print_json, print_table, print_text
 from cli.terminal.typed_values import ADDRESSES, INSTANT, MINUTES
-from garant.client import SUPPORT, RequestRefused
+from garant.client import BILLING, SUPPORT, RequestRefused
+from garant.client.billing.credits import GET_CREDIT
 from garant.client.endpoint import Endpoint
 from garant.client.support.inbox import MessageWithFiles
 from garant.client.support.outbox import EmailWithText
@@ -37,16 +39,21 @@ from garant.client.support.tickets import (
     OPEN_TICKET,
     REASSIGN_TICKET,
     RESPOND,
+    WITHDRAW_TICKET,
     Note,
+    PreviewedTicket,
     Ticket,
     TicketDetails,
+    WithdrawalPreview,
 )
 from garant.client.support.worklist import GET_WORKLIST, Worklist
+from garant.client.tokens import TokenMissing
 
 app = click.Group(help="View, reply to, classify and close tickets; log time.")
 
 _KINDS = click.Choice(["account", "bug", "global", "unclassified"])
 _REFRESH_S = 2.0
+_dry_run_option = click.option("--dry-run", is_flag=True, help="Only show the effect.")
 _attach_option = click.option(
     "--attach",
     "files",
@@ -370,14 +377,17 @@ def reopen_ticket(ticket: str, at: str | None, key: str | None) -> None:
 
 @app.command("withdraw")
 @click.argument("ticket")
+@click.option("--spam", is_flag=True, help="It was no request: it loses its missed deadlines and its credit.")
 @at_option
 @key_option
-def withdraw_ticket(ticket: str, at: str | None, key: str | None) -> None:
+@_dry_run_option
+@yes_option
+def withdraw_ticket(ticket: str, key: str | None, yes: bool, **body: Any) -> None:
     """Withdraw a ticket: no response is due.
 
-    Use this if the customer has withdrawn the request, or if it is spam.
+    Use this if the customer no longer needs help. Without --spam, a missed deadline stays missed.
     """
-    _act(CHANGE_STATUS, ticket, "withdraw", key=key, at=at)
+    _preview_and_act(WITHDRAW_TICKET, ticket, body, key, yes=yes)
 
 
 @app.command("assign")
@@ -389,6 +399,7 @@ def assign_ticket(ticket: str, **owner: Any) -> None:
     """Move a ticket to another account.
 
     The ticket is withdrawn, and a new one with the same time of receipt is opened for the other account.
+    A ticket that is moved back gets everything that it had there.
     """
     _act(REASSIGN_TICKET, ticket, **owner)
 
@@ -396,13 +407,46 @@ def assign_ticket(ticket: str, **owner: Any) -> None:
 @app.command("merge")
 @click.argument("ticket")
 @click.argument("other")
-def merge_tickets(ticket: str, other: str) -> None:
+@_dry_run_option
+@yes_option
+def merge_tickets(ticket: str, other: str, dry_run: bool, yes: bool) -> None:
     """Merge two tickets about the same issue.
 
-    The ticket whose first response is due first stays, or else the older ticket. It receives the emails,
-    notes and work of the other.
+    One ticket stays, normally the one with the earlier deadline. It receives the emails, notes and work of
+    the other. A terminal is asked first if that takes away a missed deadline.
     """
-    _print_status(SUPPORT.call(MERGE_TICKETS, ticket, body={"ticket": other}))
+    _preview_and_act(MERGE_TICKETS, ticket, {"ticket": other, "dry_run": dry_run}, None, yes=yes)
+
+
+def _preview_and_act(
+    endpoint: Endpoint[PreviewedTicket], ticket: str, body: dict[str, Any], key: str | None, *, yes: bool
+) -> None:
+    """Makes a change after its preview, which goes to standard error unless this is a dry run."""
+    if preview := SUPPORT.call(endpoint, ticket, body=body | {"dry_run": True}).preview:
+        for line in _describe_preview(preview):
+            click.echo(line, err=not body["dry_run"])
+    if body["dry_run"]:
+        click.echo("Nothing was changed: this is a dry run.")
+        return
+    if preview and not yes and is_interactive():
+        body["previewed"] = preview.digest
+        if preview.lifted:
+            click.confirm("Continue?", abort=True)
+    _print_status(SUPPORT.call(endpoint, ticket, body=body, key=key))
+
+
+def _describe_preview(preview: WithdrawalPreview) -> Iterator[str]:
+    if preview.stays:
+        due = f"first response due {format_time(preview.due_at)}, " if preview.due_at else ""
+        yield f"{preview.stays} stays: {due}{preview.response or 'no deadline'}."
+    for miss in preview.lifted:
+        is_shorter = miss.deadline == "delay"
+        effect = "is answered less late" if is_shorter else f"loses its missed {miss.deadline} deadline"
+        with suppress(RequestRefused, TokenMissing):  # there is no credit, or no access to billing
+            if miss.credit and (credit := BILLING.call(GET_CREDIT, miss.credit)).granted != "0.00":
+                fate = "may be lowered" if is_shorter else "is taken back"
+                effect += f", and its credit of {credit.currency} {credit.granted} {fate}"
+        yield f"{miss.ticket} {effect}. The customer sees that as a late fact."
 
 
 def _read_files(files: tuple[Path, ...]) -> list[dict[str, str]]:

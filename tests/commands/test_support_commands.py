@@ -116,6 +116,21 @@ def test_an_email_becomes_a_ticket_of_its_own_for_the_right_account(engine: Engi
     assert "withdrawn" in garant("ticket withdraw T-000003")
 
 
+def test_a_merge_and_spam_are_previewed(engine: Engine) -> None:
+    for ticket in ("T-000001", "T-000002"):
+        garant("ticket open --account A-1 --severity serious")
+        set_deadline(engine, ticket, "2020-01-01T09:00:00Z", None)
+    preview = garant("ticket merge T-000002 T-000001 --dry-run")
+    assert "T-000001 stays" in preview
+    assert "T-000002 loses its missed response deadline" in preview
+    assert "T-000001 of A-1" in garant("ticket merge T-000002 T-000001")
+    assert "loses" not in garant("ticket withdraw T-000001 --dry-run")
+    assert "T-000001 loses its missed response deadline" in garant(
+        "ticket withdraw T-000001 --spam --dry-run"
+    )
+    assert "withdrawn" in garant("ticket withdraw T-000001 --spam")
+
+
 def test_the_quarantine_is_emptied(engine: Engine) -> None:
     garant("contact put C-1", *CONTACT)
     first, second = store_email(engine), store_email(engine, subject="[red]shoes[/red]\x1b[2J")

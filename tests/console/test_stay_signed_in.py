@@ -67,19 +67,21 @@ ROUTINE = """
 /tickets/templates/{template}/delete
 /tickets/{ticket}/account
 /tickets/{ticket}/assignee
+/tickets/{ticket}/close
 /tickets/{ticket}/kind
 /tickets/{ticket}/leave-out
 /tickets/{ticket}/merge
 /tickets/{ticket}/notes
 /tickets/{ticket}/presence
 /tickets/{ticket}/reminder
+/tickets/{ticket}/reopen
 /tickets/{ticket}/reply
 /tickets/{ticket}/requester
 /tickets/{ticket}/response
 /tickets/{ticket}/severity
+/tickets/{ticket}/withdraw
 /tickets/{ticket}/work
 /tickets/{ticket}/work/{entry}
-/tickets/{ticket}/{change}
 """
 """The screens' forms that a session may send after 12 hours. Whoever finds a lost phone can send them too."""
 

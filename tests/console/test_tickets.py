@@ -16,6 +16,7 @@ from cli.local.demo.settings import DemoSettings
 from cli.local.mail_server import AUTHSERV_ID, CUSTOMER, PASSWORD, SUPPORT
 from garant import client as api_client
 from garant.home import home_folder
+from garant.time import DAY, Instant, format_instant
 from shared.security.tokens import caller_token
 from tests.console.conftest import find_accessibility_problems, pick, signed_in
 from tests.garant_up import garant_in
@@ -309,8 +310,27 @@ def test_a_ticket_moves_to_a_customer_who_is_chosen_by_name(page: Page) -> None:
     page.get_by_text("More actions").click()
     page.get_by_role("button", name="Move to another customer").click()
     pick(page, "Customer", "Demo AG")
+    (contact,) = page.locator("#move-to").get_by_label("Contact").select_option(index=1)
     page.locator("#move-to").get_by_role("button", name="Move").last.click()
     expect(page.get_by_text("now belongs to Demo AG")).to_be_visible()
+    assert read_ticket(page.url.rpartition("/")[2])["contact"] == contact
+
+
+def test_spam_is_withdrawn_after_a_preview_if_it_loses_a_miss(page: Page) -> None:
+    received_at = format_instant(Instant(time.time_ns() // 1_000_000 - 6 * DAY))
+    body = {"account": "demo", "severity": "down", "acknowledge": False, "received_at": received_at}
+    ticket = api_client.SUPPORT.post("/tickets", body)["ticket"]
+    eventually(lambda: read_ticket(ticket)["due_at"])
+    page.goto(f"/tickets/{ticket}")
+    page.get_by_text("More actions").click()
+    page.get_by_role("button", name="Withdraw").click()
+    page.get_by_role("button", name="It is spam").click()
+    expect(
+        page.get_by_text(f"The missed response deadline of {ticket} will no longer count.")
+    ).to_be_visible()
+    page.get_by_role("button", name="Withdraw").click()
+    expect(page.get_by_text("withdrew the ticket")).to_be_visible()
+    assert read_ticket(ticket)["events"][-1]["event"]["void"] is True
 
 
 def test_two_calls_are_two_tickets_and_nothing_typed_is_lost(page: Page) -> None:
@@ -393,13 +413,21 @@ def test_two_tickets_about_the_same_matter_become_one(page: Page) -> None:
     page.get_by_text("More actions").click()
     page.get_by_role("button", name="Merge with another ticket").click()
     page.locator("#merge").get_by_role("button", name=first).click()
+    expect(page.get_by_text(f"Ticket {first} stays")).to_be_visible()
+    assert find_accessibility_problems(page) == []
+    assert read_ticket(second)["status"] == "open"
+    api_client.SUPPORT.post(f"/tickets/{second}/response", {})
+    page.get_by_role("button", name="Merge", exact=True).click()
+    expect(page.get_by_role("alert")).to_contain_text("The result has changed")
+    expect(page.get_by_text("counts as on time")).to_be_visible()
+    page.get_by_role("button", name="Merge", exact=True).click()
     expect(page.get_by_text(f"Ticket {second} was merged into this one.")).to_be_visible()
     expect(page.locator(".received")).to_have_count(2)
     page.goto(f"/tickets/{second}")
     page.wait_for_url(f"**/tickets/{first}")
 
-    third = find_ticket(write_email())["ticket"]
-    eventually(lambda: read_ticket(third)["due_at"])
+    first, third = (find_ticket(write_email())["ticket"] for _ in range(2))
+    eventually(lambda: all(read_ticket(one)["due_at"] for one in (first, third)))
     page.goto(f"/tickets/{third}")
     page.get_by_label("Reply to").press_sequentially("Try again, please.")
     api_client.SUPPORT.post(f"/tickets/{third}/merge", {"ticket": first})

@@ -6,6 +6,7 @@ Routes match in import order, which matters because `ticket` has the catch-all `
 from services.console.screens.tickets import (
     attachments,
     emails,
+    move_ticket,
     new_ticket,
     organizations,
     quarantine,
@@ -19,6 +20,7 @@ __all__ = [
     "SCREEN",
     "attachments",
     "emails",
+    "move_ticket",
     "new_ticket",
     "organizations",
     "quarantine",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from datetime import timedelta
-from typing import Any, Literal
+from typing import Any
 
 from fastapi.responses import Response
 from markupsafe import Markup
@@ -14,10 +14,9 @@ from garant.client import RequestRefused, quote_path
 from garant.client.billing.credits import GET_CREDIT, CreditRecordResponse
 from garant.client.billing.subscriptions import GET_SUBSCRIPTION, SubscriptionResponse
 from garant.client.status.account_month import GET_TICKET_CHANGES, TicketChanges
-from garant.client.support.contacts import ADD_DOMAIN, NO_CUSTOMER
+from garant.client.support.contacts import NO_CUSTOMER
 from garant.client.support.tickets import (
     ADD_NOTE,
-    ADD_SENDER_AS_CONTACT,
     ASSIGN_TICKET,
     CHANGE_REQUESTER,
     CHANGE_SEVERITY,
@@ -31,8 +30,6 @@ from garant.client.support.tickets import (
     GET_TICKET_SENDER,
     LIST_TICKETS,
     LOG_WORK,
-    MERGE_TICKETS,
-    REASSIGN_TICKET,
     REPORT_VIEWER,
     RESPOND,
     SET_REMINDER,
@@ -42,12 +39,11 @@ from garant.client.support.tickets import (
 from garant.client.support.worklist import GET_NEXT_TICKET
 from garant.client.tokens import TokenMissing
 from garant.time import HOUR, MINUTE, Instant, format_instant
-from services.console.access.errors import SignInNeeded
 from services.console.pages.forms import is_id, name_choices
 from services.console.people import LOCAL_PEOPLE
 from services.console.screens.tickets import reply_form
 from services.console.screens.tickets.attachments import PICTURES
-from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, read_customer, read_past_moment
+from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, read_past_moment
 from services.console.screens.tickets.timeline import read_timeline
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
@@ -290,54 +286,6 @@ def assign(request: StaffRequest, ticket: str) -> Response:
     )
 
 
-@SCREEN.post("/{ticket}/account", Role.SUPPORT)
-def move_to_account(request: StaffRequest, ticket: str) -> Response:
-    """Moves the ticket to the customer that staff chose, where it gets a new number. If the form says so, the
-    sender also becomes a contact of that customer, and the sender's email domain one of its domains."""
-    if request.is_restricted and request.form.values.keys() & {"add_contact", "add_domain"}:
-        raise SignInNeeded  # a new contact could read invoices long after this session has ended
-    if account := request.form.values.get("suggested") or read_customer(request):
-        with request.form.sending():
-            moved = request.support.call(REASSIGN_TICKET, ticket, body={"account": account})
-            _add_ticked(request, moved)
-            request.announce("tickets", ticket)
-            text = request.locale.text("moved", ticket=ticket, name=request.customers.name(account))
-            return request.redirect(_address(moved.ticket), text)
-    return show(request, ticket)
-
-
-@SCREEN.post("/{ticket}/sender", Role.SUPPORT, is_routine=False)
-def add_sender(request: StaffRequest, ticket: str) -> Response:
-    """Gives the ticket's customer the sender as a contact, the sender's email domain, or both."""
-    with request.form.sending():
-        is_added = _add_ticked(request, request.support.call(GET_TICKET, ticket))
-        return request.redirect(_address(ticket), request.locale.text("sender_added") if is_added else "")
-    return show(request, ticket)
-
-
-def _add_ticked(request: RequestContext, ticket: Ticket) -> bool:
-    """Adds the sender or their domain to the ticket's customer, as ticked. Returns whether any was ticked."""
-    as_contact, domain = "add_contact" in request.form.values, request.form.values.get("add_domain")
-    if as_contact:
-        request.support.call(ADD_SENDER_AS_CONTACT, ticket.ticket)
-    if domain:
-        request.support.call(ADD_DOMAIN, ticket.account, body={"domain": domain})
-    request.announce("contacts", ticket.account)
-    return as_contact or bool(domain)
-
-
-@SCREEN.post("/{ticket}/merge", Role.SUPPORT)
-def merge(request: StaffRequest, ticket: str) -> Response:
-    """Merges this ticket with another ticket of the same customer."""
-    if other := request.form.text("ticket", 200):
-        with request.form.sending():
-            stays = request.support.call(MERGE_TICKETS, ticket, body={"ticket": other}).ticket
-            request.announce("tickets", ticket, other)
-            gone = other if stays == ticket else ticket
-            return request.redirect(_address(stays), request.locale.text("merged", ticket=gone))
-    return show(request, ticket)
-
-
 @SCREEN.post("/{ticket}/notes", Role.SUPPORT)
 def add_note(request: StaffRequest, ticket: str) -> Response:
     """Adds an internal note, which can have attachments and which the customer does not see."""
@@ -375,12 +323,16 @@ def correct_work(request: StaffRequest, ticket: str, entry: str) -> Response:
     return show_work(request, ticket, entry) if request.form.errors else response
 
 
-@SCREEN.post("/{ticket}/{change}", Role.SUPPORT)
-def change_status(
-    request: StaffRequest, ticket: str, change: Literal["close", "reopen", "withdraw"]
-) -> Response:
-    """Closes, reopens or withdraws the ticket. A withdrawal permanently ends the wait for a response."""
-    return _act(request, ticket, CHANGE_STATUS.path_to(ticket, change), {})
+@SCREEN.post("/{ticket}/close", Role.SUPPORT)
+def close(request: StaffRequest, ticket: str) -> Response:
+    """Closes the ticket, which does not count as a response."""
+    return _act(request, ticket, CHANGE_STATUS.path_to(ticket, "close"), {})
+
+
+@SCREEN.post("/{ticket}/reopen", Role.SUPPORT)
+def reopen(request: StaffRequest, ticket: str) -> Response:
+    """Reopens a closed ticket."""
+    return _act(request, ticket, CHANGE_STATUS.path_to(ticket, "reopen"), {})
 
 
 def _address(ticket: str) -> str:
@@ -396,12 +348,12 @@ def _act(request: RequestContext, ticket: str, path: str, body: dict[str, Any], 
             request.announce("tickets", ticket)
             notice = request.locale.text(done) if done else ""
             if response.status == 200:
-                notice = _explain_no_change(request, ticket, path.rpartition("/")[2])
+                notice = explain_no_change(request, ticket, path.rpartition("/")[2])
             return request.redirect(_address(ticket), notice)
     return show(request, ticket)
 
 
-def _explain_no_change(request: RequestContext, ticket: str, action: str) -> str:
+def explain_no_change(request: RequestContext, ticket: str, action: str) -> str:
     """Returns a notice of who already did `action` and when, or "" if the action records no event."""
     recorded = request.support.call(GET_TICKET, ticket).events
     done = [one for one in recorded if one.event["type"] == _EVENTS.get(action)]
