@@ -213,7 +213,8 @@ def test_a_move_to_a_subscription_that_was_not_in_service_leaves_no_ticket_uncov
     later = (
         started(name, account, starts_on="2026-11-20") for name, account in (("S-7", "B-1"), ("S-8", "C-1"))
     )
-    Support(engine).consume(*later)
+    with write_transaction(engine) as connection:
+        apply_subscription_events(connection, list(later))
     refusal = change.move(change.old, "C-1", "S-8")
     assert (refusal.status_code, "in service on 2026-11-03" in refusal.text) == (422, True)
     assert change.move(change.old, "B-1", "S-7").json()["subscription"] == "S-9"
