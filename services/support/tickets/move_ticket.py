@@ -195,6 +195,9 @@ def _move_thread(
     """Move the texts of `old` to the ticket `new`, and leave the old customer's people behind, so that they
     do not get the new customer's replies. The people and descriptions of work of `home` come back."""
     before, row = read_participants(connection, settings, old), get_ticket(connection, new)
+    if ((same := home or old).account, same.contact) == (row.account, row.contact):
+        update_ticket(connection, new, requester_email=same.requester_email, first_contact=same.first_contact)
+        row = get_ticket(connection, new)  # with the requester whom staff had chosen
     if home is None and old.account in (row.account, NO_CUSTOMER):  # another customer's emails stay theirs
         of_nobody = update(messages).filter_by(ticket=old.ticket, contact=None)
         connection.execute(of_nobody.values(contact=row.contact))

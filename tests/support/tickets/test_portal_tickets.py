@@ -139,6 +139,16 @@ def test_a_ticket_that_is_moved_back_has_everything_again_and_nothing_of_others(
 
 
 @ON_SQLITE
+def test_a_ticket_that_is_moved_back_has_the_requester_whom_staff_chose(desk):
+    desk.receive(ANNA, "It is slow", f"Cc: {UGO}")
+    desk.receive(UGO, RE, text="For me too")
+    desk.post(f"/tickets/{FIRST}/requester", address=UGO)
+    moved = later(desk).post(f"/tickets/{FIRST}/assign", account="B-1")["ticket"]
+    back = later(desk).post(f"/tickets/{moved}/assign", account="A-1")["ticket"]
+    assert desk.show(back)["recipient"]["address"] == UGO
+
+
+@ON_SQLITE
 def test_another_customers_ticket_that_was_merged_in_stays_hidden_when_the_ticket_returns(desk):
     desk.receive(ANNA, "Slow export", text="Question")
     theirs = desk.receive(CARLA, "secret subject", f"Cc: {ANNA}", text="secret").ticket
