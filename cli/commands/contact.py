@@ -9,18 +9,22 @@ from typing import Any
 import click
 
 from cli.terminal.options import LANGUAGES, account_option, json_option
-from cli.terminal.output import print_table
+from cli.terminal.output import is_interactive, print_table
 from cli.terminal.typed_values import ADDRESSES, SENDER
 from garant.client import BILLING, STATUS, SUPPORT
 from garant.client.support.contacts import (
+    FIND_MENTIONS,
     FIND_PERSON,
     LIST_CONTACTS,
+    PREVIEW_ERASURE,
     PUT_CONTACT,
     REMOVE_CONTACT,
+    REMOVE_MENTIONS,
     Contact,
+    Mention,
 )
 from garant.errors import OperatorError
-from shared.erasure import Erasure, erase_person
+from shared.erasure import Erasure, describe_tickets, erase_person, with_long_timeout
 from shared.locales.locale import Locale
 from shared.profile.reader import KnownProfile
 
@@ -74,17 +78,35 @@ def remove_contact(contact: str) -> None:
 
 @app.command("erase")
 @click.argument("contact", type=SENDER, metavar="CONTACT|ADDRESS")
-def erase_contact(contact: str) -> None:
+@click.option("--dry-run", is_flag=True, help="Only show what would change in support.")
+@click.option("--yes", is_flag=True, help="Do not ask at a terminal.")
+def erase_contact(contact: str, dry_run: bool, yes: bool) -> None:
     """Erase a person in every service, and list what is kept.
 
     For somebody who is not a contact, give the email address. Events are kept, as they contain only ids.
     """
-    person = SUPPORT.call(FIND_PERSON, body={"address" if "@" in contact else "contact": contact})
+    who, locale = {"address" if "@" in contact else "contact": contact}, Locale("en", {})
+    person = SUPPORT.call(FIND_PERSON, body=who)
     if person.contact not in (None, contact):
         raise OperatorError(f"that address belongs to contact {person.contact}: erase that contact")
+    if dry_run or (is_interactive() and not yes):
+        preview = with_long_timeout(SUPPORT).call(PREVIEW_ERASURE, body=who)
+        counts = f"to erase in support: {preview.messages} emails received and {preview.emails} emails sent"
+        click.echo("\n".join([counts, *describe_tickets(preview, locale)]))
+        if dry_run:
+            return
+        click.confirm("Erase permanently, in support, status and billing?", abort=True)
     erasure = erase_person(person, BILLING, STATUS, SUPPORT)
-    for line in _describe_erasure(erasure):
-        click.echo(line)
+    if erasure.has_found_nothing:
+        # This is no error: a script may repeat erasures after a restore, or pass on every request it gets.
+        click.echo(locale.text("erased_nobody", address=contact), err=True)
+    else:
+        click.echo("\n".join(_describe_erasure(erasure, locale)))
+    if erasure.mentions:
+        account = f" --account {quote(person.account)}" if person.account else ""
+        command = f"garant contact mentions {quote(person.name)}{account} --remove ID"
+        click.echo(f"Mentions of the name, which you can remove with: {command}")
+        _print_mentions(erasure.mentions)
     problems = [f"Nothing was erased in {name}: {reason}" for name, reason in erasure.failed.items()]
     if erasure.left_on_disk:
         problems.append("Old bytes are still in a database's file, because somebody was reading it.")
@@ -95,12 +117,39 @@ def erase_contact(contact: str) -> None:
         raise click.ClickException("\n".join([*problems, "To finish, run this later:", *commands]))
 
 
-def _describe_erasure(erasure: Erasure) -> Iterator[str]:
+@app.command("mentions")
+@click.argument("name")
+@click.option("--account", help="In this customer's tickets, also find each word of the name alone.")
+@click.option("--remove", "ids", multiple=True, metavar="ID", help="Remove this mention; may be repeated.")
+@json_option
+def list_mentions(name: str, account: str | None, ids: tuple[str, ...], as_json: bool) -> None:
+    """List or permanently remove mentions of a name in emails, notes and subjects."""
+    support, query = with_long_timeout(SUPPORT), {"name": name, "account": account}
+    result = support.call(REMOVE_MENTIONS, body={**query, "mentions": ids}) if ids else None
+    _print_mentions(support.call(FIND_MENTIONS, body=query), as_json)
+    if result and result.removed < len(set(ids)):
+        raise OperatorError(f"only {result.removed} were removed; the other ids are not in the list any more")
+    if result and result.left_on_disk:
+        raise OperatorError("old bytes are still in support's database file; run the command again later")
+
+
+def _print_mentions(mentions: list[Mention], as_json: bool = False) -> None:
+    print_table(
+        mentions,
+        as_json,
+        id=lambda one: one.mention,
+        where=lambda one: one.ticket or f"email {one.message}",
+        text=lambda one: f"{one.before}«{one.text}»{one.after}",
+    )
+
+
+def _describe_erasure(erasure: Erasure, locale: Locale) -> Iterator[str]:
     if erased := erasure.support:
         yield (
             f"erased: {erased.addresses} addresses, {erased.messages} emails received, "
             f"{erased.emails} emails sent and {erased.tickets} subjects"
         )
+        yield from describe_tickets(erased, locale)
     for name, answer in (("status", erasure.status), ("billing", erasure.billing)):
         if answer:
             yield f"erased in {name}: {answer.records} records"
@@ -108,7 +157,6 @@ def _describe_erasure(erasure: Erasure) -> Iterator[str]:
         yield "This contact has no address left. To erase it in status and billing, too, give the address."
     for account in erasure.billing.accounts if erasure.billing else ():
         yield f"{account} has no email address for invoices now; set one on its page in the console."
-    locale = Locale("en", {})
     if erasure.billing and erasure.billing.is_in_stripe:
         yield locale.text("erased_stripe")
     yield f"{locale.text('erased_kept')}:"

@@ -73,11 +73,12 @@ def _leave_again(engine: Engine, left: Mapping[str, int]) -> None:
         lock_name(connection, "contacts")
         for contact, at in opted_out.items():
             record_opt_out(connection, contact, at)
+    # Kafka already has the events by which these erasures ended tickets.
     for contact, at in find_contacts(ERASURES).items():
-        erasure.erase_contact(engine, contact, partial(Instant, at))
+        erasure.erase_contact(engine, contact, partial(Instant, at), ends_tickets=False)
     for column in (messages.c.sender, outgoing_emails.c.recipient):
         for address, at in find(ERASURES, func.lower(column)).items():
-            erasure.erase_sender(engine, address, partial(Instant, at))
+            erasure.erase_sender(engine, address, partial(Instant, at), ends_tickets=False)
     for message, at in find(ERASURES, messages.c.content_digest, messages.c.message).items():
         erasure.erase_message(engine, message, partial(Instant, at))
     customer = outgoing_emails.c.account

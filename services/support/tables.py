@@ -80,6 +80,12 @@ def _partial_index(name: str, condition: str, *columns: str) -> Index:
     return Index(name, *columns, sqlite_where=text(condition), postgresql_where=text(condition))
 
 
+def _first_ticket_column() -> Column[str]:
+    """Creates the column `first_ticket`: the ticket on which a text was written, if a move or merge has taken
+    it away from there. It is "" if an earlier release moved texts into the ticket without recording that."""
+    return Column("first_ticket", String(200))
+
+
 def _news_column() -> Column[bool]:
     """Creates the column `is_news`, which is true until `ticket_news.py` has decided whom to notify of the
     row. It is false for rows from earlier releases."""
@@ -346,6 +352,7 @@ notes = Table(
     Column("at", BigInteger, nullable=False),
     Column("text", Text),
     author_column(),
+    _first_ticket_column(),
     info=PRIMARY,
 )
 """Staff's internal notes on tickets, such as the summary of a phone call. Customers never see them."""
@@ -406,6 +413,7 @@ work_entries = Table(
     Column("minutes", Integer, nullable=False),
     Column("at", BigInteger, nullable=False),
     Column("description", Text),
+    _first_ticket_column(),
     info=PARTLY_REBUILT,
 )
 """The work logged on each ticket, after corrections. `description` is shown to the customer, and is not part
@@ -439,6 +447,7 @@ messages = Table(
     Column("is_note", Boolean, nullable=False, server_default=false()),
     Column("adds_copies", Boolean, nullable=False, server_default=false()),
     _news_column(),
+    _first_ticket_column(),
     _partial_index("messages_to_announce", NEW_REPLY, "message"),
     UniqueConstraint("mailbox", "uidvalidity", "uid", name="ingested_once"),
     CheckConstraint(

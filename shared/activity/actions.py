@@ -122,6 +122,7 @@ _CAUSES = {
     "ticket.reopened": ["POST /tickets/{}/reopen", "TicketReopened"],
     "ticket.withdrawn": ["POST /tickets/{}/withdraw", "TicketWithdrawn"],
     "message.erased": ["DELETE /messages/{}"],
+    "message.name_erased": ["POST /mention-erasures"],
     "message.released": ["POST /quarantine/{}/release"],
     "message.discarded": ["POST /quarantine/{}/discard", "POST /quarantine/discard"],
     "message.imported": ["POST /skipped-emails/import"],

@@ -16,6 +16,17 @@ class PersonQuery(RequestBody):
     address: EmailAddress | None = None
 
 
+class MentionQuery(RequestBody):
+    name: str = Field(min_length=1, max_length=300)
+    account: Id | None = Field(
+        default=None, description="In this customer's tickets, one word of the name is enough for a mention"
+    )
+
+
+class RemoveMentions(MentionQuery):
+    mentions: list[Id] = Field(description="Ids from a search with the same name and account")
+
+
 class EraseSender(RequestBody):
     address: EmailAddress
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -13,7 +14,7 @@ from msgspec import structs
 from msgspec.json import encode
 from sqlalchemy import Engine, insert, select, update
 
-from garant.client import BILLING
+from garant.client import BILLING, SUPPORT
 from services.billing import tables as billing_tables
 from services.billing.api import build_api as build_billing_api
 from services.billing.imports.contact_handovers import queue_handover
@@ -149,7 +150,7 @@ def test_what_is_kept_is_listed(engines: Engines) -> None:
         connection.execute(insert(billing_tables.stripe_subscriptions).values(copy))
     garant("incident open --title Slow --impact minor --text", f"Reported by\n{ADDRESS}.")
     garant("incident open --title Slow --impact minor --text", f"Ask {OTHER} or {ADDRESS}.au")
-    number = store_email(engines["support"], "beat@example.ch", text=f"Copy to {ADDRESS}")
+    number = store_email(engines["support"], "beat@example.ch", text=f"See /users?email={ADDRESS}")
     with write_transaction(engines["support"]) as connection:
         alert = structs.replace(EMAIL, subject=f"From {ADDRESS}")
         queue_email(connection, "alert/1", "alert", alert)
@@ -212,7 +213,7 @@ def test_a_service_that_is_away_is_named_with_the_command_that_finishes(engines:
 def test_the_console_erases_a_contact_and_offers_to_repeat(engines: Engines, tmp_path: Path) -> None:
     visitor = new_console(tmp_path, CLOCK)
     sign_in(visitor)
-    form = {"form": form_token(visitor.get("/customers/people/erase").text)}
+    form = {"form": form_token(visitor.get("/customers/people/erase").text), "confirmed": ""}
     with away("BILLING"):
         page = visitor.post("/customers/A-1/contacts/C-1/erase", data=form).text
     assert "nothing was erased in Billing" in page
@@ -240,7 +241,7 @@ def test_saving_a_contact_keeps_an_opt_out_unless_staff_change_it(engines: Engin
 
 def test_a_person_is_erased_and_emails_of_others_that_name_them_are_listed(engines: Engines) -> None:
     mine = store_email(engines["support"], contact="C-1")
-    other = store_email(engines["support"], "beat@example.ch", text=f"Kopie an {ADDRESS}", sender_name="Beat")
+    other = store_email(engines["support"], "beat@example.ch", text=f"/?an={ADDRESS}", sender_name="Beat")
     erased = garant("contact erase C-1")
     assert "1 addresses, 1 emails received" in erased
     assert "and 0 subjects" in erased
@@ -251,10 +252,63 @@ def test_a_person_is_erased_and_emails_of_others_that_name_them_are_listed(engin
 def test_the_console_lists_all_of_many_emails_that_mention_the_person(
     engines: Engines, tmp_path: Path
 ) -> None:
-    numbers = [store_email(engines["support"], "beat@example.ch", text=f"For {ADDRESS}") for _ in range(21)]
+    numbers = [store_email(engines["support"], "beat@example.ch", text=f"/?a={ADDRESS}") for _ in range(21)]
     visitor = new_console(tmp_path, CLOCK)
     sign_in(visitor)
-    form = {"form": form_token(visitor.get("/customers/people/erase").text)}
+    form = {"form": form_token(visitor.get("/customers/people/erase").text), "confirmed": ""}
     answer = visitor.post("/customers/A-1/contacts/C-1/erase", data=form)
     assert ", ".join(f'<a href="/tickets/quarantine/{one}">{one}</a>' for one in numbers) in answer.text
     assert NOTICE_COOKIE not in answer.cookies  # a cookie would be too small for the list
+
+
+def test_an_address_that_nobody_has_is_reported_and_does_not_fail_a_script(
+    engines: Engines, tmp_path: Path
+) -> None:
+    BILLING.put("/customers/A-3", {"name": "Firm", "email": "bills@example.ch"})
+    assert "erased in billing: 1 records" in garant("contact erase bills@example.ch")
+    for address in ("bills@example.ch", "typo@example.ch"):
+        result = run(f"contact erase {address}")
+        assert (result.exit_code, "erased:" in result.stdout) == (0, False)
+        assert f"Nobody has the address {address}" in result.stderr
+    visitor = new_console(tmp_path, CLOCK)
+    sign_in(visitor)
+    form = {"form": form_token(visitor.get("/customers/people/erase").text), "address": "typo@example.ch"}
+    assert "Support has nothing about" in visitor.post("/customers/people/erase", data=form).text
+    page = visitor.post("/customers/people/erase", data=form | {"confirmed": ""}).text
+    assert ("Nobody has the address" in page, "has been erased" in page) == (True, False)
+
+
+def add_mentions(engines: Engines) -> None:
+    garant(f"contact put C-1 --account A-1 --address {ADDRESS} --name", "Eva Müller")
+    SUPPORT.post("/tickets", {"account": "A-1", "contact": "C-1", "severity": "serious"})
+    for text in ("<b>Eva</b> has left.", "Ask Eva Meier."):
+        SUPPORT.post("/tickets", {"account": "A-1", "severity": "serious", "text": text, "subject": "Call"})
+
+
+def test_the_command_previews_the_erasure_and_removes_mentions_later(engines: Engines) -> None:
+    add_mentions(engines)
+    assert "that the erasure withdraws: T-000001." in garant("contact erase C-1 --dry-run")
+    assert find(engines, ADDRESS) >= EVERYWHERE
+    assert "garant contact mentions 'Eva Müller' --account A-1 --remove ID" in garant("contact erase C-1")
+    namesake, hers = garant_json("contact mentions Eva")
+    assert "Ask «Eva» Meier." in garant(f"contact mentions Eva --remove {hers['mention']}")
+    assert garant_json("contact mentions Eva") == [namesake]
+    assert "only 0 were removed" in refusal(f"contact mentions Eva --remove {hers['mention']}")
+
+
+def test_the_console_previews_the_erasure_and_removes_mentions_later(
+    engines: Engines, tmp_path: Path
+) -> None:
+    add_mentions(engines)
+    visitor = new_console(tmp_path, CLOCK)
+    sign_in(visitor)
+    form = {"form": form_token(visitor.get("/customers/people/erase").text)}
+    page = visitor.post("/customers/A-1/contacts/C-1/erase", data=form).text
+    assert "that the erasure withdraws: T-000001." in page
+    assert find(engines, ADDRESS) >= EVERYWHERE
+    page = visitor.post("/customers/A-1/contacts/C-1/erase", data=form | {"confirmed": ""}).text
+    assert "&lt;b&gt;<mark>Eva</mark>&lt;/b&gt; has left." in page
+    page = visitor.post("/customers/people/mentions", data=form | {"name": "eva"}).text
+    _, hers = re.findall(r'name="(mention-\w+)"', page)
+    page = visitor.post("/customers/people/mentions", data=form | {"name": "eva", hers: "on"}).text
+    assert ("removed: 1 of 1" in page, "has left" in page, "Meier" in page) == (True, False, True)

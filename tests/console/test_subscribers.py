@@ -48,6 +48,7 @@ def test_subscribers_are_imported_found_exported_removed_and_erased(browser: Bro
 
         page.get_by_role("link", name="Erase a person").click()
         page.get_by_label("Email address").fill("max@imported.example")
+        page.get_by_role("button", name="Review the erasure").click()
         page.get_by_role("button", name="Erase permanently").click()
         expect(page.get_by_text("data has been erased")).to_be_visible()
         assert find_accessibility_problems(page) == []

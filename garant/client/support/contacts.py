@@ -117,6 +117,33 @@ class ErasedContact(Answer):
         description="For each table, the number of rows that still name one of the person's addresses. "
         "Received emails are in `mentioned` instead",
     )
+    redacted: int = Field(
+        default=0, description="The number of other people's emails and notes that lost an address or a quote"
+    )
+    redacted_tickets: list[str] = Field(default=[], description="The tickets of those emails and notes")
+    withdrawn: list[str] = Field(default=[], description="The person's unanswered tickets, now withdrawn")
+    closed: list[str] = Field(default=[], description="The person's answered tickets, now closed")
+    left_open: list[str] = Field(
+        default=[], description="The person's tickets that stay open for a colleague, or in a help desk"
+    )
+
+
+class Mention(Answer):
+    """A place where a name occurs. `text` is the name as written there, between `before` and `after`."""
+
+    mention: str = Field(description="The id for removing it, which changes with the text around it")
+    ticket: str | None
+    message: int | None = Field(description="The number of the email, if it belongs to no ticket")
+    before: str
+    text: str
+    after: str
+
+
+class RemovedMentions(Answer):
+    removed: int = Field(description="The number of the given mentions that were found and removed")
+    left_on_disk: bool = Field(
+        description="Whether the name may remain in the database's free pages. If true, repeat the request"
+    )
 
 
 class KnownPerson(Answer):
@@ -132,6 +159,8 @@ class KnownPerson(Answer):
         description="Other contacts' addresses that differ from the person's only by a +tag. They are not "
         "erased",
     )
+    name: str = Field(default="", description="The contact's name, or else the name in the newest email")
+    account: str | None = Field(default=None, description="The customer of the contact, or of that email")
 
 
 class ContactOutcome(Answer):
@@ -176,4 +205,7 @@ ERASE_CONTACT = Endpoint("DELETE", "/contacts/{contact}", ErasedContact)
 ERASE_SENDER = Endpoint("DELETE", "/senders/{address}", ErasedContact)
 ERASE_ADDRESS = Endpoint("POST", "/sender-erasures", ErasedContact)
 FIND_PERSON = Endpoint("POST", "/people/search", KnownPerson)
+PREVIEW_ERASURE = Endpoint("POST", "/erasures/preview", ErasedContact)
+FIND_MENTIONS = Endpoint("POST", "/mentions/search", list[Mention])
+REMOVE_MENTIONS = Endpoint("POST", "/mention-erasures", RemovedMentions)
 IMPORT_CONTACTS = Endpoint("POST", "/contact-imports", ImportedContacts)

@@ -40,6 +40,9 @@ from services.support.tables import (
 from shared.database import lock_name
 from shared.user_input.words import fold_text, spellings
 
+DROP_OLD_WORDS = "INSERT INTO ticket_words (ticket_words) VALUES ('optimize')"
+"""The statement that makes SQLite's index forget deleted words."""
+
 _WORD = re.compile(r"[^\W_]{1,60}")
 _ACCENTS = re.compile("[\u0300-\u036f]+")
 _SPELLED_UMLAUT = re.compile("(?<=[ao])e|(?<=(?<![aeq])u)e")

@@ -21,7 +21,14 @@ from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
 from services.support.subscriptions.plans import closing_time_matters
 from services.support.subscriptions.successors import are_joined
-from services.support.tables import messages, notes, outgoing_emails, ticket_events, ticket_message_ids
+from services.support.tables import (
+    messages,
+    notes,
+    outgoing_emails,
+    ticket_events,
+    ticket_message_ids,
+    work_entries,
+)
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.people.participant_choices import copy_choices, include_people, remove_people
 from services.support.tickets.people.participants import Participants, read_participants
@@ -301,10 +308,17 @@ def _move_history(connection: Connection, old: Row[Any], new: str, contact: str 
         if old.account in (target.account, NO_CUSTOMER):  # another customer must not read the description
             describe_work(connection, new, entry, work.description)
             describe_work(connection, old.ticket, work.entry, None)
+        moved = update(work_entries).filter_by(ticket=new, entry=entry)
+        connection.execute(
+            moved.values(first_ticket=old.ticket if work.first_ticket is None else work.first_ticket)
+        )
     _move_texts(connection, old, new, contact)
 
 
 def _move_texts(connection: Connection, old: Row[Any], new: str, contact: str | None) -> None:
+    for table in (messages, notes):  # an erasure must know whose ticket they were written on
+        unmoved = update(table).filter_by(ticket=old.ticket, first_ticket=None)
+        connection.execute(unmoved.values(first_ticket=old.ticket))
     its_messages = update(messages).where(messages.c.ticket == old.ticket)
     connection.execute(its_messages.where(messages.c.contact.is_(None)).values(contact=contact))
     connection.execute(its_messages.values(ticket=new))

@@ -87,6 +87,7 @@ def secrets_in(text: str) -> list[str]:
 def test_nothing_is_left_of_a_person_but_ids_instants_and_events(engine: Engine, http: httpx.Client) -> None:
     ticket = add_correspondence(engine, http)
     assert secrets_in(dump(engine)) == list(SECRETS)
+    http.post(f"/tickets/{ticket}/close", json={})
     kept = [select(table).order_by(*table.primary_key) for table in (ticket_events, ticket_message_ids)]
     with read_transaction(engine) as connection:
         before = [connection.execute(query).all() for query in kept]
@@ -99,6 +100,8 @@ def test_nothing_is_left_of_a_person_but_ids_instants_and_events(engine: Engine,
         "mentioned": [],
         "left_on_disk": False,
         "kept": {},
+        "redacted": 0,
+        **{name: [] for name in ("redacted_tickets", "withdrawn", "closed", "left_open")},
     }
     assert secrets_in(dump(engine)) == []
     with read_transaction(engine) as connection:
@@ -155,21 +158,18 @@ def test_while_somebody_reads_old_pages_they_stay_and_erasing_again_clears_them(
     assert secrets_on_disk(tmp_path) == []
 
 
-def test_others_are_left_alone_and_their_emails_that_mention_the_person_are_named(
-    engine: Engine, http: httpx.Client
-) -> None:
+def test_the_emails_of_others_lose_only_the_address(engine: Engine, http: httpx.Client) -> None:
     add_correspondence(engine, http)
     http.put("/contacts/C-2", json={**PERSON, "addresses": ["beat@example.ch"], "name": "Beat Egli"})
     beat = {"contact": "C-2", "sender_name": "Beat Egli"}
     number = store_email(engine, "beat@example.ch", "Export", f"Kopie an {ADDRESS}", **beat)
     other = store_email(engine, "beat@example.ch", "Export", "Wo?", **beat)
-    for _ in range(2):  # whoever missed the answer asks again
-        assert http.delete("/contacts/C-1").json()["mentioned"] == [number]
+    assert [http.delete("/contacts/C-1").json()["redacted"] for _ in range(2)] == [1, 0]
     texts = {one["message"]: one["text"] for one in http.get("/quarantine").json()}
-    assert texts == {number: f"Kopie an {ADDRESS}", other: "Wo?"}
+    assert texts == {number: "Kopie an [███]", other: "Wo?"}
     assert http.get("/contacts/C-2").json()["name"] == "Beat Egli"
-    assert http.delete(f"/messages/{number}").json() == {"message": number, "left_on_disk": False}
     assert secrets_in(dump(engine)) == []
+    assert http.delete(f"/messages/{number}").json() == {"message": number, "left_on_disk": False}
     assert http.delete("/contacts/C-1").json()["mentioned"] == []
     assert http.delete("/messages/999").status_code == 404
 
@@ -335,7 +335,7 @@ def test_an_erased_contact_gets_no_emails_and_an_unknown_one_is_not_found(
     assert [one["state"] for one in http.get("/outbox").json()] == ["cancelled"]
     refused = http.post(f"/tickets/{ticket}/response", json={"text": "Encore ?"})
     assert (refused.status_code, "no known recipient" in refused.json()["detail"]) == (422, True)
-    assert http.post(f"/tickets/{ticket}/close", json={}).status_code == 201
+    assert http.get(f"/tickets/{ticket}").json()["status"] == "closed"
     assert http.put("/contacts/C-1", json=PERSON).status_code == 409
     assert http.delete("/contacts/C-9").status_code == 404
 
@@ -346,8 +346,9 @@ NOT_PERSONAL = {
     "contacts": "contact account subscription language mentioned author opt_out_token",
     "addresses": "contact",
     "customer_domains": "domain account author",
-    "messages": "mailbox raw_digest content_digest state reason ticket contact automatic decided_by",
-    "notes": "ticket note author",
+    "messages": "mailbox raw_digest content_digest state reason ticket contact automatic decided_by"
+    " first_ticket",
+    "notes": "ticket note author first_ticket",
     "note_attachments": "note",
     "viewers": "ticket person",
     "participant_choices": "ticket digest author",
@@ -367,7 +368,7 @@ NOT_PERSONAL = {
     "staff_sessions": "digest person",
     "staff_signatures": "person text",
     "reply_templates": "template language title text",
-    "work_entries": "ticket entry",
+    "work_entries": "ticket entry first_ticket",
     "ticket_message_ids": "digest ticket",
     "mailbox_positions": "mailbox",
     "mailbox_connections": "mailbox",

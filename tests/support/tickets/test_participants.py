@@ -320,7 +320,7 @@ def test_whoever_was_erased_or_has_left_the_customer_gets_nothing_more(desk: Des
     assert len(desk.answer()) == 4
     for path in ("/contacts/C-6", f"/senders/{EVA}", f"/senders/{ZOE}"):
         erased = desk.http.delete(path).json()
-        assert (erased["emails"], erased["mentioned"]) == (1, [1])
+        assert (erased["emails"], erased["redacted"]) == (1, 1)
     desk.http.post("/contacts/C-7/remove")
     assert (desk.answer(), desk.show()["others"]) == ({ANNA}, [])
     assert desk.receive(EVA, RE).state == "opened"

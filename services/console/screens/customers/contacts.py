@@ -3,16 +3,26 @@
 from __future__ import annotations
 
 import hashlib
+from typing import Any
 
 from fastapi.responses import Response
 
 from garant.choices import LANGUAGES, Role
 from garant.client import RequestRefused
-from garant.client.support.contacts import FIND_PERSON, GET_CONTACT, PUT_CONTACT, REMOVE_CONTACT, Contact
+from garant.client.support.contacts import (
+    FIND_MENTIONS,
+    FIND_PERSON,
+    GET_CONTACT,
+    PREVIEW_ERASURE,
+    PUT_CONTACT,
+    REMOVE_CONTACT,
+    REMOVE_MENTIONS,
+    Contact,
+)
 from garant.client.support.notifications import LIST_PAUSED_ADDRESSES
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of
 from services.console.staff.request import StaffRequest
-from shared.erasure import erase_person
+from shared.erasure import describe_tickets, erase_person, is_known, with_long_timeout
 
 _NEW = "new"
 
@@ -77,28 +87,55 @@ def remove_contact(request: StaffRequest, account: str, contact: str) -> Respons
 
 @SCREEN.post("/{account}/contacts/{contact}/erase", Role.SUPPORT)
 def erase_contact(request: StaffRequest, account: str, contact: str) -> Response:
-    """Permanently erases the contact's personal data."""
+    """Previews the erasure of the contact's personal data, and erases it once that is confirmed."""
     return _erase(request, {"contact": contact}, account)
 
 
 @SCREEN.get("/people/erase")
 def show_erasure(request: StaffRequest) -> Response:
     """The form that erases somebody by email address."""
-    return request.render("erasure.html", erasure=None)
+    return _render_erasure(request)
 
 
 @SCREEN.post("/people/erase", Role.SUPPORT)
 def erase_address(request: StaffRequest) -> Response:
-    """Erases the personal data for the email address in the form, such as a subscriber's or ex-contact's."""
+    """Like `erase_contact`, for the email address in the form, such as a subscriber's or ex-contact's."""
     named = request.form.address("address")
     return _erase(request, {"address": named.address}) if named else show_erasure(request)
 
 
+@SCREEN.post("/people/mentions", Role.SUPPORT)
+def remove_mentions(request: StaffRequest) -> Response:
+    """Removes the ticked mentions of a name, and lists the others. The name must not be in a URL."""
+    form, removed = request.form, None
+    query = {"name": form.line("name", 300), "account": form.values.get("account") or None}
+    if form.errors:
+        return _render_erasure(request)
+    if chosen := [key.removeprefix("mention-") for key in form.values if key.startswith("mention-")]:
+        removed = with_long_timeout(request.support).call(REMOVE_MENTIONS, body={**query, "mentions": chosen})
+    mentions = with_long_timeout(request.support).call(FIND_MENTIONS, body=query)
+    return _render_erasure(request, mentions=mentions, removed=removed, chosen=len(chosen), **query)
+
+
 def _erase(request: StaffRequest, who: dict[str, str], *accounts: str) -> Response:
-    person = request.support.call(FIND_PERSON, body=who)
+    support = with_long_timeout(request.support)
+    person = support.call(FIND_PERSON, body=who)
+    if "confirmed" not in request.form.values:
+        preview = support.call(PREVIEW_ERASURE, body=who)
+        changes = list(describe_tickets(preview, request.locale))
+        return _render_erasure(
+            request, who=person, preview=preview, is_known=is_known(preview), changes=changes
+        )
     erasure = erase_person(person, request.billing, request.status, request.support)
     request.announce("contacts", *accounts)
-    return request.render("erasure.html", erasure=erasure)
+    changes = list(describe_tickets(erasure.support, request.locale)) if erasure.support else []
+    query = {"name": person.name, "account": person.account}
+    return _render_erasure(request, erasure=erasure, changes=changes, mentions=erasure.mentions, **query)
+
+
+def _render_erasure(request: StaffRequest, **values: Any) -> Response:
+    absent = dict.fromkeys(("erasure", "preview", "mentions", "removed", "account"))
+    return request.render("erasure.html", **{"name": "", **absent, **values})
 
 
 def _new_id(account: str, key: str) -> str:

@@ -45,6 +45,12 @@ def read_attachments(raw: Raw) -> tuple[AttachedFile, ...]:
         return tuple(AttachedFile(_file_name(file[1]), _decode(*file)) for _, file in _find_attachments(raw))
 
 
+def iterate_attachments(raw: Raw) -> Iterator[tuple[Attachment, Raw]]:
+    """Yield each attachment with its decoded content, without holding a large one in memory."""
+    for number, (source, part) in _find_attachments(raw):
+        yield _describe(number, part), spool(part.decode_pieces(source, part.end - part.start))
+
+
 def download_attachment(raw: Raw, number: int) -> Response:
     """An HTTP response that downloads the email's attachment with this number. Raises NotFound."""
     with one_at_a_time(raw):

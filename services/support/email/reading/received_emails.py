@@ -48,7 +48,7 @@ def read_raw_message(connection: Connection, message: int) -> Raw:
         raise NotFound(f"email {message} was erased; there is nothing left of it")
     with read_blob(connection, c.data, c.message == message) as compressed:
         pieces = _decompress(compressed)
-        return spool_once((message, digest), pieces) if size > LARGE_BYTES else spool(pieces)
+        return spool_once((message, digest, size), pieces) if size > LARGE_BYTES else spool(pieces)
 
 
 def read_beginning(connection: Connection, message: int, compressed: bytes | None, most: int) -> bytes:

@@ -2,25 +2,27 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from email import message_from_bytes, policy
 from email.message import EmailMessage
+from html import escape
 from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, func, select, update
 
+from services.support.email.reading.attachments import iterate_attachments
+from services.support.email.reading.rewrite_email import Rewrite, rewrite_file
 from services.support.email.sending.outbox import REPLIES, get_email
 from services.support.email.sending.packed_emails import unpack_emails
+from services.support.email.sending.shared_files import delete_unused_files, digest_files, store_files
 from services.support.email.spool import iterate_pieces, spool
-from services.support.email.writing.compose_email import insert_files, split_files
+from services.support.email.writing.compose_email import AttachedFile, insert_files, split_files
 from services.support.email.writing.render_email import FOOTER_MARK
-from services.support.tables import outgoing_emails
+from services.support.tables import outgoing_emails, staff_email_tickets
 from shared.database.blobs import write_blob
 from shared.database.long_lists import in_parts
 
 _POLICY = policy.SMTP.clone(refold_source="none")
-_HTML_QUOTE = re.compile(r'<div class="gmail_quote">.*</blockquote></div>\n', re.DOTALL)
 _c = outgoing_emails.c
 
 
@@ -31,11 +33,7 @@ def remove_quotes(connection: Connection, numbers: Collection[int]) -> set[str]:
         tickets.update(connection.scalars(select(_c.ticket).where(_c.quotes.in_(some))))
         for id in _list_stored(connection, _c.quotes.in_(some)):
             email, files = _read_email(connection, id)
-            for part in email.walk():
-                if part.get_content_maintype() == "text" and not part.is_attachment():
-                    text, kind = part.get_content().replace("\r\n", "\n"), part.get_content_subtype()
-                    text = _HTML_QUOTE.sub("", text) if kind == "html" else _cut_after_footer(text)
-                    part.set_content(text, kind, cte="quoted-printable")
+            _change_text(email, _cut_after_footer)
             _store_email(connection, id, email, files, quotes=None)
     return tickets
 
@@ -54,6 +52,52 @@ def remove_addresses(connection: Connection, tickets: Collection[str], addresses
                 if kept[1:]:
                     email["Cc"] = kept[1:]
                 _store_email(connection, id, email, files)
+
+
+def rewrite_sent_emails(connection: Connection, ticket: str, rewrite: Rewrite) -> int:
+    """Change the subjects, texts and files of our emails about a ticket. Returns how many emails changed."""
+    to_staff = _c.id.in_(select(staff_email_tickets.c.email).filter_by(ticket=ticket))
+    count = 0
+    for id in {*_list_stored(connection, _c.ticket == ticket), *_list_stored(connection, to_staff)}:
+        email, files = _read_email(connection, id)
+        is_changed = _change_text(email, rewrite.change)
+        if (subject := rewrite.change(old := str(email["Subject"] or ""))) != old:
+            email.replace_header("Subject", subject)
+        if is_changed := is_changed or subject != old:
+            _store_email(connection, id, email, files)
+        count += _rewrite_files(connection, ticket, id, rewrite) or is_changed
+    return count
+
+
+def _rewrite_files(connection: Connection, ticket: str, id: str, rewrite: Rewrite) -> bool:
+    if not (old := connection.scalar(select(_c.files).where(_c.id == id))):
+        return False
+    raw = get_email(connection, id).data
+    changes = [rewrite_file(one, data, rewrite) for one, data in iterate_attachments(raw)]
+    if not any(changes):
+        return False
+    files = [
+        AttachedFile(new[0], new[2][:]) if new else AttachedFile(one.name, data[:])
+        for new, (one, data) in zip(changes, iterate_attachments(raw), strict=True)
+    ]
+    digest = digest_files(ticket, files)
+    store_files(connection, digest, files, get_email(connection, id, with_files=False).data[:])
+    connection.execute(update(outgoing_emails).where(_c.id == id).values(files=digest))
+    delete_unused_files(connection, [old])
+    return True
+
+
+def _change_text(email: EmailMessage, change: Callable[[str], str]) -> bool:
+    """Change an email's plain text, and let its HTML say the same. Returns whether it changed."""
+    plain, page = email.get_body(("plain",)), email.get_body(("html",))
+    old = plain.get_content().replace("\r\n", "\n") if plain else ""
+    if plain is None or (text := change(old)) == old:
+        return False
+    plain.set_content(text, cte="quoted-printable")
+    if page is not None:
+        html = f'<div style="white-space: pre-wrap">{escape(text)}</div>'
+        page.set_content(html, "html", cte="quoted-printable")
+    return True
 
 
 def _cut_after_footer(text: str) -> str:

@@ -5,6 +5,8 @@ and are emptied too: staff's reason for discarding an email, and what a relay or
 our emails. The digests of Message-IDs and emails stay. They identify nobody, and they are needed to match
 replies to tickets and to recognise duplicates. Events hold only ids, so every replay gives the same bytes.
 
+Other people's texts lose the person's addresses and their quotes of the person. `mentions.py` finds the name.
+
 Emails in the mailbox itself, and backups, are not changed.
 """
 
@@ -17,12 +19,29 @@ from hashlib import sha256
 from typing import Any
 
 import structlog
-from sqlalchemy import Column, Connection, Engine, Row, and_, delete, func, or_, select, update
+from sqlalchemy import (
+    Column,
+    ColumnElement,
+    Connection,
+    Engine,
+    Row,
+    Table,
+    and_,
+    delete,
+    func,
+    or_,
+    select,
+    update,
+)
 
+from garant import events
 from garant.client.support.contacts import ErasedContact, KnownPerson
 from garant.errors import InvalidRequest, NotFound
 from services.support.contacts.tagged_addresses import has_any_tag
+from services.support.email.reading.address_headers import parse_reply_to
+from services.support.email.reading.mime_parts import parse_headers
 from services.support.email.reading.received_emails import get_message, lock_inbox, read_raw_message
+from services.support.email.reading.rewrite_email import Rewrite
 from services.support.email.sending.outbox import erase_recipient, erase_statements
 from services.support.email.sending.packed_emails import read_emails
 from services.support.email.sending.redact_emails import remove_addresses, remove_quotes
@@ -44,15 +63,24 @@ from services.support.tables import (
     tickets,
     work_entries,
 )
-from services.support.tickets.full_text import index_ticket
+from services.support.tickets.full_text import DROP_OLD_WORDS, index_ticket
 from services.support.tickets.people.participant_choices import remove_people
+from services.support.tickets.people.quoted_person import REMOVED, QuotedPerson
 from services.support.tickets.people.recipient import BY_CUSTOMER
 from services.support.tickets.people.staff_emails import list_staff_emails
-from services.support.tickets.ticket_events import email_origin, follow_move
+from services.support.tickets.people.stored_texts import (
+    find_tickets_with,
+    find_work_with,
+    rewrite_message,
+    rewrite_ticket,
+)
+from services.support.tickets.ticket_commands import describe_work
+from services.support.tickets.ticket_events import email_origin, follow_move, is_from_help_desk, record_event
 from shared.database import Clock, lock_name, lock_names, read_transaction, wall_clock, write_transaction
 from shared.database.blobs import unless_large
 from shared.database.erasure import address_pattern, count_mentions, overwrite_free_pages
 from shared.database.long_lists import in_parts, select_in
+from shared.user_input.quoted_history import read_own_words
 
 log = structlog.get_logger()
 
@@ -62,17 +90,23 @@ _ESCAPE = re.compile(rb"[=%][0-9a-f]{2}")
 """An encoded character, such as the bracket in =3ceva@example.com, which is not a part of the address."""
 _ERASED_IF_NAMED = ("sent-by-us", "bounce", "automatic", "repeat", "discarded")
 """Emails in these states hold nothing worth keeping, so they are erased if they name the person."""
+_QUOTING_MOST = 100
+"""A line whose words are in more tickets than this, such as a disclaimer, is not a sign of a quote."""
 _MESSAGE_ID = re.compile(rb"<[^<>\s]{1,250}>")
-_DROP_OLD_WORDS = "INSERT INTO ticket_words (ticket_words) VALUES ('optimize')"
 
 
-def erase_contact(engine: Engine, contact: str, clock: Clock) -> ErasedContact:
+def erase_contact(engine: Engine, contact: str, clock: Clock, *, ends_tickets: bool = True) -> ErasedContact:
     """Erase the contact's name, addresses, emails and ticket subjects. The result's `mentioned` lists the
     remaining emails that mention the person, also on a second call. Emails that the person writes afterwards
     belong to no contact: use `erase_sender` for those. Raises NotFound if the contact never existed."""
     with read_transaction(engine) as connection:
         person = describe_contact(connection, contact)
-    return _erase(engine, contact, person.addresses, clock, person.former_addresses)
+    return _erase(engine, person, clock, ends_tickets=ends_tickets)
+
+
+def preview_erasure(engine: Engine, person: KnownPerson, clock: Clock) -> ErasedContact:
+    """What erasing the person would do. It is done and rolled back, so that the two cannot differ."""
+    return _erase(engine, person, clock, is_preview=True)
 
 
 def find_person(connection: Connection, address: str) -> KnownPerson:
@@ -108,20 +142,29 @@ def _describe_person(
 
     spared = find_tagged(addresses.c.address)
     used = sorted((find_tagged(messages.c.sender) | find_tagged(outgoing_emails.c.recipient)) - spared)
+    c = messages.c
+    named = select(contacts.c.name, contacts.c.account).filter_by(contact=contact)
+    signed = select(c.sender_name, tickets.c.account).outerjoin_from(messages, tickets)
+    signed = signed.where(func.lower(c.sender).in_(own + used)).order_by(c.message.desc())
+    known = [*connection.execute(named), *connection.execute(signed.limit(1))]
     return KnownPerson(
-        contact=contact, addresses=own + used, former_addresses=former, spared_addresses=sorted(spared)
+        contact=contact,
+        addresses=own + used,
+        former_addresses=former,
+        spared_addresses=sorted(spared),
+        name=next((name for name, _ in known if name and "@" not in name), ""),
+        account=known[0].account if known else None,
     )
 
 
-def erase_sender(engine: Engine, address: str, clock: Clock) -> ErasedContact:
+def erase_sender(engine: Engine, address: str, clock: Clock, *, ends_tickets: bool = True) -> ErasedContact:
     """Erase a sender who is not a contact. Raises InvalidRequest if the address belongs to a contact."""
     address = address.lower()
     with read_transaction(engine) as connection:
         person = find_person(connection, address)
     if person.contact is not None:
         raise InvalidRequest(f"that address belongs to contact {person.contact}: erase that contact")
-    sender = "sender:" + sha256(address.encode()).hexdigest()[:24]
-    return _erase(engine, sender, person.addresses, clock)
+    return _erase(engine, person, clock, ends_tickets=ends_tickets)
 
 
 def erase_message(engine: Engine, message: int, clock: Clock = wall_clock) -> bool:
@@ -134,7 +177,7 @@ def erase_message(engine: Engine, message: int, clock: Clock = wall_clock) -> bo
         _empty_messages(connection, [message])
         if ticket is not None:
             index_ticket(connection, ticket)
-    return overwrite_free_pages(engine, _DROP_OLD_WORDS)
+    return overwrite_free_pages(engine, DROP_OLD_WORDS)
 
 
 def erase_emails(connection: Connection, contact: str) -> int:
@@ -148,40 +191,47 @@ def erase_emails(connection: Connection, contact: str) -> int:
 
 
 def _erase(
-    engine: Engine, contact: str, its_addresses: list[str], clock: Clock, former: Sequence[str] = ()
+    engine: Engine, person: KnownPerson, clock: Clock, *, ends_tickets: bool = True, is_preview: bool = False
 ) -> ErasedContact:
-    """Erase the data of the person with `its_addresses`. Emails that name only a `former` address are listed
-    but not erased: that address may have been shared, and others may still write from it."""
+    """Erase the person's data. Emails that name only a former address are listed but not erased: that
+    address may have been shared, and others may still write from it."""
+    its_addresses = person.addresses
+    contact = person.contact or "sender:" + sha256(its_addresses[0].encode()).hexdigest()[:24]
     # Search before the write transaction: the search reads every email, and must not block incoming ones.
     with read_transaction(engine) as connection:
-        to_staff = list_staff_emails(connection, _tickets_and_messages(connection, contact, its_addresses)[0])
-    naming = _messages_naming(engine, its_addresses, former, {row.message_id for row in to_staff})
+        its_tickets, its_messages = _tickets_and_messages(connection, contact, its_addresses)
+        to_staff = list_staff_emails(connection, its_tickets)
+        searched = connection.scalar(select(func.max(messages.c.message))) or 0
+        naming = _messages_naming(connection, person, to_staff)
+        quoting = _find_quoting_tickets(connection, person, its_messages)
     with write_transaction(engine) as connection:
         lock_inbox(connection)
         lock_name(connection, "contacts")
         end_access(connection, contact)
         ERASURES.add(connection, [contact, *its_addresses], clock())
+        naming |= _messages_naming(connection, person, to_staff, messages.c.message > searched)
         its_tickets, its_messages = _tickets_and_messages(connection, contact, its_addresses)
-        # Include the tickets that these were merged into: there, staff's texts may be about either person.
+        quoted = _describe_quotes(connection, person, its_messages)
+        # Include the tickets that these were merged into, because their texts have moved there.
         threads = its_tickets | {follow_move(connection, ticket) for ticket in its_tickets}
         to_staff = list_staff_emails(connection, threads)
         untold = _tickets_in_waiting(connection, to_staff) - threads
         written_in = _tickets_with_emails_to(connection, its_addresses)
         # Lock other people's tickets too, or a reply being written there could name or quote the person.
-        lock_names(
-            connection, threads | untold | written_in | _tickets_of(connection, {*its_messages, *naming})
-        )
+        quoting |= threads | written_in | _tickets_of(connection, {*its_messages, *naming})
+        subjects = its_tickets | _tickets_with_their_subject(connection, its_tickets, its_messages)
+        lock_names(connection, quoting | untold | subjects)
         _announce_again(connection, untold)
-        of_nobody = _messages_of_nobody(connection, threads)
+        of_nobody = _messages_of_nobody(connection, threads, its_tickets)
         from_strangers = {number for number, state in of_nobody.items() if state in BY_CUSTOMER}
         its_messages |= of_nobody.keys() - from_strangers
         its_messages |= {number for number, is_erased in naming.items() if is_erased}
-        changed = threads | _tickets_of(connection, its_messages)
+        changed = threads | subjects | _tickets_of(connection, its_messages)
         # Other people's emails that name the person are kept, and would keep the person a participant.
         for ticket in sorted(_tickets_of(connection, naming)):
             remove_people(connection, ticket, its_addresses)
-        _empty_notes(connection, threads)
-        erase_statements(connection, _accounts_with_subjects(connection, its_tickets))
+        _empty_notes(connection, threads, its_tickets)
+        erase_statements(connection, _accounts_with_subjects(connection, subjects))
         # some may have been added while we waited for the locks
         written_in |= _tickets_with_emails_to(connection, its_addresses)
         remove_addresses(connection, written_in, its_addresses)
@@ -189,12 +239,20 @@ def _erase(
             contact=contact,
             addresses=connection.execute(delete(addresses).where(addresses.c.contact == contact)).rowcount,
             messages=_empty_messages(connection, its_messages),
-            tickets=_empty_subjects(connection, its_tickets),
-            emails=_empty_sent_emails(connection, contact, its_addresses, threads, to_staff),
-            # This must run after the person's messages were emptied.
-            mentioned=_list_mentioned(connection, contact, {*naming, *from_strangers}),
+            tickets=_empty_subjects(connection, subjects),
+            emails=_empty_sent_emails(connection, contact, its_addresses, threads, its_tickets, to_staff),
+            mentioned=[],
             left_on_disk=False,
         )
+        doubtful = from_strangers | _redact_others(connection, quoted, quoting, naming.keys(), erased)
+        for some in in_parts(naming):
+            doubtful.update(_messages_naming(connection, person, [], messages.c.message.in_(some)))
+        erased.mentioned = _list_mentioned(connection, contact, doubtful)
+        if ends_tickets:
+            _end_tickets(connection, contact, its_tickets, clock, erased)
+        if is_preview:
+            connection.rollback()
+            return erased
         connection.execute(
             update(contacts)
             .where(contacts.c.contact == contact)
@@ -209,8 +267,76 @@ def _erase(
             index_ticket(connection, ticket)
     log.info("support.contact.erased", contact=contact, messages=erased.messages, emails=erased.emails)
     erased.kept = _count_kept(engine, its_addresses)
-    erased.left_on_disk = not overwrite_free_pages(engine, _DROP_OLD_WORDS)
+    erased.left_on_disk = not overwrite_free_pages(engine, DROP_OLD_WORDS)
     return erased
+
+
+def _find_quoting_tickets(connection: Connection, person: KnownPerson, its_messages: set[int]) -> set[str]:
+    """The tickets that have the person's address or name, or the longest line of one of their emails."""
+    texts = select_in(connection, select(messages.c.text), messages.c.message, its_messages)
+    longest = {max(read_own_words(text or "").split("\n"), key=len) for (text,) in texts}
+    found = (find_tickets_with(connection, [line]) for line in longest if len(line.split()) > 5)
+    named = find_tickets_with(connection, [*person.addresses, person.name])
+    rare = (some for some in found if len(some) <= _QUOTING_MOST)
+    return named.union(find_work_with(connection, person.addresses), *rare)
+
+
+def _describe_quotes(connection: Connection, person: KnownPerson, its_messages: set[int]) -> QuotedPerson:
+    c = messages.c
+    # A bounce is filed under the person too, but repeats what staff wrote.
+    written = select(c.sender_name, c.text).where(c.text.is_not(None), c.state.not_in(("bounce", "staff")))
+    rows = select_in(connection, written, c.message, its_messages)
+    names = {person.name, *(row.sender_name for row in rows)} - {"", None}
+    return QuotedPerson(person.addresses, names, (row.text for row in rows))
+
+
+def _redact_others(
+    connection: Connection,
+    quoted: QuotedPerson,
+    quoting: set[str],
+    naming: Iterable[int],
+    erased: ErasedContact,
+) -> set[int]:
+    """Remove the person from the tickets `quoting` and the emails `naming`, and count that in `erased`.
+    Returns the emails that had the person in Reply-To: a web form may have sent them in the person's name."""
+    c, rewrite = messages.c, Rewrite(quoted.remove_from, quoted.address, REMOVED)
+    from_forms = set()
+    for row in select_in(
+        connection, select(c.message, c.ticket).where(c.text.is_not(None)), c.message, naming
+    ):
+        _, reply_to = parse_reply_to(parse_headers(read_raw_message(connection, row.message))[0])
+        if any(map(quoted.address.search, reply_to)):
+            from_forms.add(row.message)
+        if row.ticket is None:
+            erased.redacted += rewrite_message(connection, row.message, rewrite)
+    counts = {ticket: rewrite_ticket(connection, ticket, rewrite) for ticket in sorted(quoting)}
+    erased.redacted += sum(counts.values())
+    erased.redacted_tickets = [ticket for ticket, count in counts.items() if count]
+    return from_forms
+
+
+def _end_tickets(
+    connection: Connection, contact: str, its_tickets: set[str], clock: Clock, erased: ErasedContact
+) -> None:
+    """End the open tickets in which nobody is left to answer, and list all open ones in `erased`. The
+    person's emails must have been emptied."""
+    c, t = messages.c, tickets.c
+    written = c.state.in_(BY_CUSTOMER), c.sender.is_not(None), c.automatic.is_(None), ~c.is_note
+    # An opening email without a contact is staff's forward, or a web form's email.
+    by_colleague = select(c.message).where(*written, (c.state != "opened") | c.contact.is_not(None))
+    merged = select(t.moved_to, t.account).where(t.contact != contact)
+    shared = {tuple(row) for row in select_in(connection, merged, t.moved_to, its_tickets)}
+    is_open = select(tickets).where(t.status == "open").order_by(t.ticket)
+    for row in select_in(connection, is_open, t.ticket, its_tickets):
+        has_written = connection.scalar(by_colleague.filter_by(ticket=row.ticket))
+        if has_written or (row.ticket, row.account) in shared or is_from_help_desk(row.origin):
+            erased.left_open = [*erased.left_open, row.ticket]
+        elif row.responded_at is None:
+            record_event(connection, events.TicketWithdrawn(row.account, row.ticket, clock()), clock)
+            erased.withdrawn = [*erased.withdrawn, row.ticket]
+        else:
+            record_event(connection, events.TicketClosed(row.account, row.ticket, clock()), clock)
+            erased.closed = [*erased.closed, row.ticket]
 
 
 def _list_mentioned(connection: Connection, contact: str, found: Iterable[int]) -> list[int]:
@@ -233,14 +359,45 @@ def _tickets_and_messages(
     its_tickets = set(connection.scalars(select(t.ticket).where(t.contact == contact)))
     of_nobody = select(t.ticket).where(t.contact.is_(None))
     opened = select_in(connection, of_nobody, t.origin, map(email_origin, its_messages))
-    return its_tickets | {row.ticket for row in opened}, its_messages
+    its_tickets |= {row.ticket for row in opened}
+    return its_tickets | _other_forms(connection, its_tickets, t.contact.is_(None)), its_messages
 
 
-def _messages_of_nobody(connection: Connection, threads: Iterable[str]) -> dict[int, str]:
-    """The state of each email that staff or a stranger wrote in these tickets, by email number."""
-    c = messages.c
-    query = select(c.message, c.state).where(c.contact.is_(None))
-    return {row.message: row.state for row in select_in(connection, query, c.ticket, threads)}
+def _other_forms(connection: Connection, its_tickets: set[str], *which: ColumnElement[bool]) -> set[str]:
+    """The same requests before and after a move to another customer, which opens a new ticket."""
+    t, own = tickets.c, tickets.alias().c
+    same = (
+        t.received_at == own.received_at,
+        t.origin == own.origin,
+        t.subject.is_not_distinct_from(own.subject),
+    )
+    pairs = select_in(connection, select(t.ticket, own.ticket).where(*same, *which), own.ticket, its_tickets)
+    return {one for one, other in pairs if follow_move(connection, one) == follow_move(connection, other)}
+
+
+def _tickets_with_their_subject(connection: Connection, its_tickets: set[str], numbers: set[int]) -> set[str]:
+    """The tickets whose subject the person wrote, even if they have another requester now."""
+    opened = select_in(connection, select(tickets.c.ticket), tickets.c.origin, map(email_origin, numbers))
+    return {row.ticket for row in opened} | _other_forms(connection, its_tickets)
+
+
+def _list_written_on(
+    connection: Connection,
+    table: Table,
+    threads: set[str],
+    its_tickets: set[str],
+    *which: ColumnElement[bool],
+) -> list[Row[Any]]:
+    """The rows in the `threads` that were written on one of the person's tickets, or may have been."""
+    rows = select_in(connection, select(table).where(*which), table.c.ticket, threads)
+    return [row for row in rows if row.first_ticket == "" or (row.first_ticket or row.ticket) in its_tickets]
+
+
+def _messages_of_nobody(connection: Connection, threads: set[str], its_tickets: set[str]) -> dict[int, str]:
+    """The state of each email that staff or a stranger wrote on the person's tickets, by email number."""
+    of_nobody = messages.c.contact.is_(None) | (messages.c.state == "staff")
+    rows = _list_written_on(connection, messages, threads, its_tickets, of_nobody)
+    return {row.message: row.state for row in rows}
 
 
 def _tickets_of(connection: Connection, numbers: Iterable[int]) -> set[str]:
@@ -273,14 +430,13 @@ def _empty_messages(connection: Connection, numbers: Iterable[int]) -> int:
     return count
 
 
-def _empty_notes(connection: Connection, threads: Iterable[str]) -> None:
-    """Empty what staff wrote in the tickets: notes with their files, and descriptions of work."""
-    for some in in_parts(threads):
-        its_notes = select(notes.c.note).where(notes.c.ticket.in_(some))
-        connection.execute(delete(note_attachments).where(note_attachments.c.note.in_(its_notes)))
-        connection.execute(update(notes).where(notes.c.ticket.in_(some)).values(text=None))
-        its_work = update(work_entries).where(work_entries.c.ticket.in_(some))
-        connection.execute(its_work.values(description=None))
+def _empty_notes(connection: Connection, threads: set[str], its_tickets: set[str]) -> None:
+    """Empty what staff wrote on the person's tickets: notes with their files, and descriptions of work."""
+    for some in in_parts(row.note for row in _list_written_on(connection, notes, threads, its_tickets)):
+        connection.execute(delete(note_attachments).where(note_attachments.c.note.in_(some)))
+        connection.execute(update(notes).where(notes.c.note.in_(some)).values(text=None))
+    for row in _list_written_on(connection, work_entries, threads, its_tickets):
+        describe_work(connection, row.ticket, row.entry, None)
 
 
 def _accounts_with_subjects(connection: Connection, its_tickets: Iterable[str]) -> set[str]:
@@ -305,10 +461,11 @@ def _empty_sent_emails(
     contact: str,
     its_addresses: list[str],
     threads: Iterable[str],
+    its_tickets: set[str],
     to_staff: Iterable[Row[Any]],
 ) -> int:
-    """Empty our outgoing emails: those to the person, the copies of replies in the person's tickets
-    (`threads`), and the given notifications to staff (`to_staff`). Returns how many were emptied."""
+    """Empty our outgoing emails: those to the person, the copies of replies on the person's tickets (now in
+    the `threads`), and the given notifications to staff (`to_staff`). Returns how many were emptied."""
     c = outgoing_emails.c
     # Invoices and status emails are filed under ids of their own. What is filed under a real contact stays
     # theirs, because the address may have been theirs at the time. But a reply that followed a Reply-To is
@@ -316,10 +473,11 @@ def _empty_sent_emails(
     of_contact = select(contacts).where(contacts.c.contact == c.contact).exists()
     to_person = func.lower(c.recipient).in_(its_addresses) & (~of_contact | c.ticket.is_not(None))
     connection.execute(update(outgoing_emails).where(to_person).values(contact=contact))
-    for some in in_parts(threads):
-        copies = c.ticket.in_(some) & (c.purpose == "copy")
-        connection.execute(update(outgoing_emails).where(copies).values(contact=contact))
-    for some in in_parts(row.id for row in to_staff):
+    copies = select_in(connection, select(c.id).where(c.purpose == "copy"), c.ticket, threads)
+    its_own = tuple(f"ticket/{ticket}/" for ticket in its_tickets)
+    for some in in_parts(
+        [*(row.id for row in to_staff), *(id for (id,) in copies if id.startswith(its_own))]
+    ):
         connection.execute(update(outgoing_emails).where(c.id.in_(some)).values(contact=contact))
     return erase_recipient(connection, contact)
 
@@ -339,14 +497,15 @@ def _announce_again(connection: Connection, untold: Iterable[str]) -> None:
 
 
 def _messages_naming(
-    engine: Engine, its_addresses: list[str], former: Sequence[str], to_staff: Iterable[str]
+    connection: Connection, person: KnownPerson, to_staff: Iterable[Row[Any]], *which: ColumnElement[bool]
 ) -> dict[int, bool]:
     """Find the emails that contain one of the addresses anywhere. Returns whether each must be erased, by
-    email number. An email outside any ticket, such as a bounce, is also found if it contains a Message-ID in
-    `to_staff`."""
-    message_ids = {message_id.lower().encode() for message_id in to_staff}
-    wanted = [one.encode() for one in (*its_addresses, *former)]
-    whole = [re.compile(address_pattern([one]).encode()) for one in its_addresses]
+    email number. An email outside any ticket, such as a bounce, is also found if it contains the Message-ID
+    of an email in `to_staff`."""
+    message_ids = {row.message_id.lower().encode() for row in to_staff}
+    wanted = [one.encode() for one in (*person.addresses, *person.former_addresses)]
+    whole = [re.compile(address_pattern([one]).encode()) for one in person.addresses]
+    named = re.compile(address_pattern([*person.addresses, *person.former_addresses]).encode())
     if not wanted and not message_ids:
         return {}
     c = messages.c
@@ -355,11 +514,12 @@ def _messages_naming(
         unless_large(raw_messages.c.data, _READ_WITH_ROW), func.length(raw_messages.c.data)
     )
     naming: dict[int, bool] = {}
-    with read_transaction(engine) as connection:
-        for row in connection.execute(query.execution_options(yield_per=50)):
+    with connection.execute(query.where(*which).execution_options(yield_per=50)) as rows:
+        for row in rows:
             parsed = "\n".join(filter(None, (row.sender, row.subject, row.text))).lower().encode()
             for raw in map(bytes.lower, _read_pieces(connection, row.message, *row[-2:])):
                 is_named = any(one in parsed or one in raw for one in wanted)
+                is_named = is_named and _has_whole_address([named], parsed, raw)
                 quotes = row.ticket is None and not message_ids.isdisjoint(_MESSAGE_ID.findall(raw))
                 if (is_named or quotes) and not naming.get(row.message):
                     naming[row.message] = row.state in _ERASED_IF_NAMED and (
