@@ -108,7 +108,8 @@ def erase_address(request: StaffRequest) -> Response:
 def remove_mentions(request: StaffRequest) -> Response:
     """Removes the ticked mentions of a name, and lists the others. The name must not be in a URL."""
     form, removed = request.form, None
-    query = {"name": form.line("name", 300), "account": form.values.get("account") or None}
+    account = request.pickers["customers"].read_one("account", required=False)
+    query = {"name": form.line("name", 300), "account": account}
     if form.errors:
         return _render_erasure(request)
     if chosen := [key.removeprefix("mention-") for key in form.values if key.startswith("mention-")]:
@@ -130,7 +131,9 @@ def _erase(request: StaffRequest, who: dict[str, str], *accounts: str) -> Respon
     request.announce("contacts", *accounts)
     changes = list(describe_tickets(erasure.support, request.locale)) if erasure.support else []
     query = {"name": person.name, "account": person.account}
-    return _render_erasure(request, erasure=erasure, changes=changes, mentions=erasure.mentions, **query)
+    page = _render_erasure(request, erasure=erasure, changes=changes, mentions=erasure.mentions, **query)
+    page.headers["HX-Push-Url"] = "/customers/people/erase"  # the contact's page is gone
+    return page
 
 
 def _render_erasure(request: StaffRequest, **values: Any) -> Response:
