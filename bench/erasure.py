@@ -1,5 +1,7 @@
 """How long support takes to erase a person: `python -m bench.erasure [TICKETS] [KIND]`.
 
+Processor time leaves out waiting for the disk, and the work of a PostgreSQL server.
+
 The database is that of `bench.tickets`, with two received emails and one reply for each ticket. KIND is
 sqlite (the default) or postgresql.
 """
@@ -15,6 +17,7 @@ from pathlib import Path
 from sqlalchemy import Engine, insert, select
 
 from bench.tickets import fill
+from garant.time import format_instant
 from services.support.tables import messages, raw_messages
 from shared.database import wall_clock, write_transaction
 from tests.support.helper import SetClock, api_client, email, serve_api, support_database
@@ -41,11 +44,11 @@ def main(count: int, kind: str) -> None:
     with tempfile.TemporaryDirectory() as folder, support_database(kind, Path(folder)) as engine:
         fill(engine, count, wall_clock())
         _add_originals(engine)
-        with serve_api(engine, SetClock(wall_clock())) as url, api_client(url) as http:
+        with serve_api(engine, SetClock(format_instant(wall_clock()))) as url, api_client(url) as http:
             for method, path, body in _STEPS:
-                began = time.perf_counter()
+                began = time.process_time()
                 http.request(method, path, json=body, timeout=600).raise_for_status()
-                print(f"{method} {path}: {time.perf_counter() - began:.1f} s")
+                print(f"{method} {path}: {time.process_time() - began:.1f} s of processor time", flush=True)
 
 
 if __name__ == "__main__":
