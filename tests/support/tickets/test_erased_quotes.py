@@ -49,7 +49,7 @@ def secrets_left(inbox):
     for raw in raws:
         parts = message_from_bytes(raw).walk()
         texts += [parse_email(raw).text, *(str(one.get_payload(decode=True)) for one in parts)]
-        raws += [data for _, data in iterate_attachments(raw)]
+        raws += [read() for _, read in iterate_attachments(raw)]
     return [word for word in ("zebra", "rossi", ANNA) if word in "".join(texts).lower()]
 
 

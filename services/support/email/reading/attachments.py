@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from itertools import islice
 from urllib.parse import quote, unquote
 
@@ -45,10 +46,14 @@ def read_attachments(raw: Raw) -> tuple[AttachedFile, ...]:
         return tuple(AttachedFile(_file_name(file[1]), _decode(*file)) for _, file in _find_attachments(raw))
 
 
-def iterate_attachments(raw: Raw) -> Iterator[tuple[Attachment, Raw]]:
-    """Yield each attachment with its decoded content, without holding a large one in memory."""
+def iterate_attachments(raw: Raw) -> Iterator[tuple[Attachment, Callable[[], Raw]]]:
+    """Yield each attachment with a function that decodes it, without holding a large one in memory."""
+
+    def read(source: Raw, part: Part) -> Raw:
+        return spool(part.decode_pieces(source, part.end - part.start))
+
     for number, (source, part) in _find_attachments(raw):
-        yield _describe(number, part), spool(part.decode_pieces(source, part.end - part.start))
+        yield _describe(number, part), partial(read, source, part)
 
 
 def download_attachment(raw: Raw, number: int) -> Response:

@@ -37,10 +37,10 @@ def rewrite_email(raw: Raw, text: str, rewrite: Rewrite, depth: int = 0) -> Raw 
     headers, body = parse_headers(raw)
     fields = [(name, decode_text(value, "").strip()) for name, value in headers.fields]
     changed = [(name, _rewrite_header(name, value, rewrite)) for name, value in fields]
-    files = [(one, rewrite_file(one, data, rewrite, depth)) for one, data in iterate_attachments(raw)]
+    files = rewrite_files(raw, rewrite, depth)
     new_text = rewrite.change(text)
     pages = (one for one in iterate_parts(raw, headers, body) if not one.attached)
-    is_same = changed == fields and new_text == text and all(new is None for _, new in files)
+    is_same = changed == fields and new_text == text and not files
     if is_same and not any(
         rewrite.address.search(one.decoded(raw, LARGE_BYTES).decode("latin-1")) for one in pages
     ):
@@ -52,13 +52,22 @@ def rewrite_email(raw: Raw, text: str, rewrite: Rewrite, depth: int = 0) -> Raw 
         )
         yield "".join(kept).encode() + b'Content-Type: multipart/mixed; boundary="=_rewritten"\r\n\r\n'
         yield from _compose_part("text/plain; charset=utf-8", new_text.encode())
-        for (one, new), (_, old) in zip(files, iterate_attachments(raw), strict=True):
-            name, kind, data = new or (one.name, one.kind, old)
+        for one, read in iterate_attachments(raw):
+            name, kind, data = files.get(one.number) or (one.name, one.kind, read())
             disposition = f"Content-Disposition: attachment; filename*=utf-8''{quote(name, safe='')}"
             yield from _compose_part(f"{kind}\r\n{disposition}", data)
         yield b"--=_rewritten--\r\n"
 
     return spool(compose())
+
+
+def rewrite_files(raw: Raw, rewrite: Rewrite, depth: int = 0) -> dict[int, tuple[str, str, Raw]]:
+    """The results of `rewrite_file` for those files of an email that change, by number."""
+    return {
+        one.number: new
+        for one, read in iterate_attachments(raw)
+        if may_change(one, rewrite) and (new := rewrite_file(one, read(), rewrite, depth))
+    }
 
 
 def rewrite_file(
@@ -67,7 +76,7 @@ def rewrite_file(
     """The new name, media type and content of a file, or None if they stay. Only emails and text files are
     opened."""
     name, new = rewrite.change(file.name), None
-    if file.kind in ("message/rfc822", "message/global") or file.name.lower().endswith(".eml"):
+    if _is_email(file):
         email = parse_email(data)
         if rewrite.address.search(email.sender or ""):  # the file's name is often the email's subject
             return f"{rewrite.placeholder}.txt", "text/plain", rewrite.placeholder.encode()
@@ -76,6 +85,15 @@ def rewrite_file(
         text = decode_text(data, "")
         new = changed.encode() if (changed := rewrite.change(text)) != text else None
     return None if new is None and name == file.name else (name, file.kind, new or data)
+
+
+def may_change(file: Attachment, rewrite: Rewrite) -> bool:
+    """Whether `rewrite_file` may change the file. Ask first, because decoding a picture takes long."""
+    return _is_email(file) or file.kind.startswith("text/") or rewrite.change(file.name) != file.name
+
+
+def _is_email(file: Attachment) -> bool:
+    return file.kind in ("message/rfc822", "message/global") or file.name.lower().endswith(".eml")
 
 
 def _rewrite_header(name: str, value: str, rewrite: Rewrite) -> str:

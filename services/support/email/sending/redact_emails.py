@@ -10,8 +10,9 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, func, select, update
 
+from garant.client.support.inbox import Attachment
 from services.support.email.reading.attachments import iterate_attachments
-from services.support.email.reading.rewrite_email import Rewrite, rewrite_file
+from services.support.email.reading.rewrite_email import Rewrite, may_change, rewrite_files
 from services.support.email.sending.outbox import REPLIES, get_email
 from services.support.email.sending.packed_emails import unpack_emails
 from services.support.email.sending.shared_files import delete_unused_files, digest_files, store_files
@@ -70,20 +71,20 @@ def rewrite_sent_emails(connection: Connection, ticket: str, rewrite: Rewrite) -
 
 
 def _rewrite_files(connection: Connection, ticket: str, id: str, rewrite: Rewrite) -> bool:
-    if not (old := connection.scalar(select(_c.files).where(_c.id == id))):
+    row = get_email(connection, id, with_files=False)
+    if not any(may_change(Attachment.model_validate(one), rewrite) for one in row.listed or ()):
         return False
     raw = get_email(connection, id).data
-    changes = [rewrite_file(one, data, rewrite) for one, data in iterate_attachments(raw)]
-    if not any(changes):
+    if not (changed := rewrite_files(raw, rewrite)):
         return False
-    files = [
-        AttachedFile(new[0], new[2][:]) if new else AttachedFile(one.name, data[:])
-        for new, (one, data) in zip(changes, iterate_attachments(raw), strict=True)
-    ]
+    files = []
+    for one, read in iterate_attachments(raw):
+        name, _, data = changed.get(one.number) or (one.name, one.kind, read())
+        files.append(AttachedFile(name, data[:]))
     digest = digest_files(ticket, files)
-    store_files(connection, digest, files, get_email(connection, id, with_files=False).data[:])
+    store_files(connection, digest, files, row.data[:])
     connection.execute(update(outgoing_emails).where(_c.id == id).values(files=digest))
-    delete_unused_files(connection, [old])
+    delete_unused_files(connection, [row.files])
     return True
 
 

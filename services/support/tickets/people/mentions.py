@@ -45,14 +45,14 @@ def list_mentions(connection: Connection, name: str, account: str | None) -> lis
     far = find_tickets_with(connection, [" ".join(words)]) | find_work_with(connection, words[-1:])
     has_name = ((c.subject + " " + c.text).icontains(word) for word in words)
     loose = select(c.message).where(c.ticket.is_(None), *has_name).order_by(c.message.desc())
-    places: list[_Place] = [*sorted(near, reverse=True), *sorted(far - near, reverse=True)][:_SEARCHED_MOST]
+    places = [*sorted(near, reverse=True), *sorted(far - near, reverse=True)][:_SEARCHED_MOST]
     found: dict[str, Mention] = {}
 
     def collect(place: _Place, text: str) -> str:
         found.update((one.mention, one) for _, one in _find_mentions(place, text, name))
         return text
 
-    for place in [*places, *connection.scalars(loose.limit(_SEARCHED_MOST))]:
+    for place in (*places, *connection.scalars(loose.limit(_SEARCHED_MOST))):
         _rewrite(connection, place, Rewrite(partial(collect, place)))
     return list(found.values())
 
