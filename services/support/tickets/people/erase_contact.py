@@ -275,7 +275,9 @@ def _find_quoting_tickets(connection: Connection, person: KnownPerson, its_messa
     """The tickets that have the person's address or name, or the longest line of one of their emails."""
     texts = select_in(connection, select(messages.c.text), messages.c.message, its_messages)
     longest = {max(read_own_words(text or "").split("\n"), key=len) for (text,) in texts}
-    found = (find_tickets_with(connection, [line]) for line in longest if len(line.split()) > 5)
+    found = (
+        find_tickets_with(connection, [one], most=_QUOTING_MOST + 1) for one in longest if one.count(" ") > 4
+    )
     named = find_tickets_with(connection, [*person.addresses, person.name])
     rare = (some for some in found if len(some) <= _QUOTING_MOST)
     return named.union(find_work_with(connection, person.addresses), *rare)

@@ -28,10 +28,13 @@ from services.support.tickets.full_text import has_words, index_ticket
 from shared.database.blobs import read_blob, write_blob
 
 
-def find_tickets_with(connection: Connection, texts: Iterable[str], *which: ColumnElement[bool]) -> set[str]:
-    """The tickets that have all words of one of the `texts`."""
+def find_tickets_with(
+    connection: Connection, texts: Iterable[str], *which: ColumnElement[bool], most: int | None = None
+) -> set[str]:
+    """The tickets that have all words of one of the `texts`, up to `most` for each text."""
     indexed = select(tickets.c.ticket).join(ticket_words, ticket_words.c.number == tickets.c.number)
-    return {one for text in texts for one in connection.scalars(indexed.where(has_words(text), *which))}
+    queries = (indexed.where(has_words(text), *which).limit(most) for text in texts)
+    return {one for query in queries for one in connection.scalars(query)}
 
 
 def find_work_with(connection: Connection, texts: Iterable[str]) -> set[str]:
