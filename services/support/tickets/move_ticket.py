@@ -32,6 +32,7 @@ from services.support.tables import (
     ticket_events,
     ticket_message_ids,
     tickets,
+    work_entries,
 )
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.people.participant_choices import (
@@ -311,10 +312,16 @@ def move_description(connection: Connection, work: Row[Any], new: str, entry: st
     if work.description:
         describe_work(connection, new, entry, work.description)
         describe_work(connection, work.ticket, work.entry, None)
+        first_ticket = work.ticket if work.first_ticket is None else work.first_ticket
+        moved = update(work_entries).filter_by(ticket=new, entry=entry)
+        connection.execute(moved.values(first_ticket=first_ticket))
 
 
 def move_texts(connection: Connection, old: Row[Any], new: str) -> None:
     """Move the emails and notes of `old` to the ticket `new`, to which references to `old` then lead."""
+    for table in (messages, notes):  # an erasure must know whose ticket they were written on
+        unmoved = update(table).filter_by(ticket=old.ticket, first_ticket=None)
+        connection.execute(unmoved.values(first_ticket=old.ticket))
     update_ticket(connection, old.ticket, moved_to=new)
     for table in (messages, ticket_message_ids, notes, outgoing_emails):
         connection.execute(update(table).where(table.c.ticket == old.ticket).values(ticket=new))

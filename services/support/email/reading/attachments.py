@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from itertools import islice
 from urllib.parse import quote, unquote
 
@@ -43,6 +44,16 @@ def read_attachments(raw: Raw) -> tuple[AttachedFile, ...]:
     """The names and decoded contents of all attachments of an email, for forwarding them."""
     with one_at_a_time(raw):
         return tuple(AttachedFile(_file_name(file[1]), _decode(*file)) for _, file in _find_attachments(raw))
+
+
+def iterate_attachments(raw: Raw) -> Iterator[tuple[Attachment, Callable[[], Raw]]]:
+    """Yield each attachment with a function that decodes it, without holding a large one in memory."""
+
+    def read(source: Raw, part: Part) -> Raw:
+        return spool(part.decode_pieces(source, part.end - part.start))
+
+    for number, (source, part) in _find_attachments(raw):
+        yield _describe(number, part), partial(read, source, part)
 
 
 def download_attachment(raw: Raw, number: int) -> Response:

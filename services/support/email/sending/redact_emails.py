@@ -2,25 +2,28 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from email import message_from_bytes, policy
 from email.message import EmailMessage
+from html import escape
 from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, func, select, update
 
+from garant.client.support.inbox import Attachment
+from services.support.email.reading.attachments import iterate_attachments
+from services.support.email.reading.rewrite_email import Rewrite, may_change, rewrite_files
 from services.support.email.sending.outbox import REPLIES, get_email
 from services.support.email.sending.packed_emails import unpack_emails
+from services.support.email.sending.shared_files import delete_unused_files, digest_files, store_files
 from services.support.email.spool import iterate_pieces, spool
-from services.support.email.writing.compose_email import insert_files, split_files
+from services.support.email.writing.compose_email import AttachedFile, insert_files, split_files
 from services.support.email.writing.render_email import FOOTER_MARK
-from services.support.tables import outgoing_emails
+from services.support.tables import outgoing_emails, staff_email_tickets
 from shared.database.blobs import write_blob
 from shared.database.long_lists import in_parts
 
 _POLICY = policy.SMTP.clone(refold_source="none")
-_HTML_QUOTE = re.compile(r'<div class="gmail_quote">.*</blockquote></div>\n', re.DOTALL)
 _c = outgoing_emails.c
 
 
@@ -31,11 +34,7 @@ def remove_quotes(connection: Connection, numbers: Collection[int]) -> set[str]:
         tickets.update(connection.scalars(select(_c.ticket).where(_c.quotes.in_(some))))
         for id in _list_stored(connection, _c.quotes.in_(some)):
             email, files = _read_email(connection, id)
-            for part in email.walk():
-                if part.get_content_maintype() == "text" and not part.is_attachment():
-                    text, kind = part.get_content().replace("\r\n", "\n"), part.get_content_subtype()
-                    text = _HTML_QUOTE.sub("", text) if kind == "html" else _cut_after_footer(text)
-                    part.set_content(text, kind, cte="quoted-printable")
+            _change_text(email, _cut_after_footer)
             _store_email(connection, id, email, files, quotes=None)
     return tickets
 
@@ -54,6 +53,52 @@ def remove_addresses(connection: Connection, tickets: Collection[str], addresses
                 if kept[1:]:
                     email["Cc"] = kept[1:]
                 _store_email(connection, id, email, files)
+
+
+def rewrite_sent_emails(connection: Connection, ticket: str, rewrite: Rewrite) -> int:
+    """Change the subjects, texts and files of our emails about a ticket. Returns how many emails changed."""
+    to_staff = _c.id.in_(select(staff_email_tickets.c.email).filter_by(ticket=ticket))
+    count = 0
+    for id in {*_list_stored(connection, _c.ticket == ticket), *_list_stored(connection, to_staff)}:
+        email, files = _read_email(connection, id)
+        is_changed = _change_text(email, rewrite.change)
+        if (subject := rewrite.change(old := str(email["Subject"] or ""))) != old:
+            email.replace_header("Subject", subject)
+        if is_changed := is_changed or subject != old:
+            _store_email(connection, id, email, files)
+        count += _rewrite_files(connection, ticket, id, rewrite) or is_changed
+    return count
+
+
+def _rewrite_files(connection: Connection, ticket: str, id: str, rewrite: Rewrite) -> bool:
+    row = get_email(connection, id, with_files=False)
+    if not any(may_change(Attachment.model_validate(one), rewrite) for one in row.listed or ()):
+        return False
+    raw = get_email(connection, id).data
+    if not (changed := rewrite_files(raw, rewrite)):
+        return False
+    files = []
+    for one, read in iterate_attachments(raw):
+        name, _, data = changed.get(one.number) or (one.name, one.kind, read())
+        files.append(AttachedFile(name, data[:]))
+    digest = digest_files(ticket, files)
+    store_files(connection, digest, files, row.data[:])
+    connection.execute(update(outgoing_emails).where(_c.id == id).values(files=digest))
+    delete_unused_files(connection, [row.files])
+    return True
+
+
+def _change_text(email: EmailMessage, change: Callable[[str], str]) -> bool:
+    """Change an email's plain text, and let its HTML say the same. Returns whether it changed."""
+    plain, page = email.get_body(("plain",)), email.get_body(("html",))
+    old = plain.get_content().replace("\r\n", "\n") if plain else ""
+    if plain is None or (text := change(old)) == old:
+        return False
+    plain.set_content(text, cte="quoted-printable")
+    if page is not None:
+        html = f'<div style="white-space: pre-wrap">{escape(text)}</div>'
+        page.set_content(html, "html", cte="quoted-printable")
+    return True
 
 
 def _cut_after_footer(text: str) -> str:
