@@ -97,13 +97,13 @@ class QuotedHistory:
 
     def remember(self, text: str) -> None:
         """Add an email that later ones may quote."""
-        self._index(_read_sections(text.split("\n"), self._letterhead))
+        self._index(read_sections(text.split("\n"), self._letterhead))
 
     def fold(self, text: str) -> list[Passage]:
         """Remember an email, and split it into shown and folded passages. Never folds the whole email."""
         text = _EMBEDDED.sub(r"[image: \1]", text)
         lines = text.rstrip().split("\n")
-        sections, is_unmarked = _read_sections(lines, self._letterhead), False
+        sections, is_unmarked = read_sections(lines, self._letterhead), False
         folded: dict[int, bool] = {}
         for section in sections:
             # Where a quote is marked with ">", the lines without one are the sender's own.
@@ -196,7 +196,7 @@ def read_new_text(text: str, earlier: Iterable[str], letterhead: str = "") -> st
 def read_own_words(text: str) -> str:
     """Return an email's text without any quote, whether or not the quoted email is known."""
     lines, own = text.split("\n"), list[str]()
-    for section in _read_sections(lines, ""):
+    for section in read_sections(lines, ""):
         if not section.body:
             continue
         if section.heading and not lines[section.body[0]].startswith(">"):
@@ -228,7 +228,7 @@ def _read_keys(text: str) -> list[str]:
     return compared.split("\n")[1:]
 
 
-def _read_sections(lines: list[str], letterhead: str) -> list[_Section]:
+def read_sections(lines: list[str], letterhead: str) -> list[_Section]:
     text = "\n".join(["", *(line.lstrip("> \t\xa0\ufeff").rstrip() for line in lines), ""])
     keys, sections = [key if key != letterhead else "" for key in _read_keys(text)], []
     start = body = at = 0

@@ -21,7 +21,7 @@ from services.support.tables import messages, outgoing_emails
 from services.support.tickets.move_ticket import ASSIGNMENT, LAST_REPLY, move_texts, move_work
 from services.support.tickets.people.participant_choices import copy_choices, include_people
 from services.support.tickets.people.participants import read_participants
-from services.support.tickets.people.recipient import find_recipient
+from services.support.tickets.people.recipient import find_recipient, find_requester_email
 from services.support.tickets.people.reply_recipients import address_reply
 from services.support.tickets.ticket_commands import list_work
 from services.support.tickets.ticket_events import follow_move, lock_ticket, record_event, update_ticket
@@ -209,7 +209,10 @@ def join_threads(connection: Connection, settings: SupportSettings, stays: Row[A
     followed = goes if goes.reply_problem or not stays.last_reply else stays
     values |= {column: getattr(followed, column) for column in LAST_REPLY}
     if not has_recipient:
-        values["contact"] = goes.contact
+        email = find_requester_email(connection, goes)
+        opener = (stays.contact or "") if stays.first_contact is None else stays.first_contact
+        values |= {"contact": goes.contact, "requester_email": email.message if email else 0}
+        values |= {"first_contact": opener, "language": goes.language}
     if stays.assignee is None:
         values |= {column: getattr(goes, column) for column in ASSIGNMENT}
     update_ticket(connection, stays.ticket, **values)

@@ -101,3 +101,16 @@ def test_it_is_the_new_requester_who_can_be_added_as_a_contact(joined):
     choose(joined, UGO).raise_for_status()
     assert joined.post(f"/tickets/{FIRST}/contact")["addresses"] == [UGO]
     assert describe(joined)[2] == UGO
+
+
+@pytest.mark.parametrize(
+    ("erased", "subject", "status"), [("C-1", None, "open"), ("C-7", "Slow", "withdrawn")]
+)
+def test_an_erasure_empties_what_the_opener_wrote_and_ends_what_the_requester_waits_for(
+    desk, erased, subject, status
+):
+    ticket = open_ticket(desk.http, contact="C-1", subject="Slow")
+    desk.http.put("/contacts/C-7", json=UGO_AS_CONTACT).raise_for_status()
+    choose(desk, UGO, ticket).raise_for_status()
+    desk.http.delete(f"/contacts/{erased}").raise_for_status()
+    assert [(row.subject, row.status) for row in desk.inbox.rows(tickets)] == [(subject, status)]

@@ -326,12 +326,15 @@ def _end_tickets(
     written = c.state.in_(BY_CUSTOMER), c.sender.is_not(None), c.automatic.is_(None), ~c.is_note
     # An opening email without a contact is staff's forward, or a web form's email.
     by_colleague = select(c.message).where(*written, (c.state != "opened") | c.contact.is_not(None))
+    its_tickets = its_tickets.union(connection.scalars(select(t.ticket).where(t.contact == contact)))
     merged = select(t.moved_to, t.account).where(t.contact != contact)
     shared = {tuple(row) for row in select_in(connection, merged, t.moved_to, its_tickets)}
     is_open = select(tickets).where(t.status == "open").order_by(t.ticket)
     for row in select_in(connection, is_open, t.ticket, its_tickets):
-        has_written = connection.scalar(by_colleague.filter_by(ticket=row.ticket))
-        if has_written or (row.ticket, row.account) in shared or is_from_help_desk(row.origin):
+        has_other = row.contact not in (None, contact) or connection.scalar(
+            by_colleague.filter_by(ticket=row.ticket)
+        )
+        if has_other or (row.ticket, row.account) in shared or is_from_help_desk(row.origin):
             erased.left_open = [*erased.left_open, row.ticket]
         elif row.responded_at is None:
             record_event(connection, events.TicketWithdrawn(row.account, row.ticket, clock()), clock)
@@ -358,11 +361,12 @@ def _tickets_and_messages(
     from_person = or_(c.contact == contact, func.lower(c.sender).in_(its_addresses))
     its_messages = set(connection.execute(select(c.message).where(from_person)).scalars())
     t = tickets.c
-    its_tickets = set(connection.scalars(select(t.ticket).where(t.contact == contact)))
-    of_nobody = select(t.ticket).where(t.contact.is_(None))
+    opener = func.coalesce(t.first_contact, t.contact, "")  # staff may have chosen another requester since
+    its_tickets = set(connection.scalars(select(t.ticket).where(opener == contact)))
+    of_nobody = select(t.ticket).where(opener == "")
     opened = select_in(connection, of_nobody, t.origin, map(email_origin, its_messages))
     its_tickets |= {row.ticket for row in opened}
-    return its_tickets | _other_forms(connection, its_tickets, t.contact.is_(None)), its_messages
+    return its_tickets | _other_forms(connection, its_tickets, opener == ""), its_messages
 
 
 def _other_forms(connection: Connection, its_tickets: set[str], *which: ColumnElement[bool]) -> set[str]:

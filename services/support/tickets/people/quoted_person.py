@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator
 
 from shared.database.erasure import address_pattern
-from shared.user_input.quoted_history import _read_sections, read_own_words
+from shared.user_input.quoted_history import read_own_words, read_sections
 from shared.user_input.words import word_keys
 
 REMOVED = "[███]"
@@ -34,7 +34,7 @@ class QuotedPerson:
             re.IGNORECASE,
         )
         self._names = [set(_WORD.findall(one.casefold())) for one in names if _WORD.search(one)]
-        own = [_read_sections(read_own_words(one).split("\n"), "")[0] for one in set(emails)]
+        own = [read_sections(read_own_words(one).split("\n"), "")[0] for one in set(emails)]
         self._emails = {one.text for one in own if one.text}
         self._lines = {key for one in own for key in one.keys}
         self._text = "\n".join(self._emails)
@@ -57,7 +57,7 @@ class QuotedPerson:
     def _find_quotes(self, lines: list[str]) -> Iterator[int]:
         """Yield the numbers of the lines that quote the person."""
         is_theirs: dict[int, bool] = {}  # by depth of ">": whether the last heading named the person
-        for section in _read_sections(lines, ""):
+        for section in read_sections(lines, ""):
             body, keys = section.body, dict(zip(section.body, section.keys, strict=True))
             block = None  # the depth of a quote that is the person's up to its end, whatever it says
             if section.heading:
