@@ -7733,6 +7733,9 @@ components:
           type: string
           format: date-time
           pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        moved:
+          type: boolean
+          default: false
       required:
       - type
       - account

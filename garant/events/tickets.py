@@ -16,13 +16,19 @@ MAX_MINUTES = 100_000
 Minutes = Annotated[int, Meta(le=MAX_MINUTES)]
 
 
-class TicketOpened(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+class TicketOpened(Struct, frozen=True, gc=False, omit_defaults=True, tag=True, tag_field="type"):
     account: Id
     subscription: Text | None
     ticket: Id
     severity: Severity
     kind: TicketKind
     received_at: Instant
+    moved: Flag = False
+    """Whether the ticket continues another, whose earlier events follow. No deadline is declared missed until
+    they have had a minute to arrive."""
+
+    def __post_init__(self) -> None:
+        force_setattr(self, "moved", self.moved is True)
 
 
 class SeverityChanged(Struct, frozen=True, gc=False, tag=True, tag_field="type"):

@@ -126,7 +126,7 @@ class History:
         return any(one.get("credits", {}).get("caps") for one in bodies + plans)
 
 
-NEW_FIELDS = ("successor", "void", "merged_into")  # ignored before the marker
+NEW_FIELDS = ("successor", "void", "merged_into", "moved")  # ignored before the marker
 MONTHS_BILLED = {"year": 12, "half-year": 6, "quarter": 3, "month": 1}
 START_EVENTS = {"SubscriptionStarted": ("year", "month"), "SubscriptionStartedV2": tuple(MONTHS_BILLED)}
 

@@ -158,6 +158,7 @@ Tickets and quota after the marker
 63. Of equal promises of a year the earliest names the terms; with a quota of 0, the year's first day does.
     The percentages of the warnings are those of the year's first promise.
 64. A year that a cancellation had ended at the marker is not over once that end moves to a later date.
+65. A ticket that is opened as `moved` is neither at risk nor missed until a minute after that was recorded.
 """
 
 from collections.abc import Iterable

@@ -88,6 +88,7 @@ class ResponsePlan:
             "subscription": ticket.subscription,
             "ticket": opened["ticket"],
         }
+        self.timers_from = now + MINUTE if opened.get("moved") is True else 0
         self.planned: list[PlannedEvent] = []
         self.revision = 0
         self.is_corrected = ticket.is_after_marker
@@ -175,10 +176,10 @@ class ResponsePlan:
         """Plans what becomes due by `until` if nothing is recorded before."""
         if self._is_settled() or self.due == NO_DEADLINE:
             return
-        missed_at = self.due + self.grace + 1
-        if self.due not in self.planned_risks and self.at_risk <= min(missed_at, until or missed_at):
+        at_risk, missed_at = (max(at, self.timers_from) for at in (self.at_risk, self.due + self.grace + 1))
+        if self.due not in self.planned_risks and at_risk <= min(missed_at, until or missed_at):
             self.planned_risks.add(self.due)
-            self._plan(self.at_risk, f"{self.name}AtRisk", immediate=False, due_at=show(self.due))
+            self._plan(at_risk, f"{self.name}AtRisk", immediate=False, due_at=show(self.due))
         if until is None or missed_at <= until:
             self.missed = True
             self._plan(missed_at, f"{self.name}Missed", immediate=False, due_at=show(self.due))

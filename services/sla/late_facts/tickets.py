@@ -145,8 +145,11 @@ def replay_ticket(
     """
     history, opened = tickets.history, cast(events.TicketOpened, facts[0].event)
     learn(facts[0].offset)
-    name, closing = opened.ticket, None
-    emitted = [*tickets.apply(replace(opened, severity=severity or opened.severity))]
+    name, closing, now = opened.ticket, None, history.recorded_at
+    history.recorded_at = facts[0].recorded_at
+    is_moved = opened.moved and true.tickets[name].timers_from > 0  # it is ignored before the marker
+    emitted = [*tickets.apply(replace(opened, severity=severity or opened.severity, moved=is_moved))]
+    history.recorded_at = now
     outside = [
         (one, "") for one in true.tickets[name].outside_changes if one.recorded_at <= history.recorded_at
     ]

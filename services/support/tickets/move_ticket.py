@@ -7,10 +7,11 @@ old ticket is withdrawn. References to the old ticket lead to the new one.
 from __future__ import annotations
 
 from datetime import date
+from itertools import takewhile
 from typing import Any
 
 from msgspec.structs import replace
-from sqlalchemy import Connection, Row, func, select, update
+from sqlalchemy import ColumnElement, Connection, Row, func, select, update
 
 from garant import events
 from garant.client.support.contacts import NO_CUSTOMER
@@ -63,7 +64,9 @@ from shared.clock import Clock
 
 LAST_REPLY = ("last_reply", "reply_problem")
 ASSIGNMENT = ("assignee", "assigned_at", "assigned_by")
-type _Change = events.SeverityChanged | events.TicketClosed | events.TicketReopened
+_StatusChange = events.TicketClosed | events.TicketReopened
+_Change = events.SeverityChanged | events.FirstResponseSent | _StatusChange
+_Repeated = events.TicketOpened | _Change
 
 
 def reassign_ticket(
@@ -108,7 +111,7 @@ def reassign_ticket(
         covered_by = requester.subscription or "no subscription"
         raise InvalidRequest(f"ticket {ticket} already belongs to account {account} and {covered_by}")
     in_help_desk = is_from_help_desk(old.origin)
-    ((_, severity), *raises), later = _read_changes(connection, old, home)
+    severity, changes = _read_changes(connection, old, home)
     # An outage of the wrong customer says nothing about this customer's request.
     current = before.severity if before.severity_is_assumed and old.outage else old.severity
     opening = NewTicket(
@@ -121,19 +124,18 @@ def reassign_ticket(
         new_id,
         acknowledge=old.responded_at is None and not in_help_desk and not _is_from_machine(connection, old),
         severity_is_assumed=before.severity_is_assumed and old.status == "open" and current == severity,
+        is_moved=True,
     )
     new, _ = open_ticket(connection, opening, clock)
-    for at, severity in raises:
-        record_event(connection, events.SeverityChanged(account, new, severity, Instant(at)), clock)
+    for change in changes:
+        if in_help_desk or not isinstance(change, _StatusChange) or closing_time_matters(connection):
+            record_event(connection, replace(change, account=account, ticket=new), clock)
     if old.responded_at is not None:
         record_event(connection, events.FirstResponseSent(account, new, Instant(old.responded_at)), clock)
     move_work(connection, old, new, clock)
     _move_thread(connection, settings, old, new, home)
     if person is not None and person.contact != before.contact:
         include_people(connection, new, person.addresses)
-    for change in later:
-        if isinstance(change, events.SeverityChanged) or in_help_desk or closing_time_matters(connection):
-            record_event(connection, replace(change, account=account, ticket=new), clock)
     now = clock()
     if not opening.severity_is_assumed:  # otherwise the new customer's outage may have made it `down`
         record_event(connection, events.SeverityChanged(account, new, current, now), clock)
@@ -239,42 +241,38 @@ def _list_people_of(
 
 def _read_changes(
     connection: Connection, old: Row[Any], home: Row[Any] | None
-) -> tuple[list[tuple[int, events.Severity]], list[_Change]]:
-    """What to replay on a moved ticket: the severities that set its response deadline, with start times (ms),
-    and the other changes of severity and status. A ticket that returns `home` has the history from there.
+) -> tuple[events.Severity, list[_Change]]:
+    """The severity with which a moved ticket opens, and the events to repeat on it.
 
-    A severity that was later lowered is left out, because its deadline could make the new ticket overdue at
-    once. An answered ticket gets only the severity that it had at the response, unless that is known to be in
-    time. A raise cannot move a deadline that has passed by now, so a late response could otherwise be judged
-    against the initial, longer deadline.
+    A ticket that returns `home` repeats its history there exactly, and so gets the same deadlines. Otherwise
+    a severity that was lowered before the response is left out: staff may have had no reason to lower it in
+    time for the new customer's deadline.
     """
-    c, before = ticket_events.c, home or old
-    its_events = select(c.event).order_by(c.sequence)
-    texts = connection.scalars(its_events.filter_by(ticket=before.ticket))
-    history = [decode_event(text.encode()) for text in texts]
+    c = ticket_events.c
+
+    def read(ticket: str, *which: ColumnElement[bool]) -> list[Any]:
+        texts = connection.scalars(select(c.event).where(c.ticket == ticket, *which).order_by(c.sequence))
+        return [one for text in texts if isinstance(one := decode_event(text.encode()), _Repeated)]
+
+    opened, *changes = read((home or old).ticket)
     if home is not None:
-        by_staff = c.idempotency_key.is_distinct_from(OUTAGE_RAISE_KEY + old.ticket)
-        texts = connection.scalars(its_events.filter_by(ticket=old.ticket).where(by_staff))
-        left_at, since = find_move_time(connection, home), (decode_event(text.encode()) for text in texts)
-        history += [one for one in since if getattr(one, "at", 0) > left_at]
-    severities: list[tuple[int, events.Severity]] = []
-    later: list[_Change] = []
-    last_counted = min(filter(None, (old.responded_at, home and home.due_at)), default=None)
-    for event in history:
-        match event:
-            case events.FirstResponseSent():  # a help desk reports a reply and a new severity with one time
-                last_counted = min(old.responded_at - 1, last_counted or 0)
-            case events.SeverityChanged(at=at) if last_counted is not None and at > last_counted:
-                later.append(event)
-            case events.TicketClosed() | events.TicketReopened():
-                later.append(event)
-            case (
-                events.TicketOpened(severity=severity, received_at=at)
-                | events.SeverityChanged(severity=severity, at=at)
-            ):
-                severities.append((at, severity))
-    is_in_time = home is not None and (old.responded_at or 0) <= (home.due_at or 0)
-    return keep_raises(severities) if old.responded_at is None or is_in_time else severities[-1:], later
+        _, *away = read(old.ticket, c.idempotency_key.is_distinct_from(OUTAGE_RAISE_KEY + old.ticket))
+        left_at = find_move_time(connection, home)
+        return opened.severity, changes + [one for one in away if one.at > left_at]
+    # A help desk reports a reply and a new severity with one time, so then their order decides.
+    waiting = list(takewhile(lambda one: not isinstance(one, events.FirstResponseSent), changes))
+    early = [
+        one
+        for one in changes
+        if isinstance(one, events.SeverityChanged)
+        if old.responded_at is None or one.at < old.responded_at + (one in waiting)
+    ]
+    (_, severity), *raises = keep_raises(
+        [(opened.received_at, opened.severity), *((one.at, one.severity) for one in early)]
+    )
+    rising = [events.SeverityChanged(old.account, old.ticket, one, Instant(at)) for at, one in raises]
+    responses = [one for one in changes if isinstance(one, events.FirstResponseSent)]
+    return severity, [*rising, *responses, *(one for one in changes if one not in (*early, *responses))]
 
 
 def keep_raises(history: list[tuple[int, events.Severity]]) -> list[tuple[int, events.Severity]]:

@@ -51,6 +51,7 @@ class NewTicket(Struct, frozen=True):
     number. With `acknowledge`, the requester is emailed when to expect the first response. The caller stores
     `text`, the request itself, as the note `opening_note`. `severity_is_assumed` means that a person wrote
     without naming a severity; an outage of the subscription may then raise the severity to "down".
+    `is_moved` means that the caller goes on to record the past events of the ticket that this one replaces.
     """
 
     requester: Requester
@@ -63,6 +64,7 @@ class NewTicket(Struct, frozen=True):
     acknowledge: bool = False
     text: str | None = None
     severity_is_assumed: bool = False
+    is_moved: bool = False
 
 
 def open_ticket(
@@ -92,7 +94,7 @@ def open_ticket(
         new = replace(new, severity="down")
     ticket = insert_ticket(connection, new)
     opened = events.TicketOpened(
-        who.account, who.subscription, ticket, new.severity, new.kind, Instant(new.received_at)
+        who.account, who.subscription, ticket, new.severity, new.kind, Instant(new.received_at), new.is_moved
     )
     EVENT_OUTBOX.add(connection, opened, clock, key, ticket=opened.ticket)
     if is_down and new.severity != "down":  # after a raise, the earlier of the two deadlines holds

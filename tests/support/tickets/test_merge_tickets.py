@@ -198,6 +198,8 @@ def test_only_spam_loses_its_miss_when_it_is_withdrawn(desk, http, body, report,
         [(5, "severity", "down"), (5, "response", None), (5, "severity", "serious")],
         [(5, "severity", "down"), (5, "response", None), (5, "close", None), (30, "reopen", None)],
         [(5, "severity", "down"), (90, "severity", "serious")],
+        [(20, "severity", "down"), (90, "response", None)],
+        [(5, "severity", "down"), (5, "response", None), (5, "severity", "moderate"), (900, "close", None)],
     ],
 )
 def test_a_ticket_that_is_moved_back_has_the_deadlines_that_it_had(desk, http, steps):
@@ -210,5 +212,5 @@ def test_a_ticket_that_is_moved_back_has_the_deadlines_that_it_had(desk, http, s
     before = desk.wait(MINUTE, ticket).model_dump(include=fields)
     for account in ("A-2", "A-1"):
         ticket = http.post(f"/tickets/{ticket}/assign", json={"account": account}).json()["ticket"]
-        after = desk.wait(1, ticket)
+        after = desk.wait(MINUTE, ticket)
     assert after.model_dump(include=fields) == before

@@ -87,11 +87,14 @@ def test_a_reassigned_ticket_has_each_severity_from_when_it_was_raised(
 
 
 @pytest.mark.parametrize(
-    ("received_as", "changed_to", "minute", "answered_as"),
-    [("moderate", "down", 10, "down"), ("down", "moderate", 40, "down")],
+    ("received_as", "changed_to", "minute", "order"),
+    [
+        ("moderate", "down", 10, ["SeverityChanged", "FirstResponseSent"]),
+        ("down", "moderate", 40, ["FirstResponseSent", "SeverityChanged"]),
+    ],
 )
 def test_a_reassigned_ticket_that_was_answered_late_is_not_answered_in_time_by_another_severity(
-    engine: Engine, http: httpx.Client, received_as: str, changed_to: str, minute: int, answered_as: str
+    engine: Engine, http: httpx.Client, received_as: str, changed_to: str, minute: int, order: list[str]
 ) -> None:
     add_subscription(engine)
     received_at, answered_at = "2026-11-27T08:00:00.000Z", "2026-11-27T08:30:00.000Z"
@@ -101,9 +104,10 @@ def test_a_reassigned_ticket_that_was_answered_late_is_not_answered_in_time_by_a
     http.post(f"/tickets/{old}/severity", json=changed)
     new = http.post(f"/tickets/{old}/assign", json={"account": "A-1"}).json()
     assert new["severity"] == changed_to
-    opened, answered, *_ = (one["event"] for one in http.get(f"/tickets/{new['ticket']}").json()["events"])
-    assert (opened["severity"], opened["received_at"]) == (answered_as, received_at)
-    assert (answered["type"], answered["at"]) == ("FirstResponseSent", answered_at)
+    opened, *changes = (one["event"] for one in http.get(f"/tickets/{new['ticket']}").json()["events"])
+    assert (opened["severity"], opened["received_at"], opened["moved"]) == (received_as, received_at, True)
+    assert [one["type"] for one in changes] == order
+    assert {one["at"] for one in changes} == {answered_at, changed["at"]}
 
 
 def test_of_two_merged_tickets_the_one_that_is_due_first_stays_with_all_emails_notes_and_work(

@@ -11,6 +11,7 @@ from typing import Any, cast
 
 from garant import events
 from garant.events import POSITION_PENDING, EmittedEvent
+from garant.time import MINUTE
 from services.sla.projections.engine.history import History, InvalidEvent
 from services.sla.projections.engine.uncovered_tickets import UncoveredTickets
 from services.sla.projections.measures.subscriptions import SubscriptionHistory, is_active
@@ -156,6 +157,7 @@ class Tickets:
         if event.ticket in history.tickets:
             raise InvalidEvent(f"ticket {event.ticket} was opened before")
         ticket = TicketHistory(event.account, "", False, event.kind, event.severity, int(event.received_at))
+        ticket.timers_from = history.recorded_at + MINUTE if event.moved else 0
         day = calendar.local_date(event.received_at, history.terms.zone)
         subscription = history.subscriptions.get(event.subscription or "")
         if (

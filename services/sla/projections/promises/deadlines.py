@@ -186,6 +186,8 @@ class TicketHistory(Struct, array_like=True, gc=False):
     predecessor: str | None = None
     """The earlier subscription of a ticket that was merged into this one with its work."""
     outside_changes: tuple[OutsideChange, ...] = ()
+    timers_from: int = 0
+    """No timer fires before this time (ms), because the past events of a moved ticket are still arriving."""
 
     @property
     def late_cover(self) -> OutsideChange | None:
@@ -349,15 +351,19 @@ def pass_timer(deadline: TicketHistory | Resolution) -> bool:
     return deadline.missed
 
 
-def next_timer(deadline: TicketHistory | Resolution, terms: ResponseTerms) -> int | None:
+def next_timer(
+    deadline: TicketHistory | Resolution, ticket: TicketHistory, terms: ResponseTerms
+) -> int | None:
     """When a running deadline will next become at risk or missed (ms); None if there is no deadline."""
-    if deadline.due_at in deadline.risks_published:  # a timely action may be recorded a little later
-        return deadline.due_at + terms.terms.news_grace_minutes * MINUTE + 1
-    return deadline.at_risk_at if deadline.due_at < NEVER else None
+    if deadline.due_at == NEVER:
+        return None
+    missed_at = deadline.due_at + terms.terms.news_grace_minutes * MINUTE + 1  # news takes a moment to arrive
+    at = missed_at if deadline.due_at in deadline.risks_published else deadline.at_risk_at
+    return max(at, ticket.timers_from) if ticket.timers_from else at
 
 
 def _set_timer(ticket: TicketHistory, terms: ResponseTerms) -> None:
-    ticket.timer_at = next_timer(ticket, terms) if ticket.waiting else None
+    ticket.timer_at = next_timer(ticket, ticket, terms) if ticket.waiting else None
 
 
 def _response_due(name: str, ticket: TicketHistory, terms: ResponseTerms) -> ResponseDue:

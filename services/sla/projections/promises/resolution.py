@@ -104,7 +104,9 @@ class ResolutionClock:
         return [event(*self._ids, Instant(self._state.due_at), POSITION_PENDING)]
 
     def set_timer(self) -> None:
-        self._state.timer_at = next_timer(self._state, self._terms) if self._is_waiting else None
+        self._state.timer_at = (
+            next_timer(self._state, self._ticket, self._terms) if self._is_waiting else None
+        )
 
     @property
     def _is_waiting(self) -> bool:

@@ -129,6 +129,19 @@ def test_a_ticket_counts_under_the_severity_that_set_its_deadline(changes, count
     assert counted_severity(desk.ticket()) == counted
 
 
+@pytest.mark.parametrize(
+    ("marked", "moved", "due"),
+    [(True, True, "23 13:00"), (True, False, "23 10:00"), (False, True, "23 10:00")],
+)
+def test_the_past_events_of_a_moved_ticket_count_before_its_deadline_is_missed(marked, moved, due):
+    desk = Desk(marked=marked)
+    lowered = events.SeverityChanged("A-1", "T-1", "serious", instant(on("09:30")))
+    desk.do("14:00", replace(opened(on("09:00")), moved=moved), lowered)
+    assert desk.dues()[0] == due
+    desk.pass_time(on("14:01"))
+    assert desk.outcomes()[0] == "missed"
+
+
 # Resolution
 
 
