@@ -54,7 +54,8 @@ def route_urgent_reply(
         connection, settings, ticket.account, None, at, ticket.subscription
     ).subscription
     is_assumed = not named and email.parsed.automatic is None and known.raises_tickets
-    affected = [one for one in (of_thread, who.subscription) if is_assumed and known.find_outage(one, at)]
+    is_down = is_assumed or named == "down"
+    affected = [one for one in (of_thread, who.subscription) if is_down and known.find_outage(one, at)]
     who = replace(who, subscription=next(iter(affected), of_thread))
     outage = known.find_outage(who.subscription, at) if affected else None
     opened = Decision("opened", "an urgent reply", urgent=UrgentReply(ticket.ticket, who, named))
@@ -62,7 +63,9 @@ def route_urgent_reply(
     restored = find_restored_ticket(connection, ticket.account, at)
     if restored and (named or outage or get_ticket(connection, restored).severity == "down"):
         return opened
-    if not outage and SEVERITIES.index(named or ticket.severity) >= SEVERITIES.index(ticket.severity):
+    is_higher = SEVERITIES.index(named or ticket.severity) < SEVERITIES.index(ticket.severity)
+    is_new_report = is_higher or (named, ticket.status) == ("down", "closed")
+    if not outage and not is_new_report:
         return decision
     down = _list_down_tickets(connection, ticket.account, outage.starts_at) if outage else []
     reported = {one.ticket for one in down if known.find_outage(one.subscription, at)}
@@ -72,7 +75,7 @@ def route_urgent_reply(
         if fits and (contact or email.sender in read_participants(connection, settings, later).members):
             joined = Decision("joined", "follows an urgent reply", later.ticket)
             return route_urgent_reply(connection, settings, email, number, context, joined)
-    if reported:
+    if reported and not is_new_report:
         return decision
     if ticket.status == "open" and ticket.responded_at is None:
         since = Instant(max(at, ticket.received_at))

@@ -91,6 +91,20 @@ def test_no_higher_severity_joins(inbox, old, subject):
     assert write(inbox, subject, 1) == old
 
 
+@pytest.mark.parametrize(
+    ("status", "has_outage", "opens"), [("open", False, False), ("open", True, True), ("closed", False, True)]
+)
+def test_a_new_report_in_reply_to_an_old_down_ticket(inbox, http, clock, status, has_outage, opens):
+    old = write(inbox, "[down] Export")
+    act(http, old, "response")
+    if status == "closed":
+        act(http, old, "close")
+    inbox.wait(48 * HOUR)
+    if has_outage:
+        report(http, clock())
+    assert (write(inbox, URGENT, 1) != old) == opens
+
+
 def test_an_unanswered_ticket_is_raised_instead(inbox, clock):
     ticket = write(inbox, "Export")
     assert write(inbox, "[serious] Export", 1) == ticket
