@@ -7736,6 +7736,13 @@ components:
         moved:
           type: boolean
           default: false
+        restores:
+          type:
+          - string
+          - 'null'
+          maxLength: 200
+          minLength: 1
+          default: null
       required:
       - type
       - account

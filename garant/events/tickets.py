@@ -26,9 +26,13 @@ class TicketOpened(Struct, frozen=True, gc=False, omit_defaults=True, tag=True, 
     moved: Flag = False
     """Whether the ticket continues another, whose earlier events follow. No deadline is declared missed until
     they have had a minute to arrive."""
+    restores: Link = None
+    """For a ticket that is moved back, the withdrawn ticket that it was under this account and subscription.
+    It gets that ticket's terms and deadlines."""
 
     def __post_init__(self) -> None:
         force_setattr(self, "moved", self.moved is True)
+        force_setattr(self, "restores", read_name(self.restores))
 
 
 class SeverityChanged(Struct, frozen=True, gc=False, tag=True, tag_field="type"):

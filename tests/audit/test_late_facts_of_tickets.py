@@ -7,7 +7,14 @@ import pytest
 from garant import events
 from shared.figures.late_wording import is_harmless, word_late_fact
 from tests.audit.test_late_facts import late
-from tests.sla.projections.promises.test_corrected_ticket_rules import MARKER, Desk, duplicated, lapsed, on
+from tests.sla.projections.promises.test_corrected_ticket_rules import (
+    MARKER,
+    Desk,
+    duplicated,
+    lapsed,
+    move_back,
+    on,
+)
 from tests.sla.story import cancelled, instant, started
 
 
@@ -78,3 +85,23 @@ def test_a_withdrawal_before_the_marker_is_not_described_as_a_merge():
     desk.do("13:00", events.TicketWithdrawn("A-1", "T-1", instant(on("09:30")), "T-2", void=True))
     desk.pass_time("2026-12-02 00:00")
     assert {(one.kind, one.detail) for one in late(desk)} == {("withdrawal", "")}
+
+
+def test_a_response_that_a_merge_brings_is_shown_however_soon_it_comes():
+    desk = Desk()
+    desk.open("09:00")
+    desk.open("09:30", ticket="T-2")
+    desk.tell("09:55", events.FirstResponseSent, ticket="T-2")
+    desk.do("10:08", events.FirstResponseSent("A-1", "T-1", instant(on("09:55"))))
+    desk.tell("10:08", events.TicketWithdrawn, ticket="T-2", merged_into="T-1", void=True)
+    assert [(one.detail, one.missed_before) for one in late(desk) if one.ticket] == [("merge", True)]
+
+
+@pytest.mark.parametrize(("told_at", "facts"), [("09:01", 0), ("11:00", 1)])
+def test_moving_a_ticket_back_neither_adds_nor_hides_a_late_response(told_at, facts):
+    desk = Desk()
+    desk.open("09:00")
+    desk.do(told_at, events.FirstResponseSent("A-1", "T-1", instant(on("09:01"))))
+    move_back(desk, "12:00")
+    desk.do("12:00", events.FirstResponseSent("A-1", "T-3", instant(on("09:01"))))
+    assert [one.ticket for one in late(desk)].count("T-3") == facts

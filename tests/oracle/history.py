@@ -1,6 +1,6 @@
 """All accepted events, and whether a new one is valid."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import date
 from fractions import Fraction
 from typing import Any
@@ -39,6 +39,7 @@ class Ticket:
     is_after_marker: bool = False  # it was opened after the marker
     offers: list[str] = field(default_factory=list)  # the subscriptions that may cover it once it is open
     works_for: str | None = None  # the earlier subscription of a ticket that was merged into it
+    home: Ticket | None = None  # the ticket that it restores
 
     @property
     def account(self) -> str:
@@ -126,7 +127,7 @@ class History:
         return any(one.get("credits", {}).get("caps") for one in bodies + plans)
 
 
-NEW_FIELDS = ("successor", "void", "merged_into", "moved")  # ignored before the marker
+NEW_FIELDS = ("successor", "void", "merged_into", "moved", "restores")  # ignored before the marker
 MONTHS_BILLED = {"year": 12, "half-year": 6, "quarter": 3, "month": 1}
 START_EVENTS = {"SubscriptionStarted": ("year", "month"), "SubscriptionStartedV2": tuple(MONTHS_BILLED)}
 
@@ -199,7 +200,8 @@ def record_event(history: History, event: Event, recorded_at: int) -> None:
     elif kind in START_EVENTS:
         history.starts[event["subscription"]] = event
     elif kind == "TicketOpened":
-        history.tickets[event["ticket"]] = _ticket_with_coverage(history, event, recorded_at)
+        restored = _restored_ticket(history, event, recorded_at)
+        history.tickets[event["ticket"]] = restored or _ticket_with_coverage(history, event, recorded_at)
     elif kind in TICKET_EVENTS:
         history.tickets[event["ticket"]].events.append((recorded_at, event))
     elif kind in TERMS_EVENTS and (body := read_terms(event)):
@@ -230,6 +232,18 @@ def _end_of_past_years(history: History, subscription: str, today: date) -> date
     if (end := ends_on(history, subscription)) is not None and end <= today:
         return end
     return max((end for end in ends if end <= today), default=date.min)
+
+
+def _restored_ticket(history: History, event: Event, recorded_at: int) -> Ticket | None:
+    home = history.tickets.get(event.get("restores") or "")
+    if home is None or home.subscription is None or not home.instants("TicketWithdrawn"):
+        return None
+    its = home.account, home.subscription, home.events[0][1]["received_at"]
+    if its != (event["account"], event["subscription"], event["received_at"]):
+        return None
+    if any(one.get("void") is True for _, one in home.events):
+        return None
+    return replace(home, events=[(recorded_at, event)], is_after_marker=True, offers=[], home=home)
 
 
 def _ticket_with_coverage(history: History, event: Event, recorded_at: int) -> Ticket:

@@ -20,7 +20,8 @@ def pass_on_deadline(ticket: Ticket, other: Ticket, now: int) -> None:
     if ticket.support().get("resolution") and other.support().get("resolution"):
         plan = ResolutionPlan(ticket)
         if closed_at(plan.seen) is None and (plan.void or not plan.missed):
-            other.events.append((now, {"type": "Merged", "wait": plan.fair, "spans": plan.spans}))
+            offer = {"wait": plan.fair, "spans": plan.spans, "instants": (plan.due, plan.at_risk)}
+            other.events.append((now, {"type": "Merged", **offer}))
 
 
 def pass_on_work(history: History, ticket: Ticket, other: Ticket, now: int) -> None:

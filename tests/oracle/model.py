@@ -159,6 +159,7 @@ Tickets and quota after the marker
     The percentages of the warnings are those of the year's first promise.
 64. A year that a cancellation had ended at the marker is not over once that end moves to a later date.
 65. A ticket that is opened as `moved` is neither at risk nor missed until a minute after that was recorded.
+    One that `restores` another starts with that one's terms and deadlines, open and unanswered.
 """
 
 from collections.abc import Iterable

@@ -41,10 +41,10 @@ class ResolutionPlan(ResponsePlan):
 
     def _apply(self, now: int, event: Event) -> None:
         if event["type"] == "Merged":
-            if not self._is_settled() and self.instants(event["wait"], event["spans"])[0] < self.due:
+            if not self._is_settled() and event["instants"][0] < self.due:
                 self.reached.add("resolution taken over")
                 self.fair, self.spans, self.left = event["wait"], event["spans"], {}
-                self._publish(self.fair, "merged")
+                self.due, self.at_risk = event["instants"]
                 self._plan_due(now)
         elif event["type"] != "FirstResponseSent":
             super()._apply(now, event)

@@ -109,6 +109,10 @@ class ResponsePlan:
             self.is_corrected = True
         self.fair = Wait(self.severity, self.received)
         self._publish(self.fair, "received")
+        if ticket.home:
+            home = type(self)(ticket.home)
+            for name in ("due", "at_risk", "support_hours", "fair", "left", "spans", "received", "earliest"):
+                setattr(self, name, getattr(home, name))
         self._plan_due(now)
         if uncovered:
             self._catch_up(now, uncovered)

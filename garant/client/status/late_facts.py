@@ -75,7 +75,7 @@ class LateFact:
     - `future`: a request count ends in the future.
     - `lowering`: a ticket's severity was lowered.
     - `unanswered`: a ticket was closed without a response.
-    - `merge`, `spam`: a ticket was merged into another, or withdrawn as spam. `kind` is `withdrawal`.
+    - `merge`, `spam`: tickets were merged, or a ticket was withdrawn as spam.
     - `work`: work on a ticket was logged or corrected.
     - `extension`: a subscription's end was moved to a later date, or its cancellation was withdrawn.
     - `exclusion`, `exclusion_withdrawn`: downtime was excluded, or counts again. `kind` is `correction`.

@@ -18,7 +18,7 @@ from garant.time import DAY, Instant
 from services.sla.late_facts.facts import Fact, Facts
 from services.sla.late_facts.outcomes import Fields, Outcome, find_changes, month_outcomes, quota_fields
 from services.sla.late_facts.rebuild import rebuild_subscription
-from services.sla.late_facts.rule import Step, find_candidates, group_steps, offsets_of
+from services.sla.late_facts.rule import Step, find_candidates, group_steps, note_merge, offsets_of
 from services.sla.late_facts.service_times import (
     Times,
     counts_requests,
@@ -63,7 +63,7 @@ def _of_account(shared: SharedFacts, account: str) -> Iterator[LateFact]:
     subscriptions: dict[str, list[Fact]] = {}
     tickets: dict[str, list[Fact]] = {}
     tickets_of: dict[str | None, list[list[Fact]]] = {}
-    moved: dict[int, list[Fact]] = {}
+    moved: dict[int, list[list[Fact]]] = {}
     for fact in (_without_ignored_fields(one, shared.history) for one in shared.of_account(account)):
         match event := fact.event:  # what comes before a start or an opening was rejected
             case events.TicketOpened():
@@ -79,7 +79,9 @@ def _of_account(shared: SharedFacts, account: str) -> Iterator[LateFact]:
                 opening = tickets[event.ticket][0]
                 received_at = cast(events.TicketOpened, opening.event).received_at
                 if isinstance(event, events.TicketWithdrawn) and event.at == received_at:
-                    moved.setdefault(received_at, []).append(opening)
+                    moved.setdefault(received_at, []).append(tickets[event.ticket])
+                if isinstance(event, events.TicketWithdrawn) and event.merged_into in tickets:
+                    note_merge(tickets[event.merged_into], fact)
             case events.SubscriptionStarted() if event.price >= 0:
                 subscriptions.setdefault(event.subscription, [fact])
             case events.SubscriptionChanged() | events.SubscriptionCancelled() | events.UsageCharged():
@@ -111,7 +113,7 @@ class _Finder:
         subscription: SubscriptionHistory,
         own: list[Fact],
         tickets: list[list[Fact]],
-        moved: dict[int, list[Fact]],
+        moved: dict[int, list[list[Fact]]],
     ) -> None:
         self._shared, self._subscription, self._own, self._zone = shared, subscription, own, shared.zone
         self._later_terms = [one for one in shared.terms if one.offset > own[0].offset]

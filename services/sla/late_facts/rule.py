@@ -3,8 +3,8 @@
 An event is a *candidate* if it was recorded over 15 minutes after a time that it states, or if it states an
 uptime that does not come from the probes. Some timely events are candidates too, because they let the vendor
 undo a promise unilaterally: an exclusion, a request count that overrules measured downtime, the lowering of a
-severity or of a usage fee, the closing of an unanswered ticket, and a withdrawal that makes a ticket void.
-Any other usage fee is never a candidate, because it is known only after its month.
+severity or of a usage fee, the closing of an unanswered ticket, a merge, and a withdrawal as spam. Any other
+usage fee is never a candidate, because it is known only after its month.
 
 A candidate is a late fact if it changes a result. To find out, the history is computed as if no candidate
 were backdated. The candidates are then restored step by step, and the results compared. This finds effects
@@ -19,6 +19,7 @@ from datetime import date
 from typing import NamedTuple
 
 from msgspec import UNSET
+from msgspec.structs import astuple
 
 from garant import events
 from garant.client.status.late_facts import LateKind
@@ -62,6 +63,21 @@ class Candidate(NamedTuple):
         return self.fact.recorded_at - (
             _counted_at(count) if isinstance(count, events.RequestsCounted) else self.stated_at
         )
+
+
+class _MergedResponse(Fact):
+    """A response to another ticket, which a merge has brought to this one."""
+
+
+def note_merge(facts: list[Fact], merge: Fact) -> None:
+    """Marks the last of a ticket's `facts` as a candidate, if it is a response that came with `merge`, the
+    withdrawal of another ticket into this one."""
+    last = facts[-1]
+    if (
+        isinstance(last.event, events.FirstResponseSent)
+        and merge.recorded_at - last.recorded_at <= _TOGETHER_MS
+    ):
+        facts[-1] = _MergedResponse(*astuple(last))
 
 
 def _counted_at(count: events.RequestsCounted) -> int:
@@ -118,7 +134,7 @@ def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -
             case events.SeverityChanged():
                 detail, severity = "lowering" if is_higher(severity, event.severity) else "", event.severity
             case events.FirstResponseSent():
-                is_answered = True
+                is_answered, detail = True, "merge" if isinstance(fact, _MergedResponse) else ""
             case events.TicketClosed() if not is_answered:
                 detail = "unanswered"
             case events.TicketWithdrawn(void=True):

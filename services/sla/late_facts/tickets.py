@@ -15,7 +15,7 @@ from garant.time import DAY
 from services.sla.late_facts.facts import Fact
 from services.sla.late_facts.outcomes import Outcome, ticket_outcome
 from services.sla.late_facts.rebuild import Withheld, rebuild_subscription
-from services.sla.late_facts.rule import Candidate, Step, find_candidates, find_details, offsets_of
+from services.sla.late_facts.rule import GRACE_MS, Candidate, Step, find_candidates, find_details, offsets_of
 from services.sla.late_facts.shared_facts import SharedFacts
 from services.sla.projections.engine.history import History, InvalidEvent
 from services.sla.projections.engine.marker import effective_event
@@ -25,6 +25,7 @@ from services.sla.projections.measures.subscriptions import (
     SubscriptionHistory,
     start_subscription,
 )
+from services.sla.projections.measures.timeline import NEVER
 from services.sla.projections.promises.deadlines import (
     OutsideChange,
     Resolution,
@@ -51,8 +52,8 @@ class TicketFacts:
     of a successor. `contract` has the possible late facts among the events of the subscription and the terms.
 
     Moving a ticket withdraws it and opens a new ticket with the same time of receipt. `moved` has the
-    openings of such withdrawn tickets, by that time. A new ticket that opens with a lower severity counts as
-    a lowering.
+    events of such withdrawn tickets, by that time. A new ticket that opens with a lower severity counts as
+    a lowering, and one that repeats a timely response has not backdated it.
     """
 
     def __init__(
@@ -62,22 +63,30 @@ class TicketFacts:
         facts: list[Fact],
         own: list[Fact],
         contract: Step,
-        moved: Mapping[int, list[Fact]],
+        moved: Mapping[int, list[list[Fact]]],
     ) -> None:
         self._shared, self._true, self._facts, self._own = shared, true, facts, own
         self._replayed: dict[frozenset[int], ReplayedTicket] = {}
         self.opened = opened = cast(events.TicketOpened, facts[0].event)
+        earlier = [one for one in moved.get(opened.received_at, ()) if one[0].offset < facts[0].offset]
+        timely = {
+            (type(fact.event), at)
+            for its in earlier
+            for fact in its
+            if fact.recorded_at - (at := getattr(fact.event, "at", -NEVER)) <= GRACE_MS
+        }
         # Work is often logged a day later, which matters only across the end of a year or of the service.
         self.candidates = [
             one
             for one in find_candidates(facts, shared.zone)
+            if one.detail or one.kind == "withdrawal" or (type(one.fact.event), one.stated_at) not in timely
             if one.detail != "work"
             or self._count_work(one.stated_at) != self._count_work(one.fact.recorded_at)
         ]
         self._first_severity = opened.severity
-        for earlier in moved.get(opened.received_at, ()):
-            severity = cast(events.TicketOpened, earlier.event).severity
-            if earlier.offset < facts[0].offset and is_higher(severity, self._first_severity):
+        for its in earlier:
+            severity = cast(events.TicketOpened, its[0].event).severity
+            if is_higher(severity, self._first_severity):
                 self._first_severity = severity
         if self._first_severity != opened.severity:
             self.candidates.append(Candidate("severity", facts[0].recorded_at, facts[0], "lowering"))
@@ -147,8 +156,12 @@ def replay_ticket(
     learn(facts[0].offset)
     name, closing, now = opened.ticket, None, history.recorded_at
     history.recorded_at = facts[0].recorded_at
-    is_moved = opened.moved and true.tickets[name].timers_from > 0  # it is ignored before the marker
-    emitted = [*tickets.apply(replace(opened, severity=severity or opened.severity, moved=is_moved))]
+    history.rules_corrected = true.rules_corrected and facts[0].offset >= true.marker_offset
+    opened = cast(events.TicketOpened, effective_event(history, opened, None))
+    if severity is None and opened.restores and opened.restores != name and opened.restores in true.tickets:
+        # The replay has only the ticket's own subscription, so it cannot count work for a predecessor.
+        history.tickets[opened.restores] = replace(true.tickets[opened.restores], predecessor=None)
+    emitted = [*tickets.apply(replace(opened, severity=severity or opened.severity))]
     history.recorded_at = now
     outside = [
         (one, "") for one in true.tickets[name].outside_changes if one.recorded_at <= history.recorded_at

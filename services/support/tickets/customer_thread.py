@@ -93,18 +93,29 @@ def list_shared_emails(
         for home, one in _find_foreign_stays(connection, ticket.account, [ticket]).get(ticket.ticket, ())
     ]
 
-    def was_here(*times: int | None) -> bool:
-        return not any(at in span for at in filter(None, times) for span in away)
+    # By their time alone, the customer's own emails cannot be told from another's that were merged in.
+    earlier = (
+        select(tickets.c.ticket).filter_by(account=ticket.account).where(tickets.c.moved_to.is_not(None))
+    )
+    its_own = set(connection.scalars(earlier)) if away else set()
+
+    def was_here(written_on: str | None, *times: int | None) -> bool:
+        return written_on in its_own or not any(at in span for at in filter(None, times) for span in away)
 
     c = messages.c
-    arrived = select(c.message, c.received_at, c.ingested_at, c.decided_at).where(c.ticket == ticket.ticket)
-    received_at = {one: at for one, at, *added in connection.execute(arrived) if was_here(*added)}
+    arrived = select(c.message, c.received_at, c.first_ticket, c.ingested_at, c.decided_at)
+    rows = connection.execute(arrived.where(c.ticket == ticket.ticket))
+    received_at = {one: at for one, at, *added in rows if was_here(*added)}
     emails = [
         one
         for one in read_thread_emails(connection, settings, ticket.ticket)
         if one.message in received_at and not one.is_note
     ]
-    replies = [one for one in _list_replies(connection, ticket.ticket) if was_here(one.created_at)]
+    replies = [
+        one
+        for one in _list_replies(connection, ticket.ticket)
+        if was_here(one.id.rsplit("/", 2)[0].removeprefix("ticket/"), one.created_at)
+    ]
     named = {one for email in emails for one in (email.sender, *email.reply_to, *email.recipients)}
     named.update(one.recipient for one in replies)
     own = _find_own_addresses(connection, settings, ticket.account, named)

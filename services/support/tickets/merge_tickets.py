@@ -16,6 +16,7 @@ from garant.client.support.contacts import NO_CUSTOMER
 from garant.client.support.tickets import LiftedMiss, WithdrawalPreview
 from garant.errors import Conflict, InvalidRequest
 from garant.time import Instant
+from services.support.email.reading.severity import SEVERITIES
 from services.support.settings import SupportSettings
 from services.support.tables import messages, outgoing_emails
 from services.support.tickets.move_ticket import ASSIGNMENT, LAST_REPLY, move_texts, move_work
@@ -36,8 +37,8 @@ def decide_merge(one: Row[Any], other: Row[Any], responses: Collection[int], now
 
     A response counts only for a ticket that had arrived by then. If both tickets waited at once, the earlier
     deadline holds. If the first was answered before the second arrived, the second wait is a promise of its
-    own, so the second ticket stays unless that promise was kept or there is none. A ticket without coverage
-    never replaces a covered one, whose work would stop counting.
+    own, so the second ticket stays unless it has met all its deadlines. A ticket without coverage never
+    replaces a covered one, whose work would stop counting.
     """
     first, second = both = sorted((one, other), key=lambda row: (row.received_at, row.number))
     answered = {
@@ -46,7 +47,9 @@ def decide_merge(one: Row[Any], other: Row[Any], responses: Collection[int], now
     if _is_uncovered(first) != _is_uncovered(second):
         stays = min(both, key=_is_uncovered)
     elif answered[first.ticket] < second.received_at:
-        stays = second if second.due_at and answered[second.ticket] > second.due_at else first
+        resolved_at = second.closed_at if second.status == "closed" else _NEVER
+        promises = (second.due_at, answered[second.ticket]), (second.resolution_due_at, resolved_at)
+        stays = second if any(due_at and done_at > due_at for due_at, done_at in promises) else first
     else:
         stays = min(both, key=_urgency)
     goes, responded_at = first if stays is second else second, answered[stays.ticket]
@@ -182,6 +185,14 @@ def merge_tickets(
         record_event(connection, events.FirstResponseSent(*ids, Instant(merge.responded_at)), clock)
     withdrawal = events.TicketWithdrawn(goes.account, goes.ticket, now, stays.ticket, merge.is_void)
     record_event(connection, withdrawal, clock)
+    # While only the remaining ticket waits for a response, the other's severity must not shorten that wait.
+    is_same_wait = merge.responded_at is not None or goes.responded_at is None
+    if (
+        goes.status == "open"
+        and is_same_wait
+        and SEVERITIES.index(goes.severity) < SEVERITIES.index(stays.severity)
+    ):
+        record_event(connection, events.SeverityChanged(*ids, goes.severity, now), clock)
     # Work from before a change of subscription counts in the other ticket only after the withdrawal.
     move_work(connection, goes, stays.ticket, clock)
     join_threads(connection, settings, stays, goes)

@@ -125,6 +125,7 @@ def reassign_ticket(
         acknowledge=old.responded_at is None and not in_help_desk and not _is_from_machine(connection, old),
         severity_is_assumed=before.severity_is_assumed and old.status == "open" and current == severity,
         is_moved=True,
+        restores=home.ticket if home else None,
     )
     new, _ = open_ticket(connection, opening, clock)
     for change in changes:
@@ -231,7 +232,9 @@ def _list_people_of(
     emails of its successor `new`, with the email's number."""
     m, o, left_at = messages.c, outgoing_emails.c, find_move_time(connection, home)
     is_early = (m.ticket == new) & (func.coalesce(m.decided_at, m.ingested_at) <= left_at)
-    early = set(connection.scalars(select(m.message).where(is_early)))
+    others = tickets.c.account.not_in((home.account, NO_CUSTOMER))
+    is_merged_in = select(tickets).where(tickets.c.ticket == m.first_ticket, others).exists()
+    early = set(connection.scalars(select(m.message).where(is_early, ~is_merged_in)))
     copies = select(func.lower(o.recipient)).filter_by(ticket=new, purpose="copy")
     copied = connection.scalars(copies.where(o.created_at <= left_at, o.recipient.is_not(None)))
     left_after = {digest: row.left_after for digest, row in read_choices(connection, home.ticket).items()}
@@ -244,9 +247,9 @@ def _read_changes(
 ) -> tuple[events.Severity, list[_Change]]:
     """The severity with which a moved ticket opens, and the events to repeat on it.
 
-    A ticket that returns `home` repeats its history there exactly, and so gets the same deadlines. Otherwise
-    a severity that was lowered before the response is left out: staff may have had no reason to lower it in
-    time for the new customer's deadline.
+    A ticket that returns `home` gets its deadlines there back from the SLA service, and goes on from how it
+    left. Otherwise a severity that was lowered before the response is left out: staff may have had no reason
+    to lower it in time for the new customer's deadline.
     """
     c = ticket_events.c
 
@@ -258,7 +261,9 @@ def _read_changes(
     if home is not None:
         _, *away = read(old.ticket, c.idempotency_key.is_distinct_from(OUTAGE_RAISE_KEY + old.ticket))
         left_at = find_move_time(connection, home)
-        return opened.severity, changes + [one for one in away if one.at > left_at]
+        responses = [one for one in changes if isinstance(one, events.FirstResponseSent)]
+        status = [one for one in changes if isinstance(one, _StatusChange)][-1:]
+        return home.severity, [*responses, *status, *(one for one in away if one.at > left_at)]
     # A help desk reports a reply and a new severity with one time, so then their order decides.
     waiting = list(takewhile(lambda one: not isinstance(one, events.FirstResponseSent), changes))
     early = [

@@ -52,6 +52,7 @@ class NewTicket(Struct, frozen=True):
     `text`, the request itself, as the note `opening_note`. `severity_is_assumed` means that a person wrote
     without naming a severity; an outage of the subscription may then raise the severity to "down".
     `is_moved` means that the caller goes on to record the past events of the ticket that this one replaces.
+    `restores` is the ticket that it was under the same account, if it is moved back.
     """
 
     requester: Requester
@@ -65,6 +66,7 @@ class NewTicket(Struct, frozen=True):
     text: str | None = None
     severity_is_assumed: bool = False
     is_moved: bool = False
+    restores: str | None = None
 
 
 def open_ticket(
@@ -94,8 +96,9 @@ def open_ticket(
         new = replace(new, severity="down")
     ticket = insert_ticket(connection, new)
     opened = events.TicketOpened(
-        who.account, who.subscription, ticket, new.severity, new.kind, Instant(new.received_at), new.is_moved
+        who.account, who.subscription, ticket, new.severity, new.kind, Instant(new.received_at)
     )
+    opened = replace(opened, moved=new.is_moved, restores=new.restores)
     EVENT_OUTBOX.add(connection, opened, clock, key, ticket=opened.ticket)
     if is_down and new.severity != "down":  # after a raise, the earlier of the two deadlines holds
         record_event(

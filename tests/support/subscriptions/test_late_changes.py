@@ -119,3 +119,21 @@ def test_an_upgrade_brings_a_quota_from_its_day(services, http, engine):
     assert (quota["year_starts_on"], quota["quota_minutes"], quota["used_minutes"]) == ("2026-01-01", 240, 6)
     with engine.connect() as connection:
         assert not has_quota_on(connection, "S-1", date(2027, 1, 1))
+
+
+def test_merged_work_of_a_predecessor_can_be_corrected_and_survives_a_move_back(services, http):
+    services.publish(FIRST, started("S-9", "A-2"))
+    old = services.inbox.receive_one(email("[limited] Question")).ticket
+    http.post(f"/tickets/{old}/work", json={"minutes": 120, "kind": "account"}).raise_for_status()
+    http.post(f"/tickets/{old}/response", json={})
+    services.publish(cancelled("2026-11-29"), started("S-2", price="4000.00", starts_on="2026-11-29"))
+    services.inbox.wait(72 * HOUR)
+    ticket = services.inbox.receive_one(email("[down] Login", message_id="<2@demo.example>")).ticket
+    services.publish()
+    assert http.post(f"/tickets/{old}/merge", json={"ticket": ticket}).json()["ticket"] == ticket
+    http.post(f"/tickets/{ticket}/work/corrections", json={"entry": "1", "minutes": 60}).raise_for_status()
+    for account in ("A-2", "A-1"):
+        ticket = http.post(f"/tickets/{ticket}/assign", json={"account": account}).json()["ticket"]
+        services.publish()
+    [year] = services.story.projection.history.subscriptions["S-1"].quota_years.values()
+    assert year.used_minutes == 60

@@ -141,7 +141,24 @@ def test_a_second_response_to_an_old_ticket_answers_a_newer_one(desk, http, way)
         http.post(f"/tickets/{TICKET}/response", json={"text": "Again"} if way == "console" else {})
     desk.wait(2 * HOUR)
     http.post(f"/tickets/{SECOND}/merge", json={"ticket": TICKET})
-    assert figures(desk) == ([(TICKET, "met")], {"down met": 1}, 0)
+    assert figures(desk) == ([(SECOND, "met")], {"down met": 1}, 0)
+
+
+@ON_SQLITE
+@pytest.mark.parametrize("is_separate", [False, True])
+def test_an_open_outage_stays_urgent_when_it_is_merged_with_an_older_ticket(desk, http, is_separate):
+    question = write(desk, 0)
+    outage = None if is_separate else write(desk, MINUTE)
+    http.post(f"/tickets/{question}/response", json={})
+    http.post(f"/tickets/{question}/severity", json={"severity": "limited"})
+    outage = outage or write(desk, HOUR)
+    http.post(f"/tickets/{outage}/response", json={})
+    before = desk.wait(ticket=outage)
+    stays = http.post(f"/tickets/{outage}/merge", json={"ticket": question}).json()["ticket"]
+    after = desk.wait(ticket=stays)
+    assert stays == (outage if is_separate else question)
+    assert after.severity == "down"
+    assert after.resolution_due_at <= before.resolution_due_at
 
 
 @ON_SQLITE

@@ -158,6 +158,7 @@ def test_another_customers_ticket_that_was_merged_in_stays_hidden_when_the_ticke
     assert later(desk).post(f"/tickets/{moved}/merge", ticket=theirs)["ticket"] == moved
     back = later(desk).post(f"/tickets/{moved}/assign", account="A-1")["ticket"]
     assert "secret" not in ask(desk, f"/{back}").text
+    assert (thread(desk, back), desk.show(back)["others"]) == ([(False, "Question")], [])
 
 
 @ON_SQLITE

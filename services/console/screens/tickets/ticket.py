@@ -91,6 +91,10 @@ def show(request: StaffRequest, ticket: str, answered: str = "", note: str = "")
         severities=request.severity_choices(),
         kinds=name_choices(request.locale, "kind", KINDS),
         people=_list_people(request),
+        requesters=[
+            (one.address, f"{one.name} <{one.address}>" if one.name else one.address)
+            for one in details.possible_requesters
+        ],
         today=request.today,
         tomorrow=request.today + timedelta(days=1),
         remind_on=details.remind_at and local_date(details.remind_at, request.zone),

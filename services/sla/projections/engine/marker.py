@@ -13,7 +13,7 @@ _NEW_FIELDS: dict[type, dict[str, Any]] = {
     events.SubscriptionStarted: {"predecessor": None},
     events.SubscriptionStartedV2: {"predecessor": None},
     events.SubscriptionCancelled: {"successor": None},
-    events.TicketOpened: {"moved": False},
+    events.TicketOpened: {"moved": False, "restores": None},
     events.TicketWithdrawn: {"merged_into": None, "void": False},
 }
 """The fields that release 0.6.0 did not know, with their defaults."""

@@ -160,7 +160,10 @@ class Tickets:
         ticket.timers_from = history.recorded_at + MINUTE if event.moved else 0
         day = calendar.local_date(event.received_at, history.terms.zone)
         subscription = history.subscriptions.get(event.subscription or "")
-        if (
+        if home := self._find_home(event):
+            ticket = deadlines.restore_ticket(home, ticket)
+            emitted = self._announce_restored(event.ticket, ticket, home)
+        elif (
             subscription is not None
             and subscription.account == event.account
             and is_active(subscription, day)
@@ -171,6 +174,22 @@ class Tickets:
             emitted = [events.TicketUncovered(event.account, event.ticket, POSITION_PENDING)]
         self._save_deadline(event.ticket, ticket)
         return emitted
+
+    def _find_home(self, event: events.TicketOpened) -> TicketHistory | None:
+        """The ticket that `event` restores, if that was the same covered request and has been withdrawn."""
+        if event.restores is None or (home := self.history.tickets.get(event.restores)) is None:
+            return None
+        is_same = (home.account, home.subscription) == (event.account, event.subscription)
+        is_away = home.covered and home.withdrawn and not home.void
+        return home if is_same and is_away and home.received_at == event.received_at else None
+
+    def _announce_restored(self, name: str, ticket: TicketHistory, home: TicketHistory) -> list[EmittedEvent]:
+        emitted: list[EmittedEvent] = []
+        if home.has_deadline:
+            emitted.append(
+                deadlines.revise_deadline(name, ticket, cast(ResponseTerms, self.terms_of(ticket)))
+            )
+        return emitted + self._resolve(name, ticket, ResolutionClock.announce)
 
     def _cover(
         self, name: str, ticket: TicketHistory, subscription: SubscriptionHistory, since: int
@@ -198,7 +217,7 @@ class Tickets:
 
     def _cover_late(self, name: str, ticket: TicketHistory, covered_by: str, now: int) -> list[EmittedEvent]:
         """Covers an uncovered ticket from `now` (ms). An earlier response is in time, and all work counts."""
-        answered_at = cast(TicketEnding, ticket.ending).answered_at
+        answered_at, ticket.covered_at = cast(TicketEnding, ticket.ending).answered_at, now
         emitted = self._cover(name, ticket, self.history.subscriptions[covered_by], now)
         if not ticket.has_deadline:  # otherwise nothing would say that the ticket is covered
             emitted.insert(0, deadlines.response_lifted(name, ticket))

@@ -7,8 +7,10 @@ terms promise no support, the ticket has no deadline.
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Any
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from garant.events import (
     POSITION_PENDING,
@@ -186,6 +188,8 @@ class TicketHistory(Struct, array_like=True, gc=False):
     predecessor: str | None = None
     """The earlier subscription of a ticket that was merged into this one with its work."""
     outside_changes: tuple[OutsideChange, ...] = ()
+    covered_at: int | None = None
+    """When a ticket that was opened as uncovered became covered (ms). No deadline runs from before then."""
     timers_from: int = 0
     """No timer fires before this time (ms), because the past events of a moved ticket are still arriving."""
 
@@ -221,6 +225,25 @@ def set_first_deadline(name: str, ticket: TicketHistory, terms: ResponseTerms, s
     return _response_due(name, ticket, terms)
 
 
+def restore_ticket(home: TicketHistory, new: TicketHistory) -> TicketHistory:
+    """Returns the `new` ticket with the terms and deadlines of `home`, the withdrawn ticket that it once was.
+    It is open and unanswered, and has no work, because the events about these follow."""
+    anew: dict[str, Any] = {"revision": 0, "risks_published": (), "missed": False, "timer_at": None}
+    return replace(
+        home,
+        **anew,
+        kind=new.kind,
+        severity=new.severity,
+        timers_from=new.timers_from,
+        withdrawn=False,
+        response_at=None,
+        work={},
+        ending=home.ending and TicketEnding(),
+        resolution=home.resolution and replace(home.resolution, **anew, resolved_at=NEVER),
+        outside_changes=(),
+    )
+
+
 def change_severity(
     name: str, ticket: TicketHistory, terms: ResponseTerms | None, before: Severity, at: int, corrected: bool
 ) -> list[ResponseDue | DeadlineLifted]:
@@ -237,7 +260,7 @@ def change_severity(
         ticket.around_the_clock = terms.runs_around_the_clock(basis.since, basis.severity)
     elif ticket.due_at == NEVER:
         return []
-    return [_revise(name, ticket, terms)]
+    return [revise_deadline(name, ticket, terms)]
 
 
 def correct_deadline(name: str, ticket: TicketHistory, terms: ResponseTerms) -> list[EmittedEvent]:
@@ -247,10 +270,11 @@ def correct_deadline(name: str, ticket: TicketHistory, terms: ResponseTerms) -> 
         return []
     ticket.due_at, ticket.at_risk_at = due
     ticket.around_the_clock = terms.runs_around_the_clock(since, severity)
-    return [_revise(name, ticket, terms)]
+    return [revise_deadline(name, ticket, terms)]
 
 
-def _revise(name: str, ticket: TicketHistory, terms: ResponseTerms) -> ResponseDue | DeadlineLifted:
+def revise_deadline(name: str, ticket: TicketHistory, terms: ResponseTerms) -> ResponseDue | DeadlineLifted:
+    """Starts the next revision of the response deadline, and returns the event that publishes it."""
     ticket.revision += 1
     _set_timer(ticket, terms)
     return _response_due(name, ticket, terms) if ticket.due_at < NEVER else response_lifted(name, ticket)
@@ -287,8 +311,7 @@ def move_deadline(
     deadline.left[before] = at, deadline.basis
     is_return, raised = at - left_at <= _RETURN_MS, is_higher(ticket.severity, before)
     since = at if raised else ticket.received_at
-    if cover := ticket.late_cover:
-        since = max(since, cover.recorded_at)
+    since = max(since, ticket.covered_at or since)
     basis = earlier if is_return and corrected else Basis(since, ticket.severity)
     due, old = find_due(basis), deadline.due_at
     if moves := due[0] != old and ((is_return and corrected) or (due[0] < old) == raised):

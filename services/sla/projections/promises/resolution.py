@@ -35,7 +35,7 @@ class ResolutionClock:
         state = self._state
         state.basis = self._ticket.basis
         state.due_at, state.at_risk_at = self._find_due(state.basis)
-        return self._announce()
+        return self.announce()
 
     def change_severity(self, before: Severity, at: int) -> list[EmittedEvent]:
         """Moves an open ticket's resolution deadline after its severity changed from `before` at `at`
@@ -44,7 +44,7 @@ class ResolutionClock:
         if not self._is_waiting or before == ticket.severity:
             return []
         has_moved = move_deadline(state, ticket, self._find_due, before, at, self._corrected)
-        return self._revise() if has_moved else self._announce()
+        return self._revise() if has_moved else self.announce()
 
     def close(self, at: int) -> list[EmittedEvent]:
         """Records that the ticket was closed at `at` (ms), and decides whether it met its resolution
@@ -71,7 +71,7 @@ class ResolutionClock:
             return []
         state.closed += ((state.resolved_at, at),)
         state.resolved_at, state.missed = NEVER, False
-        return self.correct() or self._announce()
+        return self.correct() or self.announce()
 
     def correct(self) -> list[EmittedEvent]:
         """After the marker, gives a running deadline the time that the corrected rules give."""
@@ -87,10 +87,11 @@ class ResolutionClock:
     def take_over(self, merged: Resolution) -> list[EmittedEvent]:
         """Takes the deadline of a ticket that was merged into this one, if that is earlier."""
         state = self._state
-        if not self._is_waiting or self._find_due(merged.basis, merged)[0] >= state.due_at:
+        if not self._is_waiting or merged.due_at >= state.due_at:
             return []
         state.basis, state.closed, state.left = merged.basis, merged.closed, {}
-        return self.correct()
+        state.due_at, state.at_risk_at = merged.due_at, merged.at_risk_at
+        return self.announce()
 
     def make_void(self) -> list[EmittedEvent]:
         """Removes the deadline of a withdrawn ticket, and takes back the verdict, if there is one."""
@@ -112,14 +113,13 @@ class ResolutionClock:
     def _is_waiting(self) -> bool:
         return self._state.resolved_at == NEVER and not self._state.missed and not self._ticket.withdrawn
 
-    def _find_due(self, basis: Basis, of: Resolution | None = None) -> tuple[int, int]:
-        """Returns the deadline and when it is at risk (ms), given the closed spans of this or another
-        ticket."""
+    def _find_due(self, basis: Basis) -> tuple[int, int]:
+        """Returns the deadline and when it is at risk (ms)."""
         terms, hours = self._terms, self._terms.hours
         due_at, at_risk_at = terms.due(basis.since, basis.severity, terms.terms.resolution)
 
         def postpone(at: int) -> int:
-            for closed_at, reopened_at in (of or self._state).closed if self._corrected else ():
+            for closed_at, reopened_at in self._state.closed if self._corrected else ():
                 if (since := max(closed_at, basis.since)) <= at < NEVER and since < reopened_at:
                     if basis.severity in terms.terms.always_open:
                         at += reopened_at - since
@@ -131,11 +131,12 @@ class ResolutionClock:
 
     def _revise(self) -> list[EmittedEvent]:
         if self._state.due_at < NEVER:
-            return self._announce()
+            return self.announce()
         self._state.revision += 1
         return [events.DeadlineLifted(*self._ids, self._state.revision, "resolution", POSITION_PENDING)]
 
-    def _announce(self) -> list[EmittedEvent]:
+    def announce(self) -> list[EmittedEvent]:
+        """Publishes the deadline as its next revision, if there is one."""
         state, severity, version = self._state, self._ticket.severity, self._terms.version
         if state.due_at == NEVER:
             return []

@@ -103,12 +103,20 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             return answer(connection, row.ticket, response, record_event(connection, event, clock, key))
 
     def answer_work(
-        connection: Connection, ticket: str, entry: str, response: Response, is_new: bool
+        connection: Connection,
+        ticket: str,
+        entry: str,
+        response: Response,
+        is_new: bool,
+        was_at: int | None = None,
     ) -> LoggedWork:
-        """Describes a stored work entry. If it is new and its day is refused, the transaction is undone."""
+        """Describes a stored work entry. If its day is new and is refused, the transaction is undone.
+        `was_at` is the entry's time (ms) before a correction."""
         row, work = get_ticket(connection, ticket), ticket_commands.list_work(connection, ticket).get(entry)
+        zone = local_zone(connection, settings)
+        day = local_date(work.at if work else clock(), zone)
         try:
-            if is_new and work and work.minutes:
+            if is_new and work and work.minutes and (was_at is None or local_date(was_at, zone) != day):
                 check_work_day(connection, row, work.at, clock())
         except InvalidValue as error:
             mistake = {
@@ -118,7 +126,6 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
                 "ctx": {"error": error},
             }
             raise RequestValidationError([mistake]) from None
-        day = local_date(work.at if work else clock(), local_zone(connection, settings))
         has_quota = has_quota_on(connection, row.subscription, day)
         return LoggedWork(
             entry=entry, has_quota=has_quota, **dict(answer(connection, ticket, response, is_new))
@@ -386,12 +393,15 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             # In the ticket that it was moved to, the entries may have other numbers.
             _refuse_moved(ticket, lock_current_ticket(connection, ticket).ticket)
             is_retry = event_with_key(connection, key) is not None
+            before = ticket_commands.list_work(connection, ticket).get(body.entry)
             is_new = ticket_commands.correct_work(
                 connection, ticket, body.entry, body.minutes, body.at, clock, key
             )
             if "description" in body.model_fields_set and not is_retry:
                 is_new |= ticket_commands.describe_work(connection, ticket, body.entry, body.description)
-            return answer_work(connection, ticket, body.entry, response, is_new)
+            return answer_work(
+                connection, ticket, body.entry, response, is_new, before.at if before else None
+            )
 
     @routes.post("/{ticket}/{change}", status_code=201)
     def change_status(

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from garant import events
 from garant.events.codec import encode_state, state_decoder
 from garant.terms import BUILT_IN, Allowances, FirstResponseTerms, LateCredit
+from garant.time import Instant
 from services.sla.figures.responses import counted_severity, resolution_of, response_outcome
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.runtime.sla_snapshots import Snapshot
@@ -324,7 +325,34 @@ def test_a_renewal_before_the_marker_covers_the_ticket_at_the_marker():
     assert desk.dues()[0] == "23 15:00"
 
 
+def move_back(desk, time, home="T-1", ticket="T-3", **more):
+    its = desk.ticket(home)
+    desk.do(time, events.TicketWithdrawn("A-1", home, Instant(its.received_at)))
+    opening = replace(opened(its.received_at, its.severity, ticket), moved=True, restores=home)
+    return desk.do(time, replace(opening, **more))
+
+
+def test_a_ticket_that_is_moved_back_has_the_deadlines_that_a_renewal_and_a_merge_gave_it():
+    desk = lapsed()
+    desk.do("10:00", cancelled(None))
+    desk.open("10:10", ticket="T-2")
+    desk.tell("10:20", events.TicketWithdrawn, ticket="T-2", merged_into="T-1", void=True)
+    assert names(move_back(desk, "10:30")) == ["ResponseDue", "ResolutionDue"]
+    assert desk.dues("T-3") == desk.dues() == ("23 14:00", "23 12:10")
+    desk.tell("10:40", events.SeverityChanged, "moderate", ticket="T-3")
+    assert desk.dues("T-3")[0] == "24 10:00"
+
+
+@pytest.mark.parametrize("other", [{"restores": "T-9"}, {"received_at": instant(on("09:01"))}])
+def test_another_request_restores_nothing(other):
+    desk = lapsed()
+    desk.do("10:00", cancelled(None))
+    move_back(desk, "10:30", **other)
+    assert desk.dues("T-3")[0] < desk.dues()[0]
+
+
 def test_a_ticket_without_a_promised_time_is_said_to_be_covered_too():
     desk = lapsed(replace(BUILT_IN, support=None))
     assert names(desk.do("10:00", cancelled(None))) == ["DeadlineLifted", "QuotaUsed"]
     assert desk.outcomes() == ("no-deadline", None)
+    assert move_back(desk, "10:30") == []
