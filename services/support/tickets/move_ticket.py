@@ -17,7 +17,7 @@ from garant import events
 from garant.client.support.contacts import NO_CUSTOMER
 from garant.errors import Conflict, InvalidRequest
 from garant.events.codec import decode_event
-from garant.time import Instant
+from garant.time import HOUR, Instant
 from services.support.contacts.contacts import list_contacts
 from services.support.email.reading.severity import SEVERITIES
 from services.support.settings import SupportSettings
@@ -277,9 +277,16 @@ def _read_changes(
 
 def keep_raises(history: list[tuple[int, events.Severity]]) -> list[tuple[int, events.Severity]]:
     """Rewrite a history of (start in ms, severity) so that the severity only rises. A lowering is backdated:
-    "down" from 9:00 and "serious" from 10:00 becomes "serious" from 9:00."""
+    "down" from 9:00 and "serious" from 10:00 becomes "serious" from 9:00. A return to a severity
+    within an hour undoes the changes in between, as it does for the deadlines."""
     kept: list[tuple[int, events.Severity]] = []
+    left: dict[events.Severity, tuple[int, list[tuple[int, events.Severity]]]] = {}
     for since, severity in history:
+        if kept:
+            left[kept[-1][1]] = since, kept.copy()
+        if severity in left and since - left[severity][0] <= HOUR:
+            _, kept = left.pop(severity)
+            continue
         while kept and SEVERITIES.index(kept[-1][1]) <= SEVERITIES.index(severity):
             since, _ = kept.pop()
         kept.append((since, severity))

@@ -79,3 +79,13 @@ def test_a_move_there_and_back_does_not_hide_the_first_deadline(engine):
     (back,) = responses(desk, "A-1")
     assert (back.due_at, back.outcome) == (due_at, "late")
     assert [one.severity for one in back.changes.severities] == ["serious", "down"]
+
+
+def test_a_move_keeps_the_deadline_that_a_severity_got_back(engine):
+    desk = Desk(engine, "down")
+    due_at = desk.wait(MINUTE).due_at
+    desk.do(events.SeverityChanged, "serious")
+    desk.wait(20 * MINUTE)
+    desk.do(events.SeverityChanged, "down")
+    move(desk, TICKET, "A-2")
+    assert [one.due_at for one in responses(desk, "A-2")] == [due_at]
