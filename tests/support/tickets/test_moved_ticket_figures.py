@@ -89,3 +89,15 @@ def test_a_move_keeps_the_deadline_that_a_severity_got_back(engine):
     desk.do(events.SeverityChanged, "down")
     move(desk, TICKET, "A-2")
     assert [one.due_at for one in responses(desk, "A-2")] == [due_at]
+
+
+def test_a_move_back_keeps_a_severity_that_was_changed_before_a_response_was_entered(engine):
+    desk = Desk(engine, "down")
+    desk.wait(20 * MINUTE)
+    due_at = desk.do(events.SeverityChanged, "serious").due_at
+    desk.do(events.FirstResponseSent, ago_ms=10 * MINUTE)
+    desk.wait(MINUTE)
+    (before,) = responses(desk, "A-1")
+    move(desk, move(desk, TICKET, "A-2"), "A-1")
+    (back,) = responses(desk, "A-1")
+    assert (back.due_at, back.outcome) == (due_at, "no-deadline") == (before.due_at, before.outcome)
