@@ -236,14 +236,20 @@ def _end_of_past_years(history: History, subscription: str, today: date) -> date
 
 def _restored_ticket(history: History, event: Event, recorded_at: int) -> Ticket | None:
     home = history.tickets.get(event.get("restores") or "")
-    if home is None or home.subscription is None or not home.instants("TicketWithdrawn"):
+    if (
+        home is None
+        or not home.instants("TicketWithdrawn")
+        or any(one.get("void") is True for _, one in home.events)
+    ):
         return None
-    its = home.account, home.subscription, home.events[0][1]["received_at"]
+    its = home.account, home.subscription or event["subscription"], home.events[0][1]["received_at"]
     if its != (event["account"], event["subscription"], event["received_at"]):
         return None
-    if any(one.get("void") is True for _, one in home.events):
-        return None
-    return replace(home, events=[(recorded_at, event)], is_after_marker=True, offers=[], home=home)
+    if home.subscription is not None:
+        return replace(home, events=[(recorded_at, event)], is_after_marker=True, offers=[], home=home)
+    past = [(recorded_at, one) for _, one in home.events if one["type"] in ("FirstResponseSent", *TURNS)]
+    offers = [*home.offers, *filter(None, [_ticket_with_coverage(history, event, recorded_at).subscription])]
+    return replace(home, events=[(recorded_at, event), *past], is_after_marker=True, offers=offers)
 
 
 def _ticket_with_coverage(history: History, event: Event, recorded_at: int) -> Ticket:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import contextmanager
-from datetime import date, timedelta
+from datetime import timedelta
 from random import Random
 
 from garant import events
@@ -77,21 +77,19 @@ class History:
         self.it, self.log, self.figures, self._reads_pages = it, [], {}, reads_pages
         self.people = {account: list(addresses) for account, addresses in PEOPLE.items()}
         self.plans, self.ends = {account: {FIRST_DAY: None} for account in PEOPLE}, dict.fromkeys(PEOPLE)
-        self._opened_under = {}
-        """The result of `_find_contract` for each ticket, when it was opened."""
         self._random = Random(0)
-        self._took_over, self._read_at = set(), {}
-        """The tickets whose resolution deadline comes from a merge, and when each account was last read."""
+        self._read_at = {}
+        """When each account was last read."""
         self._withdrawn_on_record, self._spam = set(), set()
         self._accounts = set(PEOPLE)
         """The accounts that the present step concerns."""
-        self._watched = self._reopened = self._judged_anew = None
+        self._watched = self._reopened = None
         self._check()
 
     def take_step(self, action, seed, always_reverses=False):
         """Takes an action, and in half of the cases its reversal. Returns how many of the two were taken."""
         self._random, self._accounts = Random(seed), set()
-        self._watched = self._reopened = self._judged_anew = None
+        self._watched = self._reopened = None
         is_reversed, pause = self._random.random() < 0.5, self._random.choice((SECOND, MINUTE, 25 * MINUTE))
         before, began = dict(self.figures), min(self._read_at.values())
         try:
@@ -205,7 +203,6 @@ class History:
         self.it.wait(MINUTE)  # the SLA service declares no miss in the first minute of a moved ticket
 
         def move_back():
-            self._judged_anew = self._is_judged_anew(ticket) and (ticket.account, ticket.received_at)
             self._post(self._follow(ticket), "assign", account=ticket.account)
             self.it.wait(MINUTE)
 
@@ -274,9 +271,6 @@ class History:
         if any(at is not None and at < stays.received_at for at in ends):
             self._withdrawn_on_record.add(goes.ticket)
         self._check_late_fact(first.account, preview)
-        due_at = self._read(stays).resolution_due_at
-        if due_at and due_at == goes.resolution_due_at:
-            self._took_over.add(stays.ticket)
         assert self.figures[first.account].used_minutes == before.used_minutes, "the quota after a merge"
 
     def erase(self):
@@ -299,17 +293,6 @@ class History:
             raise NotPossible
         self._accounts.add((ticket := self._random.choice(found)).account)
         return ticket
-
-    def _find_contract(self, ticket):
-        """Whether the ticket's subscription was in service on its day, and its plan, as known by now."""
-        day, plans = local_date(ticket.received_at, TERMS.zone), self.plans[ticket.account]
-        return day < (self.ends[ticket.account] or date.max), plans[max(one for one in plans if one <= day)]
-
-    def _is_judged_anew(self, ticket):
-        """Whether a move back is known to change the ticket's figures. To the SLA service it is a new ticket,
-        which gets the plan and coverage as they are known by now, and no deadline from an earlier merge."""
-        has_other_contract = self._opened_under[ticket.ticket] != self._find_contract(ticket)
-        return has_other_contract or ticket.ticket in self._took_over
 
     def _note(self, text):
         self.log.append(f"{format_instant(self.it.clock())} {text}")
@@ -361,9 +344,6 @@ class History:
         """Delivers the events, and reads the figures. Each action has a time of its own."""
         self.it.wait(SECOND)
         self._tickets = SUPPORT.call(LIST_TICKETS, limit=1_000)[::-1]
-        self._opened_under = {
-            one.ticket: self._find_contract(one) for one in self._tickets
-        } | self._opened_under
         withdrawn = {one.ticket for one in self._tickets if one.status == "withdrawn" and not one.moved_to}
         on_record = (withdrawn - self._spam) | self._withdrawn_on_record
         for account in sorted(self._accounts):
@@ -393,9 +373,6 @@ class History:
         for received_at, one in figures.requests.items():
             name = format_instant(received_at)
             found[f"subscription of {name}"] = one.subscription
-            if self._judged_anew == (account, received_at):
-                found |= {f"subscription of {name}": "any", "used": "any"}  # coverage decides about its work
-                continue
             found[f"credit for {name}"] = figures.credits.get(received_at)
             found[f"response to {name}"] = one.outcome, one.severity, one.due_at, one.responded_at
             if one.resolution:

@@ -1,8 +1,7 @@
 """Random actions of staff and customers on tickets, half of them followed by their reversal.
 
 1. An action and its reversal leave every figure as it was, unless a deadline passed in between. A ticket that
-   is moved back, or gets its requester back, also reads as it did. `History._is_judged_anew` names the two
-   cases in which a move back does change a ticket's figures.
+   is moved back, or gets its requester back, also reads as it did.
 2. After each step, console, portal, statement and report agree on which requests exist and how each ended.
 3. A merge changes no used quota. If a merge or spam takes away a miss or a credit, a late fact says so.
 4. The SLA service rejects no event of support.

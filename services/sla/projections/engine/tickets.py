@@ -160,28 +160,31 @@ class Tickets:
         ticket.timers_from = history.recorded_at + MINUTE if event.moved else 0
         day = calendar.local_date(event.received_at, history.terms.zone)
         subscription = history.subscriptions.get(event.subscription or "")
+        if subscription is not None and (
+            subscription.account != event.account or not is_active(subscription, day)
+        ):
+            subscription = None
+        emitted: list[EmittedEvent] = [events.TicketUncovered(event.account, event.ticket, POSITION_PENDING)]
         if home := self._find_home(event):
             ticket = deadlines.restore_ticket(home, ticket)
-            emitted = self._announce_restored(event.ticket, ticket, home)
-        elif (
-            subscription is not None
-            and subscription.account == event.account
-            and is_active(subscription, day)
-        ):
+            if home.covered:
+                emitted = self._announce_restored(event.ticket, ticket, home)
+            elif subscription is not None:  # it may have been renewed while the ticket was away
+                ticket.offers += (subscription.subscription,)
+        elif subscription is not None:
             emitted = self._cover(event.ticket, ticket, subscription, ticket.received_at)
         else:
             ticket.ending = TicketEnding()
-            emitted = [events.TicketUncovered(event.account, event.ticket, POSITION_PENDING)]
         self._save_deadline(event.ticket, ticket)
-        return emitted
+        return emitted + self._try_cover(event.ticket) if ticket.offers else emitted
 
     def _find_home(self, event: events.TicketOpened) -> TicketHistory | None:
-        """The ticket that `event` restores, if that was the same covered request and has been withdrawn."""
+        """The ticket that `event` restores, if that was the same request and has been withdrawn."""
         if event.restores is None or (home := self.history.tickets.get(event.restores)) is None:
             return None
-        is_same = (home.account, home.subscription) == (event.account, event.subscription)
-        is_away = home.covered and home.withdrawn and not home.void
-        return home if is_same and is_away and home.received_at == event.received_at else None
+        is_same = (home.account, home.received_at) == (event.account, event.received_at)
+        is_same &= not home.covered or home.subscription == event.subscription
+        return home if is_same and home.withdrawn and not home.void else None
 
     def _announce_restored(self, name: str, ticket: TicketHistory, home: TicketHistory) -> list[EmittedEvent]:
         emitted: list[EmittedEvent] = []

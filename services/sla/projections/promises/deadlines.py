@@ -227,7 +227,7 @@ def set_first_deadline(name: str, ticket: TicketHistory, terms: ResponseTerms, s
 
 def restore_ticket(home: TicketHistory, new: TicketHistory) -> TicketHistory:
     """Returns the `new` ticket with the terms and deadlines of `home`, the withdrawn ticket that it once was.
-    It is open and unanswered, and has no work, because the events about these follow."""
+    It has no work, and if it is covered no response or closing either: the events about these follow."""
     anew: dict[str, Any] = {"revision": 0, "risks_published": (), "missed": False, "timer_at": None}
     return replace(
         home,
@@ -238,7 +238,7 @@ def restore_ticket(home: TicketHistory, new: TicketHistory) -> TicketHistory:
         withdrawn=False,
         response_at=None,
         work={},
-        ending=home.ending and TicketEnding(),
+        ending=home.ending and (TicketEnding() if home.covered else replace(home.ending, withdrawn_at=NEVER)),
         resolution=home.resolution and replace(home.resolution, **anew, resolved_at=NEVER),
         outside_changes=(),
     )

@@ -343,6 +343,19 @@ def test_a_ticket_that_is_moved_back_has_the_deadlines_that_a_renewal_and_a_merg
     assert desk.dues("T-3")[0] == "24 10:00"
 
 
+@pytest.mark.parametrize(
+    ("is_closed", "is_renewed", "due"), [(True, True, None), (False, False, None), (False, True, "23 16:00")]
+)
+def test_an_uncovered_ticket_that_is_moved_back_is_covered_no_earlier_than_then(is_closed, is_renewed, due):
+    desk = lapsed()
+    if is_closed:
+        desk.tell("09:30", events.TicketClosed)
+    desk.tell("09:40", events.TicketWithdrawn)
+    desk.do("10:00", *[cancelled(None)] * is_renewed)
+    assert names(move_back(desk, "12:00"))[0] == "TicketUncovered"
+    assert (desk.dues("T-3")[0] if desk.ticket("T-3").covered else None) == due
+
+
 @pytest.mark.parametrize("other", [{"restores": "T-9"}, {"received_at": instant(on("09:01"))}])
 def test_another_request_restores_nothing(other):
     desk = lapsed()
