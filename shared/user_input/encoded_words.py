@@ -31,7 +31,7 @@ _NOT_BASE64 = re.sub(rb"[A-Za-z0-9+/]", b"", bytes(range(256)))
 def decode_text(data: bytes, charset: str) -> str:
     """Decode `data`, replacing bytes that are invalid in `charset`. If the charset is unknown, try UTF-8 and
     then windows-1252. Never raises."""
-    codec = _find_codec(charset)
+    codec = find_codec(charset)
     if codec is None:
         try:
             return data.decode()
@@ -44,7 +44,7 @@ def decode_text(data: bytes, charset: str) -> str:
     return text.encode("utf-8", "replace").decode()
 
 
-def _find_codec(charset: str) -> str | None:
+def find_codec(charset: str) -> str | None:
     name = re.sub(r"^windows-(\d+)$", r"cp\1", charset[:60].strip().lower().removeprefix("x-"))
     try:
         web = webencodings.lookup(name) or webencodings.lookup(codecs.lookup(name).name.replace("_", "-"))

@@ -104,13 +104,25 @@ def test_it_is_the_new_requester_who_can_be_added_as_a_contact(joined):
 
 
 @pytest.mark.parametrize(
-    ("erased", "subject", "status"), [("C-1", None, "open"), ("C-7", "Slow", "withdrawn")]
+    ("erased", "subject", "status"),
+    [
+        (["C-1"], None, "open"),
+        (["C-7"], "Slow", "open"),
+        (["C-1", "C-7"], None, "withdrawn"),
+        (["C-7", "C-1"], None, "withdrawn"),
+    ],
 )
-def test_an_erasure_empties_what_the_opener_wrote_and_ends_what_the_requester_waits_for(
-    desk, erased, subject, status
-):
+def test_an_erasure_ends_a_ticket_only_when_opener_and_requester_are_gone(desk, erased, subject, status):
     ticket = open_ticket(desk.http, contact="C-1", subject="Slow")
     desk.http.put("/contacts/C-7", json=UGO_AS_CONTACT).raise_for_status()
     choose(desk, UGO, ticket).raise_for_status()
-    desk.http.delete(f"/contacts/{erased}").raise_for_status()
+    for contact in erased:
+        desk.http.delete(f"/contacts/{contact}").raise_for_status()
     assert [(row.subject, row.status) for row in desk.inbox.rows(tickets)] == [(subject, status)]
+
+
+def test_erasing_the_requester_leaves_the_ticket_open_for_an_opener_who_is_no_contact(desk):
+    desk.post("/accounts/A-1/domains", domain=ZOE.partition("@")[2])
+    desk.receive(ZOE, "It is slow")
+    choose(desk, ANNA).raise_for_status()
+    assert desk.http.delete("/contacts/C-1").json()["left_open"] == [FIRST]

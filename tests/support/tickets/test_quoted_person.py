@@ -58,9 +58,9 @@ def test_a_banner_above_the_quoted_text_does_not_hide_it():
     assert remove(join(NEW, OUTLOOK, BANNER, HERS)) == join(NEW, REMOVED, BANNER, REMOVED)
 
 
-@pytest.mark.parametrize(("heading", "form"), [(GMAIL, mark), (OUTLOOK, str)])
-def test_a_quote_under_the_persons_address_goes_even_if_the_email_is_not_stored(heading, form):
-    assert remove(join(NEW, heading, form(HERS)), []) == join(NEW, REMOVED)
+def test_a_quote_of_an_email_that_is_not_stored_goes_only_if_marks_show_where_it_ends():
+    assert remove(join(NEW, GMAIL, mark(HERS)), []) == join(NEW, REMOVED)
+    assert remove(join(NEW, OUTLOOK, HERS), []) == join(NEW, REMOVED, HERS)
 
 
 def test_a_passage_without_a_heading_goes_if_it_is_marked_or_a_whole_email():

@@ -47,13 +47,16 @@ def read_attachments(raw: Raw) -> tuple[AttachedFile, ...]:
 
 
 def iterate_attachments(raw: Raw) -> Iterator[tuple[Attachment, Callable[[], Raw]]]:
-    """Yield each attachment with a function that decodes it, without holding a large one in memory."""
+    """Yield each attachment with a function that decodes it, without holding a large one in memory. Its
+    `kind` includes a declared charset, as in "text/csv; charset=iso-8859-2"."""
 
     def read(source: Raw, part: Part) -> Raw:
         return spool(part.decode_pieces(source, part.end - part.start))
 
     for number, (source, part) in _find_attachments(raw):
-        yield _describe(number, part), partial(read, source, part)
+        charset = re.sub(r"[^\w-]", "", part.parameters.get("charset", ""))
+        kind = f"{part.kind}; charset={charset}" if charset else part.kind
+        yield _describe(number, replace(part, kind=kind)), partial(read, source, part)
 
 
 def download_attachment(raw: Raw, number: int) -> Response:

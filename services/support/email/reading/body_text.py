@@ -21,7 +21,7 @@ from shared.user_input.encoded_words import decode_text, decode_words, sanitize_
 
 _DEPTH_MOST = 20
 _PARTS_MOST = 1_000
-_SOURCE_MOST = 6_000_000
+SOURCE_MOST = 6_000_000
 """The maximum number of bytes that are decoded to extract an email's text. The limit is high because HTML may
 embed pictures before the end of its text."""
 _EMAILS = ("message/rfc822", "message/global")
@@ -51,7 +51,7 @@ class _Reader:
 
     def __init__(self, most: int, with_emails: bool) -> None:
         self._most, self._with_emails = most, with_emails
-        self._parts_left, self._bytes_left = _PARTS_MOST, _SOURCE_MOST
+        self._parts_left, self._bytes_left = _PARTS_MOST, SOURCE_MOST
         self._invitations: set[str] = set()
 
     def read(self, raw: Raw, part: Part, depth: int) -> _Text:
@@ -60,9 +60,9 @@ class _Reader:
         if part.kind.startswith("multipart/"):
             return self._read_multipart(raw, part, depth)
         if part.kind in _EMAILS and self._with_emails:
-            return self._read_email(self._decode(raw, part, _SOURCE_MOST), depth)
+            return self._read_email(self._decode(raw, part, SOURCE_MOST), depth)
         if part.is_smime:
-            content = read_signed_content([self._decode(raw, part, _SOURCE_MOST)])
+            content = read_signed_content([self._decode(raw, part, SOURCE_MOST)])
             return self.read(content, _parse_entity(content), depth + 1)
         if part.kind == "text/calendar":
             invitation = describe_invitation(self._decode_text(raw, part, self._most))
@@ -72,7 +72,7 @@ class _Reader:
         if part.is_marked_as_attachment:
             return _Text()
         if part.kind == "text/html":
-            source = self._decode_text(raw, part, _SOURCE_MOST)
+            source = self._decode_text(raw, part, SOURCE_MOST)
             text = html_to_text(source)
             has_targets = "<" in text or "[" in text
             return _Text(text, _words(html_to_text(source, with_targets=False) if has_targets else text))
@@ -94,7 +94,7 @@ class _Reader:
         texts = []
         for child in children:
             if part.kind == "multipart/digest" and child.headers.first("content-type") is None:
-                texts.append(self._read_email(self._decode(raw, child, _SOURCE_MOST), depth))
+                texts.append(self._read_email(self._decode(raw, child, SOURCE_MOST), depth))
             else:
                 texts.append(self.read(raw, child, depth + 1))
         if part.kind != "multipart/alternative":

@@ -4,20 +4,29 @@ from __future__ import annotations
 
 import re
 from base64 import encodebytes
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from email.header import Header
+from itertools import chain
 from typing import NamedTuple
 from urllib.parse import quote
 
 from garant.client.support.inbox import Attachment
+from services.support.email.reading.address_headers import COMMENT, parse_addresses
 from services.support.email.reading.attachments import iterate_attachments
-from services.support.email.reading.mime_parts import iterate_parts, parse_headers
+from services.support.email.reading.body_text import SOURCE_MOST, find_body_text
+from services.support.email.reading.mime_parts import Headers, iterate_parts, parse_headers
 from services.support.email.reading.parse_email import parse_email
-from services.support.email.spool import Raw, spool
+from services.support.email.spool import Raw, iterate_pieces, spool
+from services.support.email.writing.compose_email import media_type
 from shared.database.blobs import LARGE_BYTES
-from shared.user_input.encoded_words import decode_text, decode_words
+from shared.user_input.encoded_words import decode_text, decode_words, find_codec
+from shared.user_input.text_files import find_encoding
 
-_MAILBOX = re.compile(r'(?:"[^"]*+"|[^,])++')
+_MAILBOX = re.compile(rf'(?:"[^"]*+"|{COMMENT.pattern}|[^@])*+(?:"[^"]*+"|{COMMENT.pattern}|[^,;])*+[,;]?')
+"""One address with its name, which may hold commas, as in `Rossi, Anna <anna@example.com>`."""
+_EMAILS = ("message/rfc822", "message/global")
+_SHORT_MOST = 60_000  # `parse_email` cuts no text of this many characters
 _DEPTH_MOST = 5
 _ENCODED_AT_ONCE = 57 * 4_096  # a line of base64 holds 57 bytes
 
@@ -32,25 +41,30 @@ class Rewrite(NamedTuple):
 
 
 def rewrite_email(raw: Raw, text: str, rewrite: Rewrite, depth: int = 0) -> Raw | None:
-    """The email with changed headers, `text` and files, or None if nothing changes. The new body is plain
-    text, because a passage cannot be cut out of HTML reliably. The files keep their numbers."""
+    """The email with changed headers, `text` and files, or None if nothing changes. A changed body becomes
+    plain text, because a passage cannot be cut out of HTML reliably. The files keep their numbers."""
     headers, body = parse_headers(raw)
     fields = [(name, decode_text(value, "").strip()) for name, value in headers.fields]
     changed = [(name, _rewrite_header(name, value, rewrite)) for name, value in fields]
     files = rewrite_files(raw, rewrite, depth)
-    new_text = rewrite.change(text)
-    pages = (one for one in iterate_parts(raw, headers, body) if not one.attached)
-    is_same = changed == fields and new_text == text and not files
-    if is_same and not any(
-        rewrite.address.search(one.decoded(raw, LARGE_BYTES).decode("latin-1")) for one in pages
-    ):
+    parts = list(iterate_parts(raw, headers, body))
+    if len(text) > _SHORT_MOST or any(one.kind in _EMAILS for one in parts):  # those are rewritten as files
+        text = find_body_text(raw, headers, body, SOURCE_MOST, with_emails=False).replace("\r\n", "\n")
+    new_text, pages = rewrite.change(text), [one for one in parts if not one.attached]
+    sources = (one.decoded(raw, LARGE_BYTES).decode("latin-1") for one in pages)
+    is_same = new_text == text and not files and not any(map(rewrite.address.search, sources))
+    keeps_body = (
+        is_same or sum(one.end - one.start for one in pages if one.kind == "text/plain") > SOURCE_MOST
+    )
+    if keeps_body and changed == fields:
         return None
+    head = [f"{name}: {value}\r\n".encode() for name, value in changed if value]
+    if keeps_body:
+        return spool(chain(head, [b"\r\n"], iterate_pieces(raw, body)))
 
     def compose() -> Iterator[bytes]:
-        kept = (
-            f"{name}: {value}\r\n" for name, value in changed if value and not name.startswith("content-")
-        )
-        yield "".join(kept).encode() + b'Content-Type: multipart/mixed; boundary="=_rewritten"\r\n\r\n'
+        yield from (one for one in head if not one.startswith(b"content-"))
+        yield b'Content-Type: multipart/mixed; boundary="=_rewritten"\r\n\r\n'
         yield from _compose_part("text/plain; charset=utf-8", new_text.encode())
         for one, read in iterate_attachments(raw):
             name, kind, data = files.get(one.number) or (one.name, one.kind, read())
@@ -81,19 +95,46 @@ def rewrite_file(
         if rewrite.address.search(email.sender or ""):  # the file's name is often the email's subject
             return f"{rewrite.placeholder}.txt", "text/plain", rewrite.placeholder.encode()
         new = rewrite_email(data, email.text, rewrite, depth + 1) if depth < _DEPTH_MOST else None
-    elif file.kind.startswith("text/") and isinstance(data, bytes):
-        text = decode_text(data, "")
-        new = changed.encode() if (changed := rewrite.change(text)) != text else None
+    elif _is_text(file) and isinstance(data, bytes):
+        text = data.decode(codec := _choose_codec(file, data))
+        if "\0" not in text and (changed := rewrite.change(text)) != text:
+            new = changed.encode(codec, "replace")
     return None if new is None and name == file.name else (name, file.kind, new or data)
 
 
 def may_change(file: Attachment, rewrite: Rewrite) -> bool:
     """Whether `rewrite_file` may change the file. Ask first, because decoding a picture takes long."""
-    return _is_email(file) or file.kind.startswith("text/") or rewrite.change(file.name) != file.name
+    return _is_email(file) or _is_text(file) or rewrite.change(file.name) != file.name
+
+
+def decode_files(files: Iterable[tuple[Attachment, Callable[[], Raw]]], depth: int = 0) -> Iterator[bytes]:
+    """The contents of the emails and text files among `files`, in pieces, to search them for addresses."""
+    for file, read in files:
+        if _is_email(file) or _is_text(file):
+            data = read()
+            yield from (piece.replace(b"\0", b"") for piece in iterate_pieces(data))  # UTF-16 becomes ASCII
+            if _is_email(file) and depth < _DEPTH_MOST:
+                yield parse_email(data).text.encode()
+                yield from decode_files(iterate_attachments(data), depth + 1)
+
+
+def _is_text(file: Attachment) -> bool:
+    kinds = file.kind, media_type(file.name)
+    return any(one.startswith("text/") for one in kinds) or file.name.lower().endswith((".log", ".json"))
+
+
+def _choose_codec(file: Attachment, data: bytes) -> str:
+    """The declared or guessed codec of a text file, provided that it gives the same bytes back."""
+    declared = None if b"\0" in data else find_codec(file.kind.partition("charset=")[2])
+    codec = "utf-16-be" if data.startswith(b"\xfe\xff") else declared or find_encoding(data)
+    with suppress(ValueError):
+        if data.decode(codec).encode(codec) == data:
+            return codec
+    return "latin-1"
 
 
 def _is_email(file: Attachment) -> bool:
-    return file.kind in ("message/rfc822", "message/global") or file.name.lower().endswith(".eml")
+    return file.kind.startswith(_EMAILS) or file.name.lower().endswith(".eml")
 
 
 def _rewrite_header(name: str, value: str, rewrite: Rewrite) -> str:
@@ -103,8 +144,10 @@ def _rewrite_header(name: str, value: str, rewrite: Rewrite) -> str:
     if not rewrite.address.search(value):
         return value
     if name.endswith(("to", "cc", "from", "sender")):
-        return ",".join(one for one in _MAILBOX.findall(value) if not rewrite.address.search(one)).strip()
-    return rewrite.address.sub("", value)
+        found = ((one, Headers(((name, one.encode()),))) for one in _MAILBOX.findall(value))
+        parsed = ((one, " ".join(parse_addresses(header, name)) or one) for one, header in found)
+        value = "".join(one for one, address in parsed if not rewrite.address.search(address))
+    return rewrite.address.sub("", value).strip(" ,")
 
 
 def _compose_part(kind: str, data: Raw) -> Iterator[bytes]:

@@ -14,8 +14,10 @@ from __future__ import annotations
 
 import re
 import zlib
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
+from functools import partial
 from hashlib import sha256
+from itertools import chain
 from typing import Any
 
 import structlog
@@ -35,13 +37,17 @@ from sqlalchemy import (
 )
 
 from garant import events
-from garant.client.support.contacts import ErasedContact, KnownPerson
+from garant.client.support.contacts import NO_CUSTOMER, ErasedContact, KnownPerson
 from garant.errors import InvalidRequest, NotFound
+from services.support.contacts.contacts import IS_CONTACT
 from services.support.contacts.tagged_addresses import has_any_tag
 from services.support.email.reading.address_headers import parse_reply_to
+from services.support.email.reading.attachments import iterate_attachments
 from services.support.email.reading.mime_parts import parse_headers
+from services.support.email.reading.parse_email import parse_email
 from services.support.email.reading.received_emails import get_message, lock_inbox, read_raw_message
-from services.support.email.reading.rewrite_email import Rewrite
+from services.support.email.reading.rewrite_email import Rewrite, decode_files
+from services.support.email.reading.threads import message_id_digest, strip_subject, ticket_ids_in
 from services.support.email.sending.outbox import erase_recipient, erase_statements
 from services.support.email.sending.packed_emails import read_emails
 from services.support.email.sending.redact_emails import remove_addresses, remove_quotes
@@ -59,6 +65,7 @@ from services.support.tables import (
     outgoing_emails,
     raw_messages,
     staff_email_tickets,
+    ticket_message_ids,
     ticket_words,
     tickets,
     work_entries,
@@ -69,6 +76,7 @@ from services.support.tickets.people.quoted_person import REMOVED, QuotedPerson
 from services.support.tickets.people.recipient import BY_CUSTOMER
 from services.support.tickets.people.staff_emails import list_staff_emails
 from services.support.tickets.people.stored_texts import (
+    find_files_with,
     find_tickets_with,
     find_work_with,
     rewrite_message,
@@ -204,6 +212,7 @@ def _erase(
         searched = connection.scalar(select(func.max(messages.c.message))) or 0
         naming = _messages_naming(connection, person, to_staff)
         quoting = _find_quoting_tickets(connection, person, its_messages)
+        in_files = {ticket for _, ticket in find_files_with(connection, its_addresses)}
     with write_transaction(engine) as connection:
         lock_inbox(connection)
         lock_name(connection, "contacts")
@@ -218,9 +227,10 @@ def _erase(
         untold = _tickets_in_waiting(connection, to_staff) - threads
         written_in = _tickets_with_emails_to(connection, its_addresses)
         # Lock other people's tickets too, or a reply being written there could name or quote the person.
-        quoting |= threads | written_in | _tickets_of(connection, {*its_messages, *naming})
+        involved = threads | written_in | in_files | _tickets_of(connection, {*its_messages, *naming})
         subjects = its_tickets | _tickets_with_their_subject(connection, its_tickets, its_messages)
-        lock_names(connection, quoting | untold | subjects)
+        repeated, answering = _find_repeated_subjects(connection, subjects, threads)
+        lock_names(connection, quoting | involved | untold | subjects | answering)
         _announce_again(connection, untold)
         of_nobody = _messages_of_nobody(connection, threads, its_tickets)
         from_strangers = {number for number, state in of_nobody.items() if state in BY_CUSTOMER}
@@ -239,12 +249,17 @@ def _erase(
             contact=contact,
             addresses=connection.execute(delete(addresses).where(addresses.c.contact == contact)).rowcount,
             messages=_empty_messages(connection, its_messages),
-            tickets=_empty_subjects(connection, subjects),
+            tickets=_empty_subjects(connection, subjects) + len(answering),
             emails=_empty_sent_emails(connection, contact, its_addresses, threads, its_tickets, to_staff),
             mentioned=[],
             left_on_disk=False,
         )
-        doubtful = from_strangers | _redact_others(connection, quoted, quoting, naming.keys(), erased)
+        t = tickets.c
+        at_home = select(t.ticket).where(t.account == person.account, t.account != NO_CUSTOMER)
+        near = involved.union(row.ticket for row in select_in(connection, at_home, t.ticket, quoting))
+        doubtful = from_strangers | _redact_others(connection, quoted, near, quoting - near, naming, erased)
+        for ticket in sorted(threads | answering):
+            rewrite_ticket(connection, ticket, Rewrite(partial(repeated.sub, REMOVED)))
         for some in in_parts(naming):
             doubtful.update(_messages_naming(connection, person, [], messages.c.message.in_(some)))
         erased.mentioned = _list_mentioned(connection, contact, doubtful)
@@ -295,26 +310,51 @@ def _describe_quotes(connection: Connection, person: KnownPerson, its_messages: 
 def _redact_others(
     connection: Connection,
     quoted: QuotedPerson,
-    quoting: set[str],
+    near: set[str],
+    far: set[str],
     naming: Iterable[int],
     erased: ErasedContact,
 ) -> set[int]:
-    """Remove the person from the tickets `quoting` and the emails `naming`, and count that in `erased`.
-    Returns the emails that had the person in Reply-To: a web form may have sent them in the person's name."""
+    """Remove the person from the tickets `near`, the emails `naming`, and those texts of the tickets `far`
+    that name them, and count that in `erased`. Returns the emails that may still quote the person, and those
+    that had the person in Reply-To: a web form may have sent them in the person's name."""
     c, rewrite = messages.c, Rewrite(quoted.remove_from, quoted.address, REMOVED)
-    from_forms = set()
-    for row in select_in(
-        connection, select(c.message, c.ticket).where(c.text.is_not(None)), c.message, naming
-    ):
+    doubtful, texts = set(), select(c.message, c.ticket, c.text).where(c.text.is_not(None))
+    for row in select_in(connection, texts, c.message, naming):
         _, reply_to = parse_reply_to(parse_headers(read_raw_message(connection, row.message))[0])
-        if any(map(quoted.address.search, reply_to)):
-            from_forms.add(row.message)
+        if any(map(quoted.address.search, reply_to)) or quoted.has_doubtful_quote(row.text):
+            doubtful.add(row.message)
         if row.ticket is None:
             erased.redacted += rewrite_message(connection, row.message, rewrite)
-    counts = {ticket: rewrite_ticket(connection, ticket, rewrite) for ticket in sorted(quoting)}
+    careful = rewrite._replace(change=quoted.remove_if_named)
+    rewrites = dict.fromkeys(far, careful) | dict.fromkeys(near, rewrite)
+    counts = {ticket: rewrite_ticket(connection, ticket, rewrites[ticket]) for ticket in sorted(rewrites)}
     erased.redacted += sum(counts.values())
     erased.redacted_tickets = [ticket for ticket, count in counts.items() if count]
-    return from_forms
+    left = select_in(connection, texts, c.ticket, far)
+    return doubtful.union(row.message for row in left if quoted.remove_from(row.text) != row.text)
+
+
+def _find_repeated_subjects(
+    connection: Connection, subjects: set[str], threads: set[str]
+) -> tuple[re.Pattern[str], set[str]]:
+    """A pattern that finds the subjects of the tickets `subjects` after "Re:" or a tag, and the tickets that
+    an answer to the `threads` has opened with such a subject, because it was urgent or split off."""
+    rows = select_in(connection, select(tickets.c.subject), tickets.c.ticket, subjects)
+    own = sorted({strip_subject(row.subject or "") for row in rows} - {""}, key=len, reverse=True)
+    choices = "|".join(map(re.escape, own)) or "(?!)"
+    after_prefix = rf"(?i:(?<=\b(?:re|aw|tr|wg|fw): )|(?<=\b(?:fwd|rif): )|(?<=\br: ))(?:{choices})(?!\w)"
+    pattern = re.compile(rf"{after_prefix}|(?<=\] )(?:{choices})(?= \[|$)", re.MULTILINE)
+    c, ids, answering = messages.c, ticket_message_ids.c, set()
+    openers = select(c.message, c.ticket, c.subject).filter_by(state="opened")
+    for row in select_in(connection, openers, c.ticket, find_tickets_with(connection, own) - subjects):
+        if pattern.search(row.subject or ""):
+            email = parse_email(read_raw_message(connection, row.message))
+            digests = map(message_id_digest, email.references)
+            answered = [one.ticket for one in select_in(connection, select(ids.ticket), ids.digest, digests)]
+            if threads.intersection(answered + ticket_ids_in(row.subject)):
+                answering.add(row.ticket)
+    return pattern, answering
 
 
 def _end_tickets(
@@ -324,15 +364,17 @@ def _end_tickets(
     person's emails must have been emptied."""
     c, t = messages.c, tickets.c
     written = c.state.in_(BY_CUSTOMER), c.sender.is_not(None), c.automatic.is_(None), ~c.is_note
-    # An opening email without a contact is staff's forward, or a web form's email.
-    by_colleague = select(c.message).where(*written, (c.state != "opened") | c.contact.is_not(None))
+    # An opening email without a contact is staff's forward, or a web form's, unless the requester changed.
+    is_person = (c.state != "opened") | c.contact.is_not(None) | t.first_contact.is_not(None)
+    by_colleague = select(c.message).join(tickets).where(*written, is_person)
     its_tickets = its_tickets.union(connection.scalars(select(t.ticket).where(t.contact == contact)))
     merged = select(t.moved_to, t.account).where(t.contact != contact)
     shared = {tuple(row) for row in select_in(connection, merged, t.moved_to, its_tickets)}
     is_open = select(tickets).where(t.status == "open").order_by(t.ticket)
     for row in select_in(connection, is_open, t.ticket, its_tickets):
-        has_other = row.contact not in (None, contact) or connection.scalar(
-            by_colleague.filter_by(ticket=row.ticket)
+        others = contacts.c.contact.in_({row.contact, row.first_contact} - {None, contact})
+        has_other = connection.scalar(select(contacts).where(IS_CONTACT, others)) or connection.scalar(
+            by_colleague.where(c.ticket == row.ticket)
         )
         if has_other or (row.ticket, row.account) in shared or is_from_help_desk(row.origin):
             erased.left_open = [*erased.left_open, row.ticket]
@@ -515,15 +557,15 @@ def _messages_naming(
     if not wanted and not message_ids:
         return {}
     c = messages.c
-    query = select(c.message, c.state, c.ticket, c.sender, c.subject, c.text).outerjoin(raw_messages)
-    query = query.add_columns(
+    query = select(c.message, c.state, c.ticket, c.sender, c.subject, c.text, c.attachment_count)
+    query = query.outerjoin(raw_messages).add_columns(
         unless_large(raw_messages.c.data, _READ_WITH_ROW), func.length(raw_messages.c.data)
     )
     naming: dict[int, bool] = {}
     with connection.execute(query.where(*which).execution_options(yield_per=50)) as rows:
         for row in rows:
             parsed = "\n".join(filter(None, (row.sender, row.subject, row.text))).lower().encode()
-            for raw in map(bytes.lower, _read_pieces(connection, row.message, *row[-2:])):
+            for raw in map(bytes.lower, _read_pieces(connection, row.message, *row[-3:])):
                 is_named = any(one in parsed or one in raw for one in wanted)
                 is_named = is_named and _has_whole_address([named], parsed, raw)
                 quotes = row.ticket is None and not message_ids.isdisjoint(_MESSAGE_ID.findall(raw))
@@ -535,12 +577,14 @@ def _messages_naming(
 
 
 def _read_pieces(
-    connection: Connection, message: int, small: bytes | None, size: int | None
-) -> Iterator[bytes]:
-    """A received email in at least one piece. `small` is its beginning, and `size` its size, as stored."""
-    if size and size > _READ_WITH_ROW:
-        return iterate_pieces(read_raw_message(connection, message))
-    return iter([zlib.decompress(small) if small else b""])
+    connection: Connection, message: int, files: int, small: bytes | None, size: int | None
+) -> Iterable[bytes]:
+    """A received email in at least one piece, and then its decoded text files and attached emails. `files` is
+    its number of attachments, `small` its beginning, and `size` its size, as stored."""
+    is_large = size and size > _READ_WITH_ROW
+    raw = read_raw_message(connection, message) if is_large else zlib.decompress(small) if small else b""
+    pieces = iterate_pieces(raw) if is_large else [raw[:]]
+    return chain(pieces, decode_files(iterate_attachments(raw))) if files else pieces
 
 
 def _has_whole_address(patterns: Sequence[re.Pattern[bytes]], parsed: bytes, raw: bytes) -> bool:
@@ -559,4 +603,6 @@ def _count_kept(engine: Engine, its_addresses: list[str]) -> dict[str, int]:
         sent = (iterate_pieces(row.data) for row in read_emails(connection, *which, with_files=False))
         if its_addresses and (count := sum(any(map(pattern.search, pieces)) for pieces in sent)):
             kept[outgoing_emails.name] = count
+        for table, _ in find_files_with(connection, its_addresses):
+            kept[table] = kept.get(table, 0) + 1
     return dict(sorted(kept.items()))

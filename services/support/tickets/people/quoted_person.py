@@ -19,6 +19,7 @@ _PASSAGE_LEAST = 40
 """The fewest characters that identify a passage. Many people write "Kind regards"."""
 _PASTED_LEAST = 80
 """The fewest characters of a whole email that is recognised without any sign of a quote."""
+_DOUBTFUL = -1
 
 
 class QuotedPerson:
@@ -54,8 +55,20 @@ class QuotedPerson:
                 last = None if line.strip(_BLANK) else last
         return self._mailbox.sub(REMOVED, "\n".join(kept))
 
+    def remove_if_named(self, text: str) -> str:
+        """Like `remove_from`, but only if `text` has an address or the whole name of the person."""
+        return self.remove_from(text) if self.address.search(text) or self._has_name(text) else text
+
+    def has_doubtful_quote(self, text: str) -> bool:
+        """Whether `remove_from` leaves text below the person's heading, because it may be somebody else's."""
+        return _DOUBTFUL in self._find_quotes(text.split("\n"))
+
+    def _has_name(self, text: str) -> bool:
+        words = set(_WORD.findall(text.casefold()))
+        return any(one <= words for one in self._names)
+
     def _find_quotes(self, lines: list[str]) -> Iterator[int]:
-        """Yield the numbers of the lines that quote the person."""
+        """Yield the numbers of the lines that quote the person, and `_DOUBTFUL` for each doubtful quote."""
         is_theirs: dict[int, bool] = {}  # by depth of ">": whether the last heading named the person
         for section in read_sections(lines, ""):
             body, keys = section.body, dict(zip(section.body, section.keys, strict=True))
@@ -68,8 +81,7 @@ class QuotedPerson:
                 known = "".join(keys[n] for n in self._find_known(body, keys, is_theirs=True))
                 is_stored = any(one[: 2 * _PASSAGE_LEAST] in known for one in self._emails)
                 # A name may be a namesake's, and an unknown address a former one, so the text decides.
-                words = set(_WORD.findall(author.casefold()))
-                is_named = any(one <= words for one in self._names)
+                is_named = self._has_name(author)
                 is_whole = len(known) >= _PASTED_LEAST and known == section.text and "@" not in author
                 is_theirs = {level: one for level, one in is_theirs.items() if level < depth}
                 is_theirs[depth] = has_address or (is_named and (is_stored or len(known) >= _PASSAGE_LEAST))
@@ -77,7 +89,10 @@ class QuotedPerson:
                 if is_theirs[depth]:
                     yield from section.heading
                     # An unmarked quote may have answers inside it. Only the stored email tells them apart.
-                    block = depth if depth or (has_address and not is_stored) else None
+                    if has_address and not (depth or is_stored or known == section.text):
+                        yield _DOUBTFUL
+                        continue
+                    block = depth or None
             for n in body:
                 if block is None or _depth(lines[n]) < block:
                     break

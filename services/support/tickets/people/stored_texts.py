@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import re
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from sqlalchemy import Column, ColumnElement, Connection, and_, select, update
+from sqlalchemy.exc import NoResultFound
 
 from garant.client.support.inbox import Attachment
 from garant.errors import NotFound
-from services.support.email.reading.attachments import count_attachments
+from services.support.email.reading.attachments import iterate_attachments
+from services.support.email.reading.parse_email import parse_email
 from services.support.email.reading.received_emails import compress_raw_message, read_raw_message
-from services.support.email.reading.rewrite_email import Rewrite, rewrite_email, rewrite_file
+from services.support.email.reading.rewrite_email import Rewrite, decode_files, rewrite_email, rewrite_file
+from services.support.email.sending.packed_emails import read_emails
 from services.support.email.sending.redact_emails import rewrite_sent_emails
 from services.support.email.spool import Raw, iterate_pieces, spool
 from services.support.email.writing.compose_email import media_type
@@ -19,6 +25,7 @@ from services.support.tables import (
     messages,
     note_attachments,
     notes,
+    outgoing_emails,
     raw_messages,
     ticket_words,
     tickets,
@@ -26,6 +33,7 @@ from services.support.tables import (
 )
 from services.support.tickets.full_text import has_words, index_ticket
 from shared.database.blobs import read_blob, write_blob
+from shared.database.erasure import address_pattern
 
 
 def find_tickets_with(
@@ -44,6 +52,35 @@ def find_work_with(connection: Connection, texts: Iterable[str]) -> set[str]:
     return {one for query in queries for one in connection.scalars(query)}
 
 
+def find_files_with(connection: Connection, addresses: list[str]) -> Iterator[tuple[str, str]]:
+    """Yield the table and the ticket of each note's file, and each reply's files, with one of `addresses`."""
+    address = re.compile(address_pattern(addresses).encode() if addresses else b"(?!)")
+    for ticket, _, file, read in _iterate_note_files(connection):
+        if any(map(address.search, decode_files([(file, read)]))):
+            yield note_attachments.name, ticket
+    for row in read_emails(connection, outgoing_emails.c.files.is_not(None)):
+        if any(map(address.search, decode_files(iterate_attachments(row.data)))):
+            yield outgoing_emails.name, row.ticket
+
+
+def _iterate_note_files(
+    connection: Connection, *which: ColumnElement[bool]
+) -> Iterator[tuple[str, ColumnElement[bool], Attachment, Callable[[], Raw]]]:
+    """Yield each file's ticket, the condition for its row, its description and a function that reads it."""
+
+    def read(this: ColumnElement[bool]) -> Raw:
+        with suppress(NoResultFound), read_blob(connection, c.content, this) as pieces:
+            return spool(pieces)
+        return b""  # it was erased during a search, which holds no lock
+
+    c = note_attachments.c
+    query = select(notes.c.ticket, c.note, c.number, c.name).join_from(note_attachments, notes)
+    for row in connection.execute(query.where(*which)).all():
+        this = and_(c.note == row.note, c.number == row.number)
+        file = Attachment(number=row.number, name=row.name, kind=media_type(row.name), size=0)
+        yield row.ticket, this, file, partial(read, this)
+
+
 def rewrite_ticket(connection: Connection, ticket: str, rewrite: Rewrite) -> int:
     """Change a ticket's subject, emails, notes, descriptions of work and search index. Returns how many
     records changed. If `rewrite` changes nothing, this only reads; otherwise lock the ticket first."""
@@ -52,17 +89,10 @@ def rewrite_ticket(connection: Connection, ticket: str, rewrite: Rewrite) -> int
     count += rewrite_sent_emails(connection, ticket, rewrite)
     for column in (tickets.c.subject, notes.c.text, work_entries.c.description):
         count += _rewrite_column(connection, column, column.table.c.ticket == ticket, rewrite)
-    c = note_attachments.c
-    for row in connection.execute(
-        select(c.note, c.number, c.name).join(notes).filter_by(ticket=ticket)
-    ).all():
-        this = and_(c.note == row.note, c.number == row.number)
-        with read_blob(connection, c.content, this) as pieces:
-            data = spool(pieces)
-        file = Attachment(number=row.number, name=row.name, kind=media_type(row.name), size=len(data))
-        if new := rewrite_file(file, data, rewrite):
+    for _, this, file, read in _iterate_note_files(connection, notes.c.ticket == ticket):
+        if new := rewrite_file(file, read(), rewrite):
             connection.execute(update(note_attachments).where(this).values(name=new[0]))
-            _write(connection, c.content, this, new[2])
+            _write(connection, note_attachments.c.content, this, new[2])
             count += 1
     if count:
         index_ticket(connection, ticket)
@@ -78,12 +108,13 @@ def rewrite_message(connection: Connection, number: int, rewrite: Rewrite) -> bo
         old = read_raw_message(connection, number)
     except NotFound:  # it was erased during a search, which holds no lock
         return False
-    if (raw := rewrite_email(old, text, rewrite)) is None:
-        return False
+    if (raw := rewrite_email(old, text, rewrite)) is None:  # the text also shows attached emails' headers
+        return bool(_rewrite_column(connection, messages.c.text, this, rewrite))
     _write(
         connection, raw_messages.c.data, raw_messages.c.message == number, spool(compress_raw_message(raw))
     )
-    values = {"text": rewrite.change(text), "attachment_count": count_attachments(raw)}
+    new = parse_email(raw)
+    values = {"text": rewrite.change(new.text), "attachment_count": new.attachments}
     connection.execute(update(messages).where(this).values(values))
     _rewrite_column(connection, messages.c.subject, this, rewrite)
     return True
