@@ -6,13 +6,13 @@ Routes match in import order, which matters because `ticket` has the catch-all `
 from services.console.screens.tickets import (
     attachments,
     emails,
-    move_ticket,
     new_ticket,
     organizations,
     quarantine,
     reply_templates,
     ticket,
     ticket_list,
+    ticket_moves,
 )
 from services.console.screens.tickets.screen import SCREEN
 
@@ -20,11 +20,11 @@ __all__ = [
     "SCREEN",
     "attachments",
     "emails",
-    "move_ticket",
     "new_ticket",
     "organizations",
     "quarantine",
     "reply_templates",
     "ticket",
     "ticket_list",
+    "ticket_moves",
 ]
