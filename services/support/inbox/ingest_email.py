@@ -25,6 +25,7 @@ from services.support.email.sending.record_bounce import record_bounce
 from services.support.inbox.classify_email import Decision, UrgentReply, classify_email
 from services.support.inbox.continued_tickets import link_continuation
 from services.support.inbox.email_context import EmailContext, read_context
+from services.support.inbox.erased_quotes import remove_erased_people
 from services.support.inbox.forwarded_bounces import find_bounces
 from services.support.inbox.received_email import ReceivedEmail, parse_received_email
 from services.support.inbox.reread_email import revise_decision
@@ -117,6 +118,8 @@ def _ingest(
     handled = _protect_sign_in_links(connection, email, handled, clock())
     failpoint("support.inbox.deciding")
     store_message(connection, mailbox, number, email, handled, clock)
+    if handled.ticket is not None:
+        remove_erased_people(connection, email, number, handled.ticket)
     return number, handled
 
 

@@ -105,11 +105,29 @@ def test_a_preview_changes_nothing_and_says_what_the_erasure_does(inbox, http):
     assert preview == http.delete("/contacts/C-1").json()
 
 
-def test_erasing_the_address_again_removes_a_quote_that_came_later(inbox, http):
+@pytest.mark.parametrize(
+    "quote",
+    [
+        QUOTE,
+        f"From: Anna Rossi <{ANNA}>\nSent: 23 November 2026 10:00\nTo: Support\nSubject: Export\n\n{HERS}",
+    ],
+)
+def test_a_quote_that_comes_later_is_removed_on_arrival(inbox, http, quote):
+    inbox.receive_one(email(f"Re: [{TICKET}]", "Me too.", sender=BEAT, message_id="<2@b.example>"))
     http.delete("/contacts/C-1")
-    beat_writes(inbox, join("Me too.", QUOTE))
-    assert http.post("/sender-erasures", json={"address": ANNA}).json()["redacted"] == 1
+    inbox.wait(60_000)
+    inbox.receive_one(
+        email(f"Re: [{TICKET}]", join("Any news?", quote), sender=BEAT, message_id="<3@b.example>")
+    )
     assert secrets_left(inbox) == []
+    assert inbox.rows(messages)[-1].text.startswith("Any news?")
+
+
+def test_somebody_who_writes_again_after_their_erasure_can_be_quoted(inbox, http):
+    http.delete("/contacts/C-1")
+    inbox.wait(60_000)
+    inbox.receive_one(email("Back", f"Write to {ANNA}.", message_id="<2@demo.example>"))
+    assert ANNA in inbox.rows(messages)[-1].text
 
 
 def test_two_erasures_at_once_both_take_effect_and_end_the_ticket_once(inbox, http):

@@ -22,7 +22,7 @@ _FROM = re.compile(
     r"|寄件者|差出人|送信元|mittente|nadawca|отправитель|expeditorul|saatja|gönderen)[\s*]*[:\uff1a](.*)",
     re.IGNORECASE,
 )
-_ADDRESS = re.compile(r"[\w.%+=-]{1,64}@[\w-]+(?:\.[\w-]+)+")
+ADDRESS = re.compile(r"[\w.%+=-]{1,64}@[\w-]+(?:\.[\w-]+)+")
 _WROTE = re.compile(r"\d.*<([^<>\s]+@[^<>\s]+)>[^<>]*:\s*$")
 """Matches a line like "On 3.11.2026, Anna <anna@demo.example> wrote:". Outlook for Mac begins forwards with
 such a line, as it does replies."""
@@ -52,7 +52,7 @@ def is_forward(raw: Raw, subject: str, text: str, ticket_subject: str = "") -> b
 def find_forwarded_sender(text: str) -> str | None:
     """The lower-case sender of the first email that is quoted in `text`, or None. Anybody can forge it."""
     for line in text.split("\n")[:_LINES_READ]:
-        if (found := _FROM.match(line[:300])) and (addresses := _ADDRESS.findall(found[1])):
+        if (found := _FROM.match(line[:300])) and (addresses := ADDRESS.findall(found[1])):
             return parse_address(addresses[-1].lower())
         if found := _WROTE.search(line[:300]):
             return parse_address(found[1].lower())

@@ -23,9 +23,19 @@ _DOUBTFUL = -1
 
 
 class QuotedPerson:
-    """A person's `addresses`, `names` and the texts of their `emails`, by which quotes are recognised."""
+    """A person's `addresses`, `names` and the texts of their `emails`, by which quotes are recognised.
+    `is_own_thread` means that the emails were erased from the ticket, so whatever stands below the person's
+    heading there is taken to be one of them."""
 
-    def __init__(self, addresses: Collection[str], names: Collection[str], emails: Iterable[str]) -> None:
+    def __init__(
+        self,
+        addresses: Collection[str],
+        names: Collection[str],
+        emails: Iterable[str],
+        *,
+        is_own_thread: bool = False,
+    ) -> None:
+        self._is_own_thread = is_own_thread
         # eva@example.com is not in a&eva@example.com, but it is in 'eva@example.com'.
         address = r"(?<!\w[&/=])" + address_pattern(addresses)[4:] if addresses else "(?!)"
         name = "|".join(map(re.escape, names)) or "(?!)"
@@ -89,10 +99,12 @@ class QuotedPerson:
                 if is_theirs[depth]:
                     yield from section.heading
                     # An unmarked quote may have answers inside it. Only the stored email tells them apart.
-                    if has_address and not (depth or is_stored or known == section.text):
+                    if has_address and not (
+                        depth or is_stored or known == section.text or self._is_own_thread
+                    ):
                         yield _DOUBTFUL
                         continue
-                    block = depth or None
+                    block = depth if depth or self._is_own_thread else None
             for n in body:
                 if block is None or _depth(lines[n]) < block:
                     break
