@@ -142,7 +142,7 @@ class QuotedHistory:
         it here or stood above it when it came. That email must be all the rest of the quote. A banner is text
         that no earlier sender wrote, or that also begins `top`, the text of the quoting email."""
         keys, latest, at = [section.keys[i] for i in quoted], self._latest, 0
-        if len(text := "".join(keys)) > _WITH_BANNER_MOST:
+        if len(text := "".join(keys)) > _WITH_BANNER_MOST or not section.heading:
             return []
         if latest.text.endswith(text) and len(latest.text) - len(text) in latest.breaks:
             return quoted

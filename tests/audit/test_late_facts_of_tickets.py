@@ -5,8 +5,10 @@ from __future__ import annotations
 import pytest
 
 from garant import events
+from services.sla.figures.account_month import read_account_month
 from shared.figures.late_wording import is_harmless, word_late_fact
 from tests.audit.test_late_facts import late
+from tests.figures.replicas import replica_of
 from tests.sla.projections.promises.test_corrected_ticket_rules import (
     MARKER,
     Desk,
@@ -16,6 +18,7 @@ from tests.sla.projections.promises.test_corrected_ticket_rules import (
     on,
 )
 from tests.sla.story import cancelled, instant, started
+from tests.sla.support_story import opened
 
 
 def worded(desk):
@@ -105,3 +108,21 @@ def test_moving_a_ticket_back_neither_adds_nor_hides_a_late_response(told_at, fa
     move_back(desk, "12:00")
     desk.do("12:00", events.FirstResponseSent("A-1", "T-3", instant(on("09:01"))))
     assert [one.ticket for one in late(desk)].count("T-3") == facts
+
+
+@pytest.mark.parametrize(("undone_at", "is_shown"), [("09:11", False), ("09:40", True)])
+def test_a_raise_that_is_undone_at_once_is_no_lowering(undone_at, is_shown):
+    desk = Desk()
+    desk.open("09:00", "limited")
+    desk.set(("09:10", "down"), (undone_at, "limited"))
+    desk.tell("12:00", events.FirstResponseSent)
+    assert bool(late(desk)) == is_shown
+
+
+def test_spam_is_not_taken_for_a_move_to_a_ticket_of_the_same_second():
+    desk = Desk()
+    desk.open("09:00")
+    desk.do("11:00", opened(on("09:00"), ticket="T-2"))
+    desk.tell("11:01", events.TicketWithdrawn, void=True)
+    month = read_account_month(replica_of(desk), "A-1", None, desk.now)
+    assert [(one.ticket, one.detail) for one in month.late_facts] == [("T-1", "spam")]

@@ -87,7 +87,7 @@ class TicketJournal:
         withdrawal alone, or a move to no customer, does not count: it must not hide a missed deadline.
         """
         received_at = old.opening.received_at
-        return any(
+        return not old.history.tickets[old.opening.ticket].void and any(
             (old.is_void and not new.is_void and (account != old.opening.account or new.opened > old.opened))
             or (new.opened > old.opened and abs(new.opened - old.withdrawn) <= _MOVE_MS)
             for account in self._replica.accounts_sharing(received_at)

@@ -30,6 +30,8 @@ from services.sla.projections.promises.deadlines import is_higher
 from shared.calendar import day_start
 
 GRACE_MS = 15 * MINUTE
+SLIP = "slip"
+"""The label of a lowering that undoes a raise within the grace time. It is no candidate."""
 _TOGETHER_MS = SECOND
 """The events of one command are recorded within this time of one another."""
 _NOT_THE_PROBES = ("state", "correction", "import")
@@ -124,6 +126,7 @@ def find_candidates(
 def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -> Iterator[tuple[Fact, str]]:
     """Yields each event with a label like "unanswered" (`LateFact.detail`), or "". See `find_candidates`."""
     severity: events.Severity = "limited"
+    left: tuple[str, int] = ("", 0)  # the severity before the last change, and when that was recorded
     is_answered, recent = False, list[events.RequestsCounted]()
     usage: dict[str, events.UsageCharged] = {}
     for fact in facts:
@@ -132,7 +135,10 @@ def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -
             case events.TicketOpened():
                 severity = event.severity
             case events.SeverityChanged():
-                detail, severity = "lowering" if is_higher(severity, event.severity) else "", event.severity
+                is_prompt = fact.recorded_at - min(left[1], event.at) <= GRACE_MS
+                if is_higher(severity, event.severity):
+                    detail = SLIP if event.severity == left[0] and is_prompt else "lowering"
+                left, severity = (severity, fact.recorded_at), event.severity
             case events.FirstResponseSent():
                 is_answered, detail = True, "merge" if isinstance(fact, _MergedResponse) else ""
             case events.TicketClosed() if not is_answered:

@@ -15,7 +15,15 @@ from garant.time import DAY
 from services.sla.late_facts.facts import Fact
 from services.sla.late_facts.outcomes import Outcome, ticket_outcome
 from services.sla.late_facts.rebuild import Withheld, rebuild_subscription
-from services.sla.late_facts.rule import GRACE_MS, Candidate, Step, find_candidates, find_details, offsets_of
+from services.sla.late_facts.rule import (
+    GRACE_MS,
+    SLIP,
+    Candidate,
+    Step,
+    find_candidates,
+    find_details,
+    offsets_of,
+)
 from services.sla.late_facts.shared_facts import SharedFacts
 from services.sla.projections.engine.history import History, InvalidEvent
 from services.sla.projections.engine.marker import effective_event
@@ -154,7 +162,7 @@ def replay_ticket(
     """
     history, opened = tickets.history, cast(events.TicketOpened, facts[0].event)
     learn(facts[0].offset)
-    name, closing, now = opened.ticket, None, history.recorded_at
+    name, closing, has_risen, now = opened.ticket, None, False, history.recorded_at
     history.recorded_at = facts[0].recorded_at
     history.rules_corrected = true.rules_corrected and facts[0].offset >= true.marker_offset
     opened = cast(events.TicketOpened, effective_event(history, opened, None))
@@ -188,9 +196,11 @@ def replay_ticket(
             event = replace(event, at=max(event.at, fact.recorded_at))
             if isinstance(event, events.TicketWithdrawn):
                 event = replace(event, void=False)
-        if isinstance(event, events.SeverityChanged) and (is_withheld or detail != "lowering"):
-            # Apply only rises: if an earlier lowering is withheld, a later "rise" may be a lowering.
-            if not is_higher(event.severity, history.tickets[name].severity):
+        if isinstance(event, events.SeverityChanged):
+            # If an earlier lowering is withheld, a later "rise" may be a lowering, and a slip undoes nothing.
+            may_fall = (detail == "lowering" and not is_withheld) or (detail == SLIP and has_risen)
+            has_risen = is_higher(event.severity, history.tickets[name].severity)
+            if not (has_risen or may_fall):
                 continue
         elif is_withheld and detail == "unanswered":
             closing = event

@@ -122,7 +122,7 @@ def reassign_ticket(
         old.kind,
         old.subject if in_help_desk else before.subject,
         new_id,
-        acknowledge=old.responded_at is None and not in_help_desk and not _is_from_machine(connection, old),
+        acknowledge=not (old.responded_at or home or in_help_desk or _is_from_machine(connection, old)),
         severity_is_assumed=before.severity_is_assumed and old.status == "open" and current == severity,
         is_moved=True,
         restores=home.ticket if home else None,

@@ -33,11 +33,11 @@ def test_of_replies_at_the_same_moment_one_goes_out(asked, url, authors):
     assert asked.sent_to() == [ANNA]
 
 
-def test_neither_a_repeat_nor_an_own_reply_is_a_conflict(asked, http):
-    assert [reply(http, "bea", key) for key in ("K-1", "K-2")] == [201, 201]
-    assert (reply(http, "max", "K-3"), reply(http, "max", "K-3", SEEN | {"replies": 2})) == (409, 201)
+def test_a_repeat_is_no_conflict_but_an_own_reply_from_elsewhere_is(asked, http):
+    assert [reply(http, "bea", key) for key in ("K-1", "K-2")] == [201, 409]
+    assert (reply(http, "max", "K-3"), reply(http, "max", "K-3", SEEN | {"replies": 1})) == (409, 201)
     asked.receive(ANNA, RE)
-    assert [reply(http, "bea", key) for key in ("K-1", "K-2", "K-4")] == [200, 200, 409]
+    assert [reply(http, "bea", key, SEEN | {"replies": 2}) for key in ("K-1", "K-4")] == [200, 409]
     assert reply(http, "bea", "K-4", seen=None) == 201
 
 

@@ -59,10 +59,10 @@ def explaining_conflict(request: RequestContext, ticket: str, field: str) -> Ite
         received = list_customer_emails(details)[seen.get("received", 0) :]
         replies = list_replies(details)[seen.get("replies", 0) :]
         if details.moved_to is not None:
-            request.form.refuse(field, "merged", ticket=ticket)
+            request.form.refuse(field, "continued", ticket=ticket)
         elif field == "remind_on":
             request.form.refuse(field, "remind_written_meanwhile")
-        elif replies := [one for one in replies if one.author != request.person.id]:
+        elif replies:
             who = request.who_and_when(replies[-1].author, replies[-1].created_at)
             request.form.refuse(field, "answered_meanwhile", **who)
         elif received:

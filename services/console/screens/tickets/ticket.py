@@ -71,7 +71,7 @@ def show(request: StaffRequest, ticket: str, answered: str = "", note: str = "")
     if (moved_to := details.moved_to) is not None:
         if request.form.errors or note:
             return show(request, moved_to, note=note)  # keeps the typed text
-        return request.redirect(_address(moved_to), request.locale.text("merged", ticket=ticket))
+        return request.redirect(_address(moved_to), request.locale.text("continued", ticket=ticket))
     changes = request.start(lambda: _read_changes(request, details))
     subscription = request.start(lambda: _find_subscription(request, details))
     others = request.start(lambda: _list_other_tickets(request, details))
