@@ -123,7 +123,7 @@ def erase_contact(contact: str, dry_run: bool, yes: bool) -> None:
 @click.option("--remove", "ids", multiple=True, metavar="ID", help="Remove this mention; may be repeated.")
 @json_option
 def list_mentions(name: str, account: str | None, ids: tuple[str, ...], as_json: bool) -> None:
-    """List or permanently remove mentions of a name in emails, notes and subjects."""
+    """List or permanently remove the mentions of a name."""
     support, query = with_long_timeout(SUPPORT), {"name": name, "account": account}
     result = support.call(REMOVE_MENTIONS, body={**query, "mentions": ids}) if ids else None
     _print_mentions(support.call(FIND_MENTIONS, body=query), as_json)
