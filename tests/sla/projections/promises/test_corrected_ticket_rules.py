@@ -169,6 +169,12 @@ def test_closed_time_counts_for_no_severity_and_around_the_clock_where_the_deadl
     assert desk.dues()[1] == "24 13:00"
 
 
+def test_closing_a_ticket_without_a_resolution_deadline_gives_no_verdict():
+    desk = Desk()
+    desk.open("09:00", "limited")
+    assert desk.tell("10:00", events.TicketClosed) + desk.tell("11:00", events.TicketReopened) == []
+
+
 def test_a_ticket_that_was_closed_late_stays_late():
     desk = Desk()
     desk.open("09:00")
@@ -272,6 +278,7 @@ def test_a_late_renewal_covers_an_open_ticket_from_then_on_with_all_its_work(ren
     lines = summarize(desk.do("10:00", renewal))
     assert lines[0] == "serious due 2026-11-23 14:00, at risk 2026-11-23 13:00 (1)"
     assert lines[1] in ("2026 used 120 of 300 by T-1", "2026 opens with 300, used 120")
+    assert desk.ticket().late_cover.covered_by == renewal.subscription
     assert (desk.ticket().subscription, desk.dues()[1]) == (renewal.subscription, "23 16:00")
     desk.set(("10:10", "moderate"))
     assert desk.dues() == ("24 10:00", "24 13:00")
@@ -298,6 +305,7 @@ def test_a_reopened_ticket_is_covered_by_the_subscription_that_still_serves_its_
     desk = lapsed(BUILT_IN)
     desk.tell("09:30", events.TicketClosed)
     desk.do("10:00", cancelled(None), started("S-2"), cancelled("2026-11-20"))
+    desk.do("10:10", cancelled("2026-11-20", "S-2"), cancelled(None, "S-2"))
     desk.tell("11:00", events.TicketReopened)
     assert desk.ticket().subscription == "S-2"
 
