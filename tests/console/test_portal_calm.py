@@ -107,16 +107,10 @@ def test_only_what_cost_the_customer_something_is_shown_in_full(portal):
         (2, [("serious", "down", {"response": 3})], ["first due"]),
     ],
 )
-@pytest.mark.parametrize("minutes", [15, 16])
-def test_only_a_deadline_that_moved_against_the_customer_is_named(first, moves, expected, minutes):
-    if len(moves) == 2 and minutes == 15:  # a slip that was undone
-        expected = []
+def test_only_a_deadline_that_moved_against_the_customer_is_named(first, moves, expected):
     changes = TicketChanges(
         first_deadlines={"response": first} if first else {},
-        severities=[
-            SeverityChange(at=number * minutes * 60_000, before=old, severity=new, deadlines=due)
-            for number, (old, new, due) in enumerate(moves)
-        ],
+        severities=[SeverityChange(at=0, before=old, severity=new, deadlines=due) for old, new, due in moves],
     )
     request = SimpleNamespace(locale=read_locale("en", "portal-pages"), name_severity=str, now=0, zone="UTC")
     assert re.findall("lowered|first due", " ".join(word_postponements(request, changes))) == expected

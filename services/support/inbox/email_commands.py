@@ -31,6 +31,7 @@ from services.support.email.reading.threads import (
 )
 from services.support.inbox.classify_email import classify_email, is_for_outsider
 from services.support.inbox.email_context import EmailContext, find_domain_accounts, read_referenced_tickets
+from services.support.inbox.erased_quotes import remove_erased_people
 from services.support.inbox.ingest_email import apply_decision
 from services.support.inbox.received_email import ReceivedEmail, parse_received_email
 from services.support.inbox.store import RELEASABLE
@@ -289,6 +290,8 @@ def _release_as_authenticated(
     reason = f"released: {decision.reason}"
     is_note = decision.is_note or decision.state == "automatic" or (is_by_staff and decision.state != "staff")
     _mark_released(connection, row, reason, handled.ticket, handled.contact, clock, is_note=is_note)
+    if handled.ticket is not None:
+        remove_erased_people(connection, settings, email, handled.ticket)
     return handled.ticket, decision.state == "opened" and restored is None
 
 

@@ -7,24 +7,30 @@ from sqlalchemy import Connection, select
 from services.support.email.reading.forwards import ADDRESS
 from services.support.email.reading.rewrite_email import Rewrite
 from services.support.inbox.received_email import ReceivedEmail
+from services.support.settings import SupportSettings
 from services.support.tables import ERASED, ERASURES, addresses, messages
-from services.support.tickets.full_text import index_ticket
 from services.support.tickets.people.quoted_person import REMOVED, QuotedPerson
-from services.support.tickets.people.stored_texts import rewrite_message
+from services.support.tickets.people.stored_texts import rewrite_ticket
+from services.support.tickets.people.thread_emails import read_thread_emails
+from shared.database import lock_name
 
 _ADDRESSES_MOST = 200
 
 
-def remove_erased_people(connection: Connection, email: ReceivedEmail, number: int, ticket: str) -> None:
-    """Take erased addresses, and the quotes under them, out of the stored email `number` of `ticket`.
+def remove_erased_people(
+    connection: Connection, settings: SupportSettings, email: ReceivedEmail, ticket: str
+) -> None:
+    """Take the erased addresses that `email` has brought into `ticket` out of it, with the quotes under them.
     Somebody who has come back as a contact, or has written in the ticket since, is left in."""
-    named = list(dict.fromkeys(ADDRESS.findall(email.parsed.text.lower())))[:_ADDRESSES_MOST]
-    if not named or not (erased := set(ERASURES.find(connection, named))):
+    found = (*email.parsed.recipients, *ADDRESS.findall(email.parsed.text))
+    named = list(dict.fromkeys(map(str.lower, found)))[:_ADDRESSES_MOST]
+    if not (erased := set(ERASURES.find(connection, named))):
         return
-    thread = connection.execute(select(messages.c.sender, messages.c.reason).filter_by(ticket=ticket)).all()
-    erased -= {(one.sender or "").lower() for one in thread}
+    for one in read_thread_emails(connection, settings, ticket):  # a web form names its writer in Reply-To
+        erased -= {one.sender, one.forwarded_sender, *one.reply_to}
     erased -= set(connection.scalars(select(addresses.c.address).where(addresses.c.address.in_(erased))))
     if erased:
-        quoted = QuotedPerson(erased, (), (), is_own_thread=any(one.reason == ERASED for one in thread))
-        rewrite_message(connection, number, Rewrite(quoted.remove_from, quoted.address, REMOVED))
-        index_ticket(connection, ticket)
+        lock_name(connection, ticket)
+        was_theirs = select(messages).filter_by(ticket=ticket, reason=ERASED).exists()
+        quoted = QuotedPerson(erased, (), (), is_own_thread=bool(connection.scalar(select(was_theirs))))
+        rewrite_ticket(connection, ticket, Rewrite(quoted.remove_from, quoted.address, REMOVED))

@@ -119,7 +119,7 @@ def _ingest(
     failpoint("support.inbox.deciding")
     store_message(connection, mailbox, number, email, handled, clock)
     if handled.ticket is not None:
-        remove_erased_people(connection, email, number, handled.ticket)
+        remove_erased_people(connection, settings, email, handled.ticket)
     return number, handled
 
 

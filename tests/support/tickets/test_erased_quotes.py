@@ -130,6 +130,22 @@ def test_somebody_who_writes_again_after_their_erasure_can_be_quoted(inbox, http
     assert ANNA in inbox.rows(messages)[-1].text
 
 
+def test_a_web_form_of_somebody_who_was_erased_can_be_answered(inbox, http):
+    http.delete("/contacts/C-1")
+    inbox.wait(60_000)
+    form = email(
+        "Form", f"From {ANNA}", sender="forms@garant.example", message_id="<2@x>", more=[f"Reply-To: {ANNA}"]
+    )
+    assert http.get(f"/tickets/{inbox.receive_one(form).ticket}").json()["recipient"]["address"] == ANNA
+
+
+def test_a_later_email_loses_an_erased_person_in_copy(inbox, http):
+    http.delete("/contacts/C-1")
+    inbox.wait(60_000)
+    beat_writes(inbox, "Me too.", 2, f"Cc: Anna Rossi <{ANNA}>")
+    assert secrets_left(inbox) == []
+
+
 def test_two_erasures_at_once_both_take_effect_and_end_the_ticket_once(inbox, http):
     beat_writes(inbox, join("Ask carla@other.example.", QUOTE))
     with ThreadPoolExecutor(3) as pool:

@@ -121,7 +121,7 @@ def test_no_email_brings_an_erased_person_back_until_staff_enter_them_again(drop
         assert dropped.answer(ticket) == {ANNA}
         assert not [one for one in dropped.show(ticket)["others"] if "ugo" in one]
     dropped.http.put("/contacts/C-7", json=ugo).raise_for_status()
-    assert [one for one in dropped.answer(ticket) if "ugo" in one]
+    assert [one for one in dropped.answer(dropped.receive(ANNA, "Again", header).ticket) if "ugo" in one]
 
 
 def test_an_erased_person_no_longer_writes_for_the_customer_of_their_domain(desk):

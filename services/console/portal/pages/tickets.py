@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import pairwise
 from typing import Any, get_args
 
 from fastapi import APIRouter, HTTPException
@@ -14,7 +13,6 @@ from garant.client import RequestRefused, quote_path
 from garant.client.endpoint import Endpoint
 from garant.client.status.account_month import GET_PORTAL_CHANGES, TicketChanges
 from garant.client.support.portal import GET_OWN_TICKET, LIST_OWN_TICKETS, OPEN_OWN_TICKET, OwnTicket
-from garant.time import MINUTE
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.lists import PAGE_LENGTH, After
 from shared.figures.late_wording import late_locale
@@ -25,8 +23,6 @@ from shared.web.refusals import ignore_refusal
 ROUTES = APIRouter(prefix="/tickets")
 
 _NAMED_MOST = 200
-_SLIP_MS = 15 * MINUTE
-"""A change of severity that is undone within this time is a slip, which gave nobody more time."""
 
 
 @ROUTES.get("")
@@ -80,16 +76,10 @@ def word_postponements(request: CustomerContext, changes: TicketChanges | None) 
         return []
     rank, name, shared = get_args(Severity).index, request.name_severity, late_locale(request.locale.language)
     latest = {kind: at for one in changes.severities for kind, at in one.deadlines.items()}
-    slips = [
-        one
-        for first, second in pairwise(changes.severities)
-        if second.severity == first.before and second.at - first.at <= _SLIP_MS
-        for one in (first, second)
-    ]
     return [
         request.locale.text("severity_lowered", old=name(one.before), new=name(one.severity))
         for one in changes.severities
-        if one.deadlines and rank(one.severity) > rank(one.before) and one not in slips
+        if one.deadlines and rank(one.severity) > rank(one.before)
     ] + [
         shared.text(f"first_{kind}_due", time=request.locale.recent(first, request.now, request.zone))
         for kind, first in sorted(changes.first_deadlines.items(), reverse=True)
