@@ -110,13 +110,29 @@ def test_moving_a_ticket_back_neither_adds_nor_hides_a_late_response(told_at, fa
     assert [one.ticket for one in late(desk)].count("T-3") == facts
 
 
-@pytest.mark.parametrize(("undone_at", "is_shown"), [("09:11", False), ("09:40", True)])
-def test_a_raise_that_is_undone_at_once_is_no_lowering(undone_at, is_shown):
+@pytest.mark.parametrize(
+    ("undone_at", "by_staff", "is_shown"),
+    [("09:11", True, False), ("09:11", False, True), ("09:40", True, True)],
+)
+def test_a_raise_by_staff_that_is_undone_at_once_is_no_lowering(undone_at, by_staff, is_shown):
     desk = Desk()
     desk.open("09:00", "limited")
+    raised_at = len(desk.entries)
     desk.set(("09:10", "down"), (undone_at, "limited"))
     desk.tell("12:00", events.FirstResponseSent)
-    assert bool(late(desk)) == is_shown
+    assert bool(late(desk, stated=[raised_at] * by_staff)) == is_shown
+
+
+@pytest.mark.parametrize("moved_at", ["09:55", "11:00"])
+def test_moving_a_ticket_back_hides_no_lowering(moved_at):
+    desk = Desk()
+    desk.open("09:00", "moderate")
+    desk.set(("09:10", "down"), ("09:50", "moderate"))
+    move_back(desk, moved_at)
+    desk.tell("12:00", events.FirstResponseSent, ticket="T-3")
+    assert [(one.detail, one.missed_before) for one in late(desk) if one.ticket == "T-3"] == [
+        ("lowering", True)
+    ]
 
 
 def test_spam_is_not_taken_for_a_move_to_a_ticket_of_the_same_second():

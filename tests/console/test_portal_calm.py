@@ -103,6 +103,7 @@ def test_only_what_cost_the_customer_something_is_shown_in_full(portal):
         (2, [("serious", "down", {"response": 1})], []),
         (None, [("down", "serious", {})], []),
         (None, [("serious", "down", {"response": 1}), ("down", "serious", {"response": 2})], ["lowered"]),
+        (None, [("down", "serious", {"response": 3}), ("serious", "down", {"response": 2})], []),
         (2, [], ["first due"]),  # the ticket went to a subscription with other terms
         (2, [("serious", "down", {"response": 3})], ["first due"]),
     ],

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import pairwise
 
 from msgspec import Struct
 
@@ -12,6 +13,7 @@ from garant.events import FirstResponseSent, SeverityChanged, TicketOpened, Tick
 from garant.time import MINUTE
 from services.sla.figures.replica import JournalReplica
 from services.sla.late_facts.facts import Fact
+from services.sla.late_facts.rule import SLIP, find_details
 from services.sla.late_facts.tickets import rebuild_ticket
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.tickets import Tickets
@@ -121,7 +123,7 @@ def _has_response_of(new: _Ticket, old: _Ticket) -> bool:
 
 def _replay_severities(ticket: _Ticket) -> Iterator[tuple[SeverityChange | None, dict[str, int]]]:
     """Yields (None, promised deadlines) for the opening, then (change, promised deadlines after it) for each
-    change of severity. The deadlines are in ms, under the keys "response" and "resolution"."""
+    change of severity, except a slip. The deadlines are in ms, under "response" and "resolution"."""
     history, before = ticket.history, ticket.opening.severity
     state = history.tickets[ticket.opening.ticket]
     terms = Tickets(history).terms_of(state) if state.covered else None
@@ -134,8 +136,19 @@ def _replay_severities(ticket: _Ticket) -> Iterator[tuple[SeverityChange | None,
         return {kind: one.due_at for kind, one in both.items() if one and one.due_at < NEVER}
 
     yield None, read_deadlines(1, state.late_cover.recorded_at if state.late_cover else ticket.opened)
+    changes = [one for one in find_details(ticket.facts) if isinstance(one[0].event, SeverityChanged)]
+    slips = {
+        one.offset
+        for (first, _), (then, detail) in pairwise(changes)
+        if detail == SLIP
+        for one in (first, then)
+    }
     for count, fact in enumerate(ticket.facts, 1):
-        if isinstance(event := fact.event, SeverityChanged) and event.severity != before:
+        if (
+            isinstance(event := fact.event, SeverityChanged)
+            and event.severity != before
+            and fact.offset not in slips
+        ):
             old, new = (read_deadlines(one, fact.recorded_at) for one in (count - 1, count))
             moved = {kind: new.get(kind) for kind in old | new if old.get(kind) != new.get(kind)}
             yield SeverityChange(at=event.at, before=before, severity=event.severity, deadlines=moved), new

@@ -31,7 +31,8 @@ from shared.calendar import day_start
 
 GRACE_MS = 15 * MINUTE
 SLIP = "slip"
-"""The label of a lowering that undoes a raise within the grace time. It is no candidate."""
+"""The label of a lowering that undoes a raise by staff within the grace time. It is no candidate. A raise
+by a customer's email or by an outage has no author."""
 _TOGETHER_MS = SECOND
 """The events of one command are recorded within this time of one another."""
 _NOT_THE_PROBES = ("state", "correction", "import")
@@ -126,7 +127,10 @@ def find_candidates(
 def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -> Iterator[tuple[Fact, str]]:
     """Yields each event with a label like "unanswered" (`LateFact.detail`), or "". See `find_candidates`."""
     severity: events.Severity = "limited"
-    left: tuple[str, int] = ("", 0)  # the severity before the last change, and when that was recorded
+    left: tuple[str, int] = (
+        "",
+        0,
+    )  # the severity before the last change by staff, and when that was recorded
     is_answered, recent = False, list[events.RequestsCounted]()
     usage: dict[str, events.UsageCharged] = {}
     for fact in facts:
@@ -138,7 +142,7 @@ def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -
                 is_prompt = fact.recorded_at - min(left[1], event.at) <= GRACE_MS
                 if is_higher(severity, event.severity):
                     detail = SLIP if event.severity == left[0] and is_prompt else "lowering"
-                left, severity = (severity, fact.recorded_at), event.severity
+                left, severity = (severity if fact.author else "", fact.recorded_at), event.severity
             case events.FirstResponseSent():
                 is_answered, detail = True, "merge" if isinstance(fact, _MergedResponse) else ""
             case events.TicketClosed() if not is_answered:

@@ -60,8 +60,9 @@ class TicketFacts:
     of a successor. `contract` has the possible late facts among the events of the subscription and the terms.
 
     Moving a ticket withdraws it and opens a new ticket with the same time of receipt. `moved` has the
-    events of such withdrawn tickets, by that time. A new ticket that opens with a lower severity counts as
-    a lowering, and one that repeats a timely response has not backdated it.
+    events of such withdrawn tickets, by that time. A new ticket counts as a lowering if it opens with a
+    lower severity, or restores a ticket that was lowered. If it repeats a timely response, it has not
+    backdated that.
     """
 
     def __init__(
@@ -92,12 +93,19 @@ class TicketFacts:
             or self._count_work(one.stated_at) != self._count_work(one.fact.recorded_at)
         ]
         self._first_severity = opened.severity
+        self._home: TicketFacts | None = None
+        known = shared.history.tickets
         for its in earlier:
-            severity = cast(events.TicketOpened, its[0].event).severity
-            if is_higher(severity, self._first_severity):
-                self._first_severity = severity
-        if self._first_severity != opened.severity:
+            first = cast(events.TicketOpened, its[0].event)
+            if first.ticket == opened.restores and _have_one_subscription(known, first.ticket, opened.ticket):
+                self._home = TicketFacts(shared, true, its, own, [], moved)
+            if is_higher(first.severity, self._first_severity):
+                self._first_severity = first.severity
+        if self._home.lowerings if self._home else self._first_severity != opened.severity:
             self.candidates.append(Candidate("severity", facts[0].recorded_at, facts[0], "lowering"))
+        self.lowerings: frozenset[int] = offsets_of(
+            one for one in self.candidates if one.detail == "lowering"
+        )
         # A withheld change applies from the next midnight, so it cannot reach a ticket two days later.
         self.candidates += [
             one
@@ -121,6 +129,11 @@ class TicketFacts:
                     history.subscriptions[subscription.subscription] = subscription
 
             severity = self._first_severity if offset in withheld else None
+            if self._home and severity:
+                home = history.tickets[self._home.opened.ticket] = self._home.replay(
+                    self._home.lowerings
+                ).ticket
+                severity = home.severity
             emitted = replay_ticket(Tickets(history), learn, self._facts, withheld, shared.history, severity)
             ticket = history.tickets[name]
             late = (
@@ -235,6 +248,10 @@ def rebuild_ticket(facts: Sequence[Fact], true: History, terms: ResponseTerms, n
 
     replay_ticket(UnderTerms(history), learn, facts, (), true)
     return history.tickets[name]
+
+
+def _have_one_subscription(known: Mapping[str, TicketHistory], *names: str) -> bool:
+    return all(name in known for name in names) and len({known[name].subscription for name in names}) == 1
 
 
 def _is_due(deadline: TicketHistory | Resolution | None, now: int) -> bool:

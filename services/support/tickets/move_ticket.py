@@ -111,7 +111,9 @@ def reassign_ticket(
         covered_by = requester.subscription or "no subscription"
         raise InvalidRequest(f"ticket {ticket} already belongs to account {account} and {covered_by}")
     in_help_desk = is_from_help_desk(old.origin)
-    severity, changes = _read_changes(connection, old, home)
+    # Another subscription has other deadlines.
+    restored = home if home and home.subscription in (None, requester.subscription) else None
+    severity, changes = _read_changes(connection, old, restored)
     # An outage of the wrong customer says nothing about this customer's request.
     current = before.severity if before.severity_is_assumed and old.outage else old.severity
     opening = NewTicket(
@@ -125,7 +127,7 @@ def reassign_ticket(
         acknowledge=not (old.responded_at or home or in_help_desk or _is_from_machine(connection, old)),
         severity_is_assumed=before.severity_is_assumed and old.status == "open" and current == severity,
         is_moved=True,
-        restores=home.ticket if home else None,
+        restores=restored.ticket if restored else None,
     )
     new, _ = open_ticket(connection, opening, clock)
     for change in changes:
@@ -264,6 +266,9 @@ def _read_changes(
         responses = [one for one in changes if isinstance(one, events.FirstResponseSent)]
         status = [one for one in changes if isinstance(one, _StatusChange)][-1:]
         return home.severity, [*responses, *status, *(one for one in away if one.at > left_at)]
+    while opened.restores:  # its earlier changes of severity were not repeated
+        opened, *earlier = read(opened.restores)
+        changes = [*(one for one in earlier if isinstance(one, events.SeverityChanged)), *changes]
     # A help desk reports a reply and a new severity with one time, so then their order decides.
     waiting = list(takewhile(lambda one: not isinstance(one, events.FirstResponseSent), changes))
     early = [

@@ -12,6 +12,7 @@ from services.sla.figures.report_months import tally_account
 from services.support.tables import outgoing_emails
 from services.support.tickets.merge_tickets import decide_merge
 from tests.figures.replicas import replica_of
+from tests.sla.story import started
 from tests.support.helper import STAFF, email
 from tests.support.tickets.test_moved_ticket_figures import NOVEMBER, responses
 from tests.support.tickets.test_resolutions import TICKET, Desk
@@ -227,7 +228,24 @@ def test_a_ticket_that_is_moved_back_has_the_deadlines_that_it_had(desk, http, s
         http.post(f"/tickets/{ticket}/{path}", json=at | ({"severity": severity} if severity else {}))
     fields = {"due_at", "response", "severity", "resolution", "resolution_due_at", "status"}
     before = desk.wait(MINUTE, ticket).model_dump(include=fields)
-    for account in ("A-2", "A-1"):
+    seen = {"A-1": before}
+    for account in ("A-2", "A-1", "A-2"):
         ticket = http.post(f"/tickets/{ticket}/assign", json={"account": account}).json()["ticket"]
-        after = desk.wait(MINUTE, ticket)
-    assert after.model_dump(include=fields) == before
+        after = desk.wait(MINUTE, ticket).model_dump(include=fields)
+        assert after == seen.setdefault(account, after)
+
+
+@ON_SQLITE
+@pytest.mark.parametrize("way", [["A-2"], ["A-2", "A-1"]])
+def test_a_ticket_that_returns_to_another_subscription_keeps_its_raise(desk, http, way):
+    other = started("S-9")
+    desk.story.record(other)
+    desk.consume(other)
+    ticket = write(desk, 0, "[moderate] Slow")
+    desk.wait(3 * HOUR)
+    http.post(f"/tickets/{ticket}/severity", json={"severity": "down"})
+    http.post(f"/tickets/{ticket}/response", json={})
+    for body in (*({"account": one} for one in way), {"account": "A-1", "subscription": "S-9"}):
+        desk.wait(MINUTE)
+        ticket = http.post(f"/tickets/{ticket}/assign", json=body).json()["ticket"]
+    assert desk.wait(MINUTE, ticket).response == "met"

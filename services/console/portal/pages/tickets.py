@@ -80,6 +80,7 @@ def word_postponements(request: CustomerContext, changes: TicketChanges | None) 
         request.locale.text("severity_lowered", old=name(one.before), new=name(one.severity))
         for one in changes.severities
         if one.deadlines and rank(one.severity) > rank(one.before)
+        if changes.first_deadlines or one is changes.severities[-1]  # otherwise it was taken back
     ] + [
         shared.text(f"first_{kind}_due", time=request.locale.recent(first, request.now, request.zone))
         for kind, first in sorted(changes.first_deadlines.items(), reverse=True)
