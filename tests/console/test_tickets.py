@@ -177,6 +177,9 @@ def test_a_ticket_is_handled_by_keyboard(page: Page) -> None:
     keys.press("w")
     keys.type("5")
     keys.press("Enter")
+    expect(page.get_by_label("Type of ticket")).to_be_focused()
+    for key in ("b", "Tab", "Enter"):
+        keys.press(key)
     expect(page.get_by_text("Anna logged 5 min")).to_be_visible()
     keys.press("Escape")
     keys.press("x")
@@ -186,7 +189,7 @@ def test_a_ticket_is_handled_by_keyboard(page: Page) -> None:
 
     assert [url.endswith("/reply") for url in sent].count(True) == 1
     events = read_ticket(ticket)["events"]
-    assert [one["author"] for one in events] == [None, *["anna"] * 5]
+    assert [one["author"] for one in events] == [None, *["anna"] * 6]
     eventually(lambda: all(one["published_at"] for one in read_ticket(ticket)["events"]))
 
 
@@ -432,7 +435,7 @@ def test_two_tickets_about_the_same_matter_become_one(page: Page) -> None:
     page.get_by_label("Reply to").press_sequentially("Try again, please.")
     api_client.SUPPORT.post(f"/tickets/{third}/merge", {"ticket": first})
     page.get_by_role("button", name="Send and wait for customer").click()
-    expect(page.get_by_role("alert")).to_have_text(f"Ticket {third} was merged into this one.")
+    expect(page.get_by_role("alert")).to_have_text(f"Ticket {third} continues here.")
     expect(page.get_by_label("Reply to")).to_have_value("Try again, please.")
     page.get_by_role("button", name="Send and wait for customer").click()
     return_after_reply(page)
