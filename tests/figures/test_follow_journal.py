@@ -7,7 +7,6 @@ import contextlib
 from datetime import date
 
 import pytest
-from msgspec import UNSET
 
 from garant.errors import Unavailable
 from garant.events import terms_event
@@ -20,7 +19,7 @@ from services.sla.runtime.sla_snapshots import Snapshot
 from services.sla.runtime.state_store import StateStore
 from services.status.figures.follow_journal import follow_journal
 from shared.database import wall_clock
-from shared.kafka.publish import publish_events, service_broker
+from shared.kafka.publish import service_broker
 from shared.topics import JOURNAL, SLA_STATE
 from tests.ordered_producer import ordered_producer
 from tests.sla.story import Story, changed, november, started
@@ -109,11 +108,9 @@ async def test_a_damaged_journal_stops_the_figures_and_nothing_else(topics):
             pass
 
 
-async def test_the_answer_about_the_built_in_terms_outlives_the_snapshot_of_an_earlier_release(topics):
+async def test_the_answer_about_the_built_in_terms_comes_with_the_snapshot(topics):
     story, first = story_with("A-1"), terms_event("1", date(2027, 1, 1), False, BUILT_IN, False)
     story.record(first)
-    story.projection.history.terms.built_in_applied = UNSET
-    await publish_events(topics, [first], "test")
     write_journal(topics, story.entries)
     await save_snapshot(topics, story)
     async with following(topics) as (replica, applied):

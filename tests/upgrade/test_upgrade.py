@@ -86,6 +86,10 @@ def test_the_backup_of_a_release_is_restored_and_goes_on(
         garant("archive", "align", "billing", "--last-invoice", last)
         garant("archive", "align", "support")
         with in_environment(environment), running(environment):
+            # Credits that only Kafka has are held until the status service has replayed the journal.
+            credits = [one for one in before if one.endswith("/credits")]
+            held = repr({one: before[one] for one in credits}).count("'unconfirmed'")
+            eventually(lambda: repr(read_answers(credits)).count("'unconfirmed'") <= held)
             assert list(find_losses(before, read_answers(before))) == []
             check_that_it_goes_on(garant, before)
             if release == "0.1.0":

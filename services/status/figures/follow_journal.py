@@ -14,7 +14,6 @@ from contextvars import copy_context
 import structlog
 from aiokafka import TopicPartition
 from aiokafka.errors import KafkaError
-from msgspec import UNSET
 
 from garant.errors import OperatorError
 from services.sla.checkpoints.saved_facts import read_saved_facts
@@ -30,8 +29,6 @@ from shared.kafka.permissions import permission_missing
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import follow_partitions, list_partitions
 from shared.settings import KafkaSettings
-from shared.terms.follower import read_published_records
-from shared.terms.store import judge_records
 from shared.topics import JOURNAL, SLA_STATE
 
 log = structlog.get_logger()
@@ -101,22 +98,10 @@ async def _read_snapshots(replica: JournalReplica, kafka: KafkaSettings) -> list
             stores = [StateStore(kafka, SLA_STATE, STATE_VERSION, each.partition) for each in partitions]
             snapshots = [await store.restore(decode_snapshot) for store in stores]
             histories = [snapshot.history for snapshot in snapshots if snapshot is not None]
-            await asyncio.to_thread(_restore_built_in_answer, histories, kafka)
     except (KafkaError, OperatorError, OSError, TimeoutError) as error:
         log.warning("status.figures.no-snapshots", why=str(error), next="reads the whole journal")
         return []
     return histories
-
-
-def _restore_built_in_answer(histories: list[History], kafka: KafkaSettings) -> None:
-    """Fills in `built_in_applied`, which snapshots of earlier releases lack. That flag says whether the
-    built-in terms applied before the first published terms."""
-    if unsure := [
-        one.terms for one in histories if one.terms.accepted and one.terms.built_in_applied is UNSET
-    ]:
-        published = judge_records(read_published_records(kafka))
-        for terms in unsure:
-            terms.built_in_applied = published.built_in_applied
 
 
 def _read_facts(kafka: KafkaSettings) -> dict[int, Facts]:
