@@ -347,8 +347,9 @@ def _find_repeated_subjects(
     pattern = re.compile(rf"{after_prefix}|(?<=\] )(?:{choices})(?= \[|$)", re.MULTILINE)
     c, ids, answering = messages.c, ticket_message_ids.c, set()
     openers = select(c.message, c.ticket, c.subject).filter_by(state="opened")
-    for row in select_in(connection, openers, c.ticket, find_tickets_with(connection, own) - subjects):
-        if pattern.search(row.subject or ""):
+    has_prefix = c.subject.contains(": ") | c.subject.contains("] ")
+    for row in connection.execute(openers.where(has_prefix)).all():
+        if row.ticket not in subjects and pattern.search(row.subject):
             email = parse_email(read_raw_message(connection, row.message))
             digests = map(message_id_digest, email.references)
             answered = [one.ticket for one in select_in(connection, select(ids.ticket), ids.digest, digests)]
