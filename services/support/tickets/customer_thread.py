@@ -97,7 +97,7 @@ def list_shared_emails(
     earlier = (
         select(tickets.c.ticket).filter_by(account=ticket.account).where(tickets.c.moved_to.is_not(None))
     )
-    its_own = set(connection.scalars(earlier)) if away else set()
+    its_own = {None, ticket.ticket, *(connection.scalars(earlier) if away else ())}  # None: it never moved
 
     def was_here(written_on: str | None, *times: int | None) -> bool:
         return written_on in its_own or not any(at in span for at in filter(None, times) for span in away)

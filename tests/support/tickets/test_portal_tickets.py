@@ -149,6 +149,17 @@ def test_a_ticket_that_is_moved_back_has_the_requester_whom_staff_chose(desk):
 
 
 @ON_SQLITE
+def test_own_emails_stay_visible_when_a_ticket_from_another_customer_is_merged_in(desk):
+    desk.receive(ANNA, "Slow export", text="Question")
+    theirs = desk.receive(CARLA, "secret subject", f"Cc: {ANNA}", text="secret").ticket
+    moved = later(desk).post(f"/tickets/{theirs}/assign", account="A-1")["ticket"]
+    for ticket, due_at in ((FIRST, "2026-11-27T10:00:00Z"), (moved, "2026-11-27T12:00:00Z")):
+        set_deadline(desk.inbox.engine, ticket, due_at, None)
+    assert later(desk).post(f"/tickets/{moved}/merge", ticket=FIRST)["ticket"] == FIRST
+    assert thread(desk) == [(False, "Question")]
+
+
+@ON_SQLITE
 def test_another_customers_ticket_that_was_merged_in_stays_hidden_when_the_ticket_returns(desk):
     desk.receive(ANNA, "Slow export", text="Question")
     theirs = desk.receive(CARLA, "secret subject", f"Cc: {ANNA}", text="secret").ticket
