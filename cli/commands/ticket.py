@@ -329,7 +329,7 @@ def log_work(
     MINUTES is a number, or a duration such as 1.5h or 1:30.
     """
     body = {"minutes": minutes, "entry": entry, "at": at, **more}
-    if body["kind"] is None and sys.stdin.isatty() and sys.stdout.isatty():
+    if body["kind"] is None and is_interactive():
         details = SUPPORT.call(GET_TICKET, ticket)
         if details.kind == "unclassified" and details.has_quota:
             body["kind"] = click.prompt("Only `account` uses up the quota. Kind of ticket", type=_KINDS)

@@ -110,7 +110,7 @@ def _encode_tickets(history: History) -> dict[str, bytes]:
 
 
 def uncovered_key(account: str) -> str:
-    """The name under which the account's unanswered, uncovered tickets are kept, which may yet be late."""
+    """The checkpoint's key for the account's unanswered, uncovered tickets. They may still earn a credit."""
     return f"uncovered/{account}"
 
 

@@ -30,6 +30,7 @@ from services.sla.late_facts.service_times import (
 from services.sla.late_facts.shared_facts import SharedFacts
 from services.sla.late_facts.tickets import TicketFacts
 from services.sla.projections.engine.history import History
+from services.sla.projections.engine.marker import without_new_fields
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.periods import month_name
 from services.sla.projections.measures.subscriptions import SubscriptionHistory, all_targets
@@ -101,7 +102,7 @@ def _without_ignored_fields(fact: Fact, history: History) -> Fact:
     is_corrected = history.rules_corrected and fact.offset > history.marker_offset
     if is_corrected or not isinstance(fact.event, events.TicketWithdrawn):
         return fact
-    return replace(fact, event=replace(fact.event, merged_into=None, void=False))
+    return replace(fact, event=without_new_fields(fact.event))
 
 
 class _Finder:

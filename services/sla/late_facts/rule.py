@@ -127,10 +127,8 @@ def find_candidates(
 def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -> Iterator[tuple[Fact, str]]:
     """Yields each event with a label like "unanswered" (`LateFact.detail`), or "". See `find_candidates`."""
     severity: events.Severity = "limited"
-    left: tuple[str, int] = (
-        "",
-        0,
-    )  # the severity before the last change by staff, and when that was recorded
+    changed_at = 0  # when the last change of severity was recorded (ms)
+    undo_to: events.Severity | None = None  # the severity before that change, if staff made it
     is_answered, recent = False, list[events.RequestsCounted]()
     usage: dict[str, events.UsageCharged] = {}
     for fact in facts:
@@ -139,10 +137,11 @@ def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -
             case events.TicketOpened():
                 severity = event.severity
             case events.SeverityChanged():
-                is_prompt = fact.recorded_at - min(left[1], event.at) <= GRACE_MS
+                is_prompt = fact.recorded_at - min(changed_at, event.at) <= GRACE_MS
                 if is_higher(severity, event.severity):
-                    detail = SLIP if event.severity == left[0] and is_prompt else "lowering"
-                left, severity = (severity if fact.author else "", fact.recorded_at), event.severity
+                    detail = SLIP if event.severity == undo_to and is_prompt else "lowering"
+                undo_to = severity if fact.author else None
+                severity, changed_at = event.severity, fact.recorded_at
             case events.FirstResponseSent():
                 is_answered, detail = True, "merge" if isinstance(fact, _MergedResponse) else ""
             case events.TicketClosed() if not is_answered:

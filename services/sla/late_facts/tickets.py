@@ -130,10 +130,8 @@ class TicketFacts:
 
             severity = self._first_severity if offset in withheld else None
             if self._home and severity:
-                home = history.tickets[self._home.opened.ticket] = self._home.replay(
-                    self._home.lowerings
-                ).ticket
-                severity = home.severity
+                home = self._home.replay(self._home.lowerings).ticket
+                history.tickets[self._home.opened.ticket], severity = home, home.severity
             emitted = replay_ticket(Tickets(history), learn, self._facts, withheld, shared.history, severity)
             ticket = history.tickets[name]
             late = (

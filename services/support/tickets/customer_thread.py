@@ -54,8 +54,8 @@ def read_own_subjects(connection: Connection, account: str, own: Sequence[Row[An
 def _find_foreign_stays(
     connection: Connection, account: str, own: Sequence[Row[Any]]
 ) -> dict[str, list[tuple[Row[Any] | None, Row[Any]]]]:
-    """Map each of the account's tickets to the other customers' tickets that went into it, if any. Each of
-    those comes after the account's own ticket that it had been before, or after None.
+    """Map each of the account's tickets to the other customers' tickets that went into it, if any. Each entry
+    is a pair: the account's own ticket that was moved away (None if there was none), and the other's ticket.
 
     `moved_to` has no index, so the search relies on two facts. A move to another account creates a new ticket
     with the same `received_at` and `origin`. A merge into an existing ticket never crosses accounts.

@@ -231,7 +231,7 @@ def _list_people_of(
     connection: Connection, home: Row[Any], new: str, named: set[tuple[str, int]]
 ) -> set[str]:
     """The addresses that were in the ticket `home` when it was moved away. `named` has each address in the
-    emails of its successor `new`, with the email's number."""
+    emails of the returned ticket `new`, with the email's number."""
     m, o, left_at = messages.c, outgoing_emails.c, find_move_time(connection, home)
     is_early = (m.ticket == new) & (func.coalesce(m.decided_at, m.ingested_at) <= left_at)
     others = tickets.c.account.not_in((home.account, NO_CUSTOMER))
@@ -260,10 +260,10 @@ def _read_changes(
         return [one for text in texts if isinstance(one := decode_event(text.encode()), _Repeated)]
 
     opened, *changes = read((home or old).ticket)
+    responses = [one for one in changes if isinstance(one, events.FirstResponseSent)]
     if home is not None:
         _, *away = read(old.ticket, c.idempotency_key.is_distinct_from(OUTAGE_RAISE_KEY + old.ticket))
         left_at = find_move_time(connection, home)
-        responses = [one for one in changes if isinstance(one, events.FirstResponseSent)]
         status = [one for one in changes if isinstance(one, _StatusChange)][-1:]
         return home.severity, [*responses, *status, *(one for one in away if one.at > left_at)]
     while opened.restores:  # its earlier changes of severity were not repeated
@@ -281,7 +281,6 @@ def _read_changes(
         [(opened.received_at, opened.severity), *((one.at, one.severity) for one in early)]
     )
     rising = [events.SeverityChanged(old.account, old.ticket, one, Instant(at)) for at, one in raises]
-    responses = [one for one in changes if isinstance(one, events.FirstResponseSent)]
     return severity, [*rising, *responses, *(one for one in changes if one not in (*early, *responses))]
 
 

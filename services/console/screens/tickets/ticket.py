@@ -71,14 +71,14 @@ def show(request: StaffRequest, ticket: str, answered: str = "", note: str = "")
     if (moved_to := details.moved_to) is not None:
         if request.form.errors or note:
             return show(request, moved_to, note=note)  # keeps the typed text
-        return request.redirect(_address(moved_to), request.locale.text("continued", ticket=ticket))
+        return request.redirect(ticket_address(moved_to), request.locale.text("continued", ticket=ticket))
     changes = request.start(lambda: _read_changes(request, details))
     subscription = request.start(lambda: _find_subscription(request, details))
     others = request.start(lambda: _list_other_tickets(request, details))
     response = request.render(
         "ticket.html",
         ticket=details,
-        address=_address(ticket),
+        address=ticket_address(ticket),
         timeline=read_timeline(details, letterhead=request.profile.company),
         pictures=PICTURES,
         templates=reply_form.fill_templates(request, details),
@@ -110,7 +110,9 @@ def show(request: StaffRequest, ticket: str, answered: str = "", note: str = "")
     if answered:
         # Replace the whole page, so that no form keeps the answered ticket's text or files. Drop the query
         # from the URL, since drafts are stored by URL.
-        response.headers.update({"HX-Reswap": "outerHTML show:window:top", "HX-Push-Url": _address(ticket)})
+        response.headers.update(
+            {"HX-Reswap": "outerHTML show:window:top", "HX-Push-Url": ticket_address(ticket)}
+        )
     return response
 
 
@@ -118,7 +120,7 @@ def _link_back(request: RequestContext, answered: str) -> dict[str, Any]:
     """Returns the notice that ticket `answered` got its reply, with a link, for the next ticket's page."""
     if not is_id(answered):
         return {}
-    link = Markup('<a href="{}">{}</a>').format(_address(answered), answered)
+    link = Markup('<a href="{}">{}</a>').format(ticket_address(answered), answered)
     text = request.locale.markup("reply_sent_next", ticket=link)
     # With the focus here and not in the reply's field, the shortcuts work at once.
     return {"notice": Markup('<span tabindex="-1" autofocus>{}</span>').format(text)}
@@ -207,12 +209,14 @@ def reply(request: StaffRequest, ticket: str) -> Response:
                 request.support.call(CHANGE_STATUS, ticket, "close", body={})
             request.announce("tickets", ticket)
             if any(request.form.values.get(one, "").strip() for one in ("minutes", "description", "note")):
-                return request.redirect(_address(ticket), request.locale.text("reply_sent_rest_not"))
+                return request.redirect(ticket_address(ticket), request.locale.text("reply_sent_rest_not"))
             if "keep_open" not in answer:
                 with ignore_refusal(404):  # no other ticket needs a reply
                     following = request.support.call(GET_NEXT_TICKET, after=ticket)
-                    return request.redirect(f"{_address(following.ticket)}?answered={quote_path(ticket)}")
-            return request.redirect(_address(ticket), request.locale.text("reply_sent"))
+                    return request.redirect(
+                        f"{ticket_address(following.ticket)}?answered={quote_path(ticket)}"
+                    )
+            return request.redirect(ticket_address(ticket), request.locale.text("reply_sent"))
     return show(request, ticket)
 
 
@@ -245,7 +249,7 @@ def set_reminder(request: StaffRequest, ticket: str) -> Response:
         with request.form.sending(), reply_form.explaining_conflict(request, ticket, "remind_on"):
             request.support.call(SET_REMINDER, ticket, body=body)
             request.announce("tickets", ticket)
-            return request.redirect(_address(ticket))
+            return request.redirect(ticket_address(ticket))
     return show(request, ticket)
 
 
@@ -314,9 +318,9 @@ def show_work(request: StaffRequest, ticket: str, entry: str) -> Response:
     details = request.support.call(GET_TICKET, ticket)
     work = next((one for one in details.work if one.entry == entry), None)
     if work is None:
-        return request.redirect(_address(ticket))
+        return request.redirect(ticket_address(ticket))
     day = local_date(work.at, request.zone)
-    return request.render("work.html", ticket=details, address=_address(ticket), work=work, day=day)
+    return request.render("work.html", ticket=details, address=ticket_address(ticket), work=work, day=day)
 
 
 @SCREEN.post("/{ticket}/work/{entry}", Role.SUPPORT)
@@ -339,7 +343,7 @@ def reopen(request: StaffRequest, ticket: str) -> Response:
     return _act(request, ticket, CHANGE_STATUS.path_to(ticket, "reopen"), {})
 
 
-def _address(ticket: str) -> str:
+def ticket_address(ticket: str) -> str:
     return f"/tickets/{quote_path(ticket)}"
 
 
@@ -353,7 +357,7 @@ def _act(request: RequestContext, ticket: str, path: str, body: dict[str, Any], 
             notice = request.locale.text(done) if done else ""
             if response.status == 200:
                 notice = explain_no_change(request, ticket, path.rpartition("/")[2])
-            return request.redirect(_address(ticket), notice)
+            return request.redirect(ticket_address(ticket), notice)
     return show(request, ticket)
 
 

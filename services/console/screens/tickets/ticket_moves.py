@@ -8,7 +8,7 @@ from typing import Any
 from fastapi.responses import Response
 
 from garant.choices import Role
-from garant.client import RequestRefused, quote_path
+from garant.client import RequestRefused
 from garant.client.billing.credits import GET_CREDIT, CreditRecordResponse
 from garant.client.endpoint import Endpoint
 from garant.client.support.contacts import ADD_DOMAIN, LIST_CONTACTS
@@ -24,7 +24,7 @@ from garant.client.support.tickets import (
 from garant.client.tokens import TokenMissing
 from services.console.access.errors import SignInNeeded
 from services.console.screens.tickets.screen import SCREEN, read_customer
-from services.console.screens.tickets.ticket import explain_no_change, show
+from services.console.screens.tickets.ticket import explain_no_change, show, ticket_address
 from services.console.staff.request import RequestContext, StaffRequest
 
 
@@ -50,7 +50,7 @@ def move_to_account(request: StaffRequest, ticket: str) -> Response:
             _add_ticked(request, moved)
             request.announce("tickets", ticket)
             text = request.locale.text("moved", ticket=ticket, name=request.customers.name(account))
-            return request.redirect(_address(moved.ticket), text)
+            return request.redirect(ticket_address(moved.ticket), text)
     return show(request, ticket)
 
 
@@ -59,7 +59,9 @@ def add_sender(request: StaffRequest, ticket: str) -> Response:
     """Gives the ticket's customer the sender as a contact, the sender's email domain, or both."""
     with request.form.sending():
         is_added = _add_ticked(request, request.support.call(GET_TICKET, ticket))
-        return request.redirect(_address(ticket), request.locale.text("sender_added") if is_added else "")
+        return request.redirect(
+            ticket_address(ticket), request.locale.text("sender_added") if is_added else ""
+        )
     return show(request, ticket)
 
 
@@ -85,7 +87,7 @@ def merge(request: StaffRequest, ticket: str) -> Response:
             stays = request.support.call(MERGE_TICKETS, ticket, body=body).ticket
             request.announce("tickets", ticket, other)
             gone = other if stays == ticket else ticket
-            return request.redirect(_address(stays), request.locale.text("merged", ticket=gone))
+            return request.redirect(ticket_address(stays), request.locale.text("merged", ticket=gone))
     return show(request, ticket)
 
 
@@ -99,7 +101,7 @@ def withdraw(request: StaffRequest, ticket: str) -> Response:
         is_new = request.support.request("POST", WITHDRAW_TICKET.path_to(ticket), body).status == 201
         request.announce("tickets", ticket)
         notice = "" if is_new else explain_no_change(request, ticket, "withdraw")
-        return request.redirect(_address(ticket), notice)
+        return request.redirect(ticket_address(ticket), notice)
     return show(request, ticket)
 
 
@@ -122,12 +124,8 @@ def _ask_first(
     return request.render(
         "withdrawal.html",
         ticket=current,
-        address=_address(ticket),
+        address=ticket_address(ticket),
         preview=preview,
         credits=credits,
         has_changed=confirmed is not None,
     )
-
-
-def _address(ticket: str) -> str:
-    return f"/tickets/{quote_path(ticket)}"

@@ -27,6 +27,10 @@ def effective_event(history: History, event: events.Event, source: events.Source
     without its new fields. Raises InvalidEvent for a marker that somebody published on an input topic."""
     if source is not None and type(event) is events.RulesCorrected:
         raise InvalidEvent(_UNKNOWN_TYPE)
-    if history.rules_corrected or (defaults := _NEW_FIELDS.get(type(event))) is None:
-        return event
-    return replace(event, **defaults)
+    return event if history.rules_corrected else without_new_fields(event)
+
+
+def without_new_fields(event: events.Event) -> events.Event:
+    """Returns `event` with the defaults in the fields that release 0.6.0 did not know."""
+    defaults = _NEW_FIELDS.get(type(event))
+    return event if defaults is None else replace(event, **defaults)

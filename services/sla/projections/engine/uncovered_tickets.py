@@ -31,8 +31,8 @@ class UncoveredTickets:
         return [name for _, names in sorted(self._received_at.items()) for name in sorted(names)]
 
     def offer(self, subscription: SubscriptionHistory, since: date) -> list[str]:
-        """Offers a subscription whose service has changed from the date `since` on to the tickets that it now
-        serves, and returns their sorted ids."""
+        """Adds the subscription to the `offers` of each ticket that was received in its service, on or after
+        the date `since`. Returns the sorted ids of these tickets."""
         tickets, served = self._history.tickets, []
         for name, received_at in sorted(self._received_at.get(subscription.account, {}).items()):
             day = calendar.local_date(received_at, self._history.terms.zone)

@@ -227,7 +227,7 @@ def set_first_deadline(name: str, ticket: TicketHistory, terms: ResponseTerms, s
 
 def restore_ticket(home: TicketHistory, new: TicketHistory) -> TicketHistory:
     """Returns the `new` ticket with the terms and deadlines of `home`, the withdrawn ticket that it once was.
-    It has no work, and if it is covered no response or closing either: the events about these follow."""
+    Work is left out, and so are a covered ticket's response and closing: support publishes them again."""
     anew: dict[str, Any] = {"revision": 0, "risks_published": (), "missed": False, "timer_at": None}
     return replace(
         home,

@@ -190,7 +190,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
     ) -> Ticket:
         """Record a response by a person, and email its text, if any. Only the earliest response counts for
         the deadline. A repeated text is sent again only with a new idempotency key. With `seen`, the
-        answer is 409 if somebody else has written since, or the recipient or ticket number has changed."""
+        answer is 409 if anybody has written since, or the recipient or ticket number has changed."""
         files = read_files(body.attachments)
         with write_transaction(engine) as connection:
             row = lock_current_ticket(connection, ticket)
