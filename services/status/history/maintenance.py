@@ -114,4 +114,4 @@ def _promise_at(instant: int, terms: TermsVersions) -> UptimeTerms | None:
 def is_running(targets: Iterable[TargetHistory], now: int) -> bool:
     """Whether any of the targets is under maintenance at `now` (ms)."""
     every = (part for target in targets for part in target.timeline.maintenance.values())
-    return any(part.starts_at <= now < _ends_at(part) for part in every)
+    return any(start <= now < end for part in every for start, end in part.spans)

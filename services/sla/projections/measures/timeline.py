@@ -74,6 +74,12 @@ class PlannedMaintenance(Struct, array_like=True, gc=False):
     announced_at: int
     cancelled_at: int | None = None
 
+    @property
+    def spans(self) -> list[tuple[int, int]]:
+        """When the target is under this maintenance (ms), in order. A cancellation cuts that time short."""
+        ends_at = self.ends_at if self.cancelled_at is None else min(self.ends_at, self.cancelled_at)
+        return [(self.starts_at, ends_at)] if self.starts_at < ends_at else []
+
 
 class Exclusion(Struct, frozen=True, array_like=True, gc=False):
     """A decision, made at `at` (ms), that the target's downtime in an interval does not count."""
