@@ -16,6 +16,7 @@ from tests.audit.example_journal import credits
 from tests.audit.test_exclusions import records_of
 from tests.effort import tries
 from tests.oracle.random_corrected_histories import corrected_history
+from tests.oracle.random_maintenance_histories import maintenance_history
 from tests.sla.projections.engine.test_sla_properties import lines_of, record_all
 from tests.sla.projections.promises.test_corrected_ticket_rules import lapsed
 from tests.sla.story import cancelled
@@ -52,6 +53,7 @@ def test_a_closed_uncovered_ticket_is_kept_because_a_reopening_can_cover_it():
 
 
 @pytest.mark.slow
-def test_each_checkpoint_of_a_random_history_leads_to_the_published_credits():
-    stories = (record_all(lines_of(corrected_history(seed))) for seed in range(tries(48)))
+@pytest.mark.parametrize(("history", "count"), [(corrected_history, 48), (maintenance_history, 12)])
+def test_each_checkpoint_of_a_random_history_leads_to_the_published_credits(history, count):
+    stories = (record_all(lines_of(history(seed))) for seed in range(tries(count)))
     assert sum(map(prove_from_each_offset, stories))

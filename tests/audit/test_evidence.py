@@ -34,6 +34,7 @@ from tests.effort import tries
 from tests.oracle.random_corrected_histories import corrected_history
 from tests.oracle.random_exclusions import add_exclusions, exclusion_history
 from tests.oracle.random_histories import history
+from tests.oracle.random_maintenance_histories import maintenance_history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
 from tests.oracle.random_v3_histories import v3_history
@@ -171,6 +172,7 @@ def edge_exclusions(seed):
         exclusion_history,
         edge_exclusions,
         corrected_history,
+        maintenance_history,
     ],
 )
 @pytest.mark.parametrize("seed", range(tries(24)))
@@ -205,6 +207,7 @@ def test_a_later_file_has_every_fact_of_an_earlier_one_and_shows_what_was_true_t
         (support_history, range(tries(12))),
         (plan_support_history, [*range(tries(12)), 966]),
         (corrected_history, range(tries(40))),
+        (maintenance_history, range(tries(24))),
         (v3_history, range(tries(8))),
         (v4_history, range(tries(16))),
         (v5_history, range(tries(16))),
@@ -244,6 +247,7 @@ def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(
         (plan_history, [*range(tries(12)), 13]),
         (plan_support_history, range(tries(12))),
         (corrected_history, range(tries(40))),
+        (maintenance_history, range(tries(24))),
         (v3_history, [*range(tries(8)), 5, 7, 26, 29, 65]),
         (v4_history, range(tries(16))),
         (v5_history, range(tries(16))),

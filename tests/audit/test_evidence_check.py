@@ -29,6 +29,7 @@ from tests.audit.test_evidence import Entries, edge_history
 from tests.effort import tries
 from tests.oracle.random_corrected_histories import corrected_history
 from tests.oracle.random_histories import history
+from tests.oracle.random_maintenance_histories import maintenance_history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_v4_histories import v4_history
 from tests.oracle.random_v5_histories import v5_history
@@ -158,7 +159,10 @@ def test_an_erasure_cannot_pass_for_the_probes_own(story):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "random_history",
-    [edge_history, history, plan_history, plan_support_history, v4_history, v5_history, corrected_history],
+    [
+        *(edge_history, history, plan_history, plan_support_history, v4_history, v5_history),
+        *(corrected_history, maintenance_history),
+    ],
 )
 @pytest.mark.parametrize("seed", range(tries(12)))
 def test_an_honest_vendor_is_never_accused(random_history, seed):

@@ -39,6 +39,7 @@ from tests.effort import tries
 from tests.oracle.random_corrected_histories import corrected_history
 from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_histories import history
+from tests.oracle.random_maintenance_histories import maintenance_history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
 from tests.oracle.random_v3_histories import v3_history
@@ -598,6 +599,7 @@ def test_late_facts_lead_to_what_the_projection_has_published():
             v5_history,
             exclusion_history,
             corrected_history,
+            maintenance_history,
         ],
         range(tries(12)),
     ):
@@ -611,7 +613,8 @@ def test_late_facts_lead_to_what_the_projection_has_published():
         assert state_decoder(Facts).decode(encode_state(facts)) == facts
         assert rebuild.rebuild_terms(facts.of_terms(), (), true.terms) == true.terms
         for name, timeline in true.targets.items():
-            assert rebuild.rebuild_timeline(facts.of_target(name), (), timeline.through, 0) == timeline, seed
+            rebuilt = rebuild.rebuild_timeline(facts.of_target(name), (), timeline.through, 0, true)
+            assert rebuilt == timeline, seed
         found = find_late_facts(facts, true)
         for (name, month, ticket), last in {
             (one.subscription, one.month, one.ticket): one for one in found

@@ -32,6 +32,7 @@ from tests.effort import tries
 from tests.oracle.random_corrected_histories import corrected_history
 from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_histories import history
+from tests.oracle.random_maintenance_histories import maintenance_history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
 from tests.oracle.random_v3_histories import v3_history
@@ -48,6 +49,7 @@ SEEDS = {
     support_history: range(tries(16)),
     exclusion_history: range(tries(24)),
     corrected_history: range(tries(40)),
+    maintenance_history: range(tries(12)),
 }
 NEVER_LATE = (
     *(

@@ -9,6 +9,7 @@ from tests.oracle.model import emitted_events
 from tests.oracle.random_corrected_histories import corrected_history
 from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_histories import history, probe_history
+from tests.oracle.random_maintenance_histories import maintenance_history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_successor_histories import successor_history
 from tests.oracle.random_support_histories import support_history
@@ -86,6 +87,11 @@ def compare_successor_history(seed: int) -> str | None:
 def compare_corrected_history(seed: int) -> str | None:
     """How they differ on `corrected_history(seed)`, with restarts or without, or None."""
     return difference(corrected_history(seed), restarts=True)
+
+
+def compare_maintenance_history(seed: int) -> str | None:
+    """How they differ on `maintenance_history(seed)`, with restarts or without, or None."""
+    return difference(maintenance_history(seed), restarts=True)
 
 
 def compare_plan_history(seed: int) -> str | None:

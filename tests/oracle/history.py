@@ -96,6 +96,7 @@ class History:
     fees: dict[Any, Fraction] = field(default_factory=dict)  # cached by `fees`
     claims_ran_from: dict[Any, set[date]] = field(default_factory=dict)  # by subscription and closed month
     marked_at: int | None = None  # when the first marker was recorded
+    uncorrected: dict[str, int] = field(default_factory=dict)  # how many events of `maintenance` preceded it
     decided: dict[str, date] = field(default_factory=dict)  # the end of the quota years that were over then
     reached: set[str] = field(default_factory=set)  # rules that had an effect: random histories need them all
 
@@ -197,6 +198,7 @@ def record_event(history: History, event: Event, recorded_at: int) -> None:
         history.decided = {name: _end_of_past_years(history, name, today) for name in history.starts}
         for ticket in history.tickets.values():
             ticket.events.append((recorded_at, event))
+        history.uncorrected = {target: len(events) for target, events in history.maintenance.items()}
     elif kind in START_EVENTS:
         history.starts[event["subscription"]] = event
     elif kind == "TicketOpened":

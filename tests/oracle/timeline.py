@@ -12,7 +12,7 @@ from itertools import pairwise
 from typing import Any
 
 from tests.oracle.clock import HOUR, month_first, next_month, parse, quarter_first
-from tests.oracle.history import History, in_force, targets_ever, window
+from tests.oracle.history import Event, History, in_force, targets_ever, window
 from tests.oracle.maintenance_windows import standing_windows
 from tests.oracle.periods import Period, month_terms
 from tests.oracle.requests import Piece, TargetStatus, count_at, spread_failures
@@ -110,17 +110,57 @@ def _bridge(history: History, parts: list[tuple[int, int, str]]) -> list[tuple[i
 
 
 def excluded_windows(history: History, target: str) -> list[tuple[int, int, int]]:
-    """(start, end, milliseconds of notice) of each maintenance that was not cancelled before it began."""
-    windows: dict[str, tuple[int, int, int]] = {}
-    for event in history.maintenance.get(target, []):
+    """(start, end, milliseconds of notice) of all time under maintenance. They can overlap."""
+    windows: dict[str, list[tuple[int, int, int]]] = {}
+    announced: dict[str, list[tuple[int, int, int]]] = {}  # (start, end, when it was announced)
+    ends: dict[str, int] = {}
+    events: list[Event | None] = [*history.maintenance.get(target, [])]
+    if history.marked_at is not None:
+        events.insert(history.uncorrected.get(target, 0), None)
+    corrected = False
+    for event in events:
+        if event is None:
+            corrected = True
+            windows |= {
+                name: _within(_notices(announced[name]), announced[name][-1][0], end)
+                for name, end in ends.items()
+                if end > history.marked_at
+            }
+            continue
         name = event["maintenance"]
-        if event["type"] == "MaintenanceAnnounced":
-            start = parse(event["starts_at"])
-            windows[name] = (start, parse(event["ends_at"]), start - parse(event["announced_at"]))
+        if event["type"] == "MaintenanceCancelled":
+            ends[name] = min(ends[name], parse(event["at"]))
+            windows[name] = _within(windows[name], 0, max(ends[name], announced[name][-1][0]))
+            continue
+        start, ends[name], at = (parse(event[field]) for field in ("starts_at", "ends_at", "announced_at"))
+        announced.setdefault(name, []).append((start, ends[name], at))
+        if corrected and name in windows:
+            passed = at if at <= start else min(start, announced[name][-2][0])
+            past = [one for one in _within(windows[name], 0, passed) if one[2] >= 0]
+            windows[name] = past + _within(_notices(announced[name]), start, ends[name])
         else:
-            start, end, notice = windows[name]
-            windows[name] = (start, max(start, min(end, parse(event["at"]))), notice)
-    return [(start, end, notice) for start, end, notice in windows.values() if start < end]
+            windows[name] = _within([(start, ends[name], start - at)], start, ends[name])
+    return [one for each in windows.values() for one in each]
+
+
+def _notices(announcements: list[tuple[int, int, int]]) -> list[tuple[int, int, int]]:
+    """Each announcement gives notice of its whole time, and of each stretch that it is the first to name."""
+    found = []
+    for number, (start, end, at) in enumerate(announcements):
+        new = [(start, end)]
+        for since, until, _ in announcements[:number]:
+            if since < until:
+                new = [
+                    one for a, b in new for one in ((a, min(b, since)), (max(a, until), b)) if one[0] < one[1]
+                ]
+        found += [(a, b, a - at) for a, b in ((start, end), *new)]
+    return found
+
+
+def _within(windows: list[tuple[int, int, int]], since: int, until: int) -> list[tuple[int, int, int]]:
+    return [
+        (max(a, since), min(b, until), notice) for a, b, notice in windows if max(a, since) < min(b, until)
+    ]
 
 
 def exclusions_of(history: History, target: str, subscription: str) -> list[tuple[int, int]]:

@@ -78,6 +78,8 @@ def credit_state(history: History) -> CreditState:
         terms,
         held=history.held,
         rules_corrected=history.rules_corrected,
+        marker_offset=history.marker_offset,
+        marker_at=history.marker_at,
     )
     timelines, observed = {}, {}
     for name, timeline in history.targets.items():

@@ -19,9 +19,11 @@ from garant import events
 from garant.money import Amount
 from garant.time import Instant
 from services.sla.late_facts.facts import Fact
+from services.sla.projections.engine.history import History
 from services.sla.projections.measures import timeline
 from services.sla.projections.measures.exclusions import check_exclusion, record_exclusion
 from services.sla.projections.measures.failed_requests import add_count
+from services.sla.projections.measures.spans import clip_states
 from services.sla.projections.measures.subscriptions import (
     SubscriptionHistory,
     change_subscription,
@@ -38,12 +40,16 @@ Withheld = Container[int]
 
 
 def rebuild_timeline(
-    facts: Iterable[Fact], withheld: Withheld, through: int, probed_through: int
+    facts: Iterable[Fact], withheld: Withheld, through: int, probed_through: int, true: History
 ) -> Timeline:
     """Rebuilds a target's timeline up to `through` (ms), as if the `withheld` events had not been backdated.
-    If a `TargetsObserved` event is withheld, the timeline ends with the probes' data, at `probed_through`."""
-    target = Timeline(through=through)
+    If a `TargetsObserved` event is withheld, the timeline ends with the probes' data, at `probed_through`.
+    `true` says from where on the corrected rules apply."""
+    target, corrected = Timeline(through=through), False
     for fact in facts:
+        if true.rules_corrected and not corrected and fact.offset > true.marker_offset:
+            timeline.correct_open_maintenance(target, true.marker_at)
+            corrected = True
         counts, recorded_at = fact.offset not in withheld, Instant(fact.recorded_at)
         match event := fact.event:
             case events.TargetStateChanged() if counts:
@@ -58,13 +64,24 @@ def rebuild_timeline(
                 if not check_exclusion(target, event):
                     record_exclusion(target, event)
             case events.MaintenanceAnnounced():
-                if counts:
-                    timeline.announce_maintenance(target, event)
-                elif event.starts_at >= recorded_at:
-                    timeline.announce_maintenance(target, replace(event, announced_at=recorded_at))
+                event = event if counts else replace(event, announced_at=recorded_at)
+                if counts or _leaves_the_past(target, event, corrected=corrected):
+                    timeline.announce_maintenance(target, event, corrected=corrected)
             case events.MaintenanceCancelled() if event.maintenance in target.maintenance:
                 timeline.cancel_maintenance(target, event if counts else replace(event, at=recorded_at))
+    if true.rules_corrected and not corrected:
+        timeline.correct_open_maintenance(target, true.marker_at)
     return target
+
+
+def _leaves_the_past(target: Timeline, event: events.MaintenanceAnnounced, *, corrected: bool) -> bool:
+    """Whether an announcement concerns only later time, as a new end of a running maintenance does."""
+    old, at = target.maintenance.get(event.maintenance), event.announced_at
+    if old is None or not corrected or event.starts_at >= at:
+        return event.starts_at >= at
+    return clip_states(old.notices, 0, at) == clip_states(
+        timeline.change_maintenance(old, event).notices, 0, at
+    )
 
 
 def rebuild_subscription(facts: Iterable[Fact], withheld: Withheld, zone: str) -> SubscriptionHistory:

@@ -55,7 +55,7 @@ class SharedFacts:
             states = [one for one in facts if isinstance(one.event, events.TargetStateChanged)]
             # Include the outages with and without non-probe states, so that such a state cannot hide a count.
             for withheld in (), {one.offset for one in states if one.stated}:
-                reported = rebuild_timeline(states, withheld, through, through)
+                reported = rebuild_timeline(states, withheld, through, through, self.history)
                 spans = spans_between(reported, 0, reported.observed_until, self._bridge_ms)
                 outages += [(start, end) for start, end, state in spans if state is TimelineState.DOWN]
         return facts, find_candidates(facts, self.zone, merge_overlaps(outages))
@@ -79,7 +79,7 @@ class SharedFacts:
             facts, candidates = self._target(name)
             if any(one.fact.offset in withheld for one in candidates):
                 probed = self._facts.probed_through(name)
-                timelines[name] = rebuild_timeline(facts, withheld, true.through, probed)
+                timelines[name] = rebuild_timeline(facts, withheld, true.through, probed, self.history)
         for one in hidden:
             timeline = timelines[one.target]
             timelines[one.target] = timeline = replace(timeline, corrections=timeline.corrections.copy())

@@ -130,6 +130,9 @@ class _Targets:
         """Whether the pending observations must be written now, as they may end or prolong an outage."""
         self._announced: set[tuple[str, str]] = set()
         """The target name and id of each maintenance whose last announcement is shown in the file."""
+        self._unshown: dict[tuple[str, str], list[events.Event]] = {}
+        """The events of each maintenance since it was last shown in the file."""
+        self._is_corrected = False
         self._excluded: dict[tuple[str, str, tuple[int, int]], events.DowntimeExcluded | None] = {}
         """Each exclusion as this account sees it, by target, exclusion id and entry of `_versions`."""
         self._shown_since: dict[tuple[str, str, str], tuple[int, ...]] = {}
@@ -137,6 +140,7 @@ class _Targets:
 
     def add(self, line: Line) -> None:
         event, public = line.event, list[events.Event]()
+        self._is_corrected |= isinstance(event, events.RulesCorrected)
         if len(self._versions) > 1 and line is self._versions[1].cause:
             self.write_observations()
             self._versions.popleft()
@@ -249,17 +253,20 @@ class _Targets:
             yield replace(event, target=self._names[event.target])
 
     def _maintain(self, line: Line, event: _Maintenance) -> Iterator[events.Event]:
-        """Yields a maintenance event if the account has the target in the new or the replaced time window."""
+        """Yields a maintenance event if the account has the target in the new or the replaced time window.
+        Under the corrected rules all events of such a maintenance count, so none of them is left out."""
         key = self._names[event.target], event.maintenance
         was_visible = key in self._announced
         if isinstance(event, events.MaintenanceAnnounced):
-            self._announced.discard(key)
+            if not self._is_corrected:
+                self._announced.discard(key)
             for cause, times, *_ in self._versions:
                 if clip(times.get(event.target, []), event.starts_at, event.ends_at):
                     self._note_shown(("maintenance", *key), line, cause)
                     self._announced.add(key)
+        self._unshown.setdefault(key, []).append(replace(event, target=key[0]))
         if was_visible or key in self._announced:
-            yield replace(event, target=key[0])
+            yield from self._unshown.pop(key)[0 if self._is_corrected else -1 :]
 
     def _exclude(self, line: Line, event: ExclusionEvent) -> Iterator[events.Event]:
         """Yields the exclusion as this account should see it. An exclusion that was changed to cover only

@@ -415,21 +415,20 @@ def _maintenance(view: SubscriptionView, start: int, end: int) -> Iterator[Maint
     for target in _targets(view, start, end):
         timeline = view.targets.get(target) or Timeline()
         for name, planned in timeline.maintenance.items():
-            if planned.starts_at >= end or planned.ends_at <= start:
+            if planned.first_start >= end or planned.ends_at <= start:
                 continue
-            ends_at = planned.ends_at
-            if planned.cancelled_at is not None:
-                ends_at = max(planned.starts_at, min(ends_at, planned.cancelled_at))
-            first_day = local_date(max(planned.starts_at, start), view.zone)
-            excluded = _explain_exclusion(
-                view.terms_of(first_day.replace(day=1)),
-                notice_ms=planned.starts_at - planned.announced_at,
-                took_place=ends_at > planned.starts_at,
+            lines: list[MaintenanceLine] = []
+            for begins, ends, notice_ms in planned.notices or [(planned.starts_at, planned.starts_at, 0)]:
+                terms = view.terms_of(local_date(max(begins, start), view.zone).replace(day=1))
+                excluded, span = _explain_exclusion(terms, notice_ms, ends > begins), (view, begins, ends)
+                if excluded == "yes" and availability_between(*span) != availability_without_limit(*span):
+                    excluded = OVER_LIMIT
+                if lines and (lines[-1].ends_at, lines[-1].excluded) == (begins, excluded):
+                    begins = lines.pop().starts_at
+                lines.append(MaintenanceLine(target, name, Instant(begins), Instant(ends), excluded))
+            yield from (
+                one for one in lines if len(lines) == 1 or (one.starts_at < end and one.ends_at > start)
             )
-            span = view, planned.starts_at, ends_at
-            if excluded == "yes" and availability_between(*span) != availability_without_limit(*span):
-                excluded = OVER_LIMIT
-            yield MaintenanceLine(target, name, Instant(planned.starts_at), Instant(ends_at), excluded)
 
 
 def _explain_exclusion(version: TermsVersion, notice_ms: int, took_place: bool) -> str:

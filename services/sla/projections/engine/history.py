@@ -13,7 +13,7 @@ from services.sla.projections.engine.timeline_store import TimelineStore
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from shared.terms.versions import TermsVersions
 
-STATE_VERSION = 8
+STATE_VERSION = 9
 """Version of `History` in a snapshot. A snapshot of another version is ignored: the journal is replayed."""
 
 EMPTY_DIGEST = sha256(b"").digest()
@@ -52,6 +52,8 @@ class History(Struct):
     """Whether the marker `RulesCorrected` has been applied. Until then the rules of release 0.6.0 hold, and
     the fields that it did not know, such as `predecessor` and `successor`, must be ignored."""
     marker_offset: int = -1
+    marker_at: int = 0
+    """When the marker was recorded (ms)."""
 
     def is_held(self, offset: int) -> bool:
         """Whether the journal entry at `offset` waits in `held` for its import or backfill to finish."""

@@ -193,8 +193,9 @@ class SlaProjection:
         if history.rules_corrected:
             return ()
         history.rules_corrected, history.marker_offset = True, history.position
+        history.marker_at = history.recorded_at
         running = sorted(name for name, ticket in history.tickets.items() if _has_running_deadline(ticket))
-        return self._correct_quotas() + self._tickets.correct_rules(running)
+        return self._correct_maintenance() + self._correct_quotas() + self._tickets.correct_rules(running)
 
     # Targets
 
@@ -271,6 +272,10 @@ class SlaProjection:
                 since = timeline.add_correction(target, event)
             by_target[event.target] = min(since, by_target.get(event.target, NEVER))
             self._store_timeline(event.target, target)
+        return self._update_targets(by_target)
+
+    def _update_targets(self, by_target: dict[str, int]) -> Sequence[EmittedEvent]:
+        """Updates the months and credits that depend on the targets, each changed from an instant (ms) on."""
         changed_since: dict[Cohort, int] = {}
         for name, since in by_target.items():
             for cohort in self._wake_cohorts(name):
@@ -280,7 +285,17 @@ class SlaProjection:
     def _maintenance_announced(self, event: events.MaintenanceAnnounced) -> Sequence[EmittedEvent]:
         _check_order("a maintenance", event.starts_at, event.ends_at)
         target = self._timeline(event.target)
-        return self._timeline_changed(event.target, target, timeline.announce_maintenance(target, event))
+        since = timeline.announce_maintenance(target, event, corrected=self.history.rules_corrected)
+        return self._timeline_changed(event.target, target, since)
+
+    def _correct_maintenance(self) -> list[EmittedEvent]:
+        """Applies the corrected rule to all maintenance that is not over, and then updates the credits."""
+        by_target = {}
+        for name, target in self.history.targets.items():
+            if (since := timeline.correct_open_maintenance(target, self.history.recorded_at)) < NEVER:
+                by_target[name] = since
+        self._forget_timelines()
+        return list(self._update_targets(by_target))
 
     def _maintenance_cancelled(self, event: events.MaintenanceCancelled) -> Sequence[EmittedEvent]:
         target = self._timeline(event.target)

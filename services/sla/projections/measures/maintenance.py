@@ -12,7 +12,7 @@ from datetime import date, timedelta
 from garant.terms import Maintenance
 from garant.time import HOUR
 from services.sla.projections.measures.sorted_dict import items_since
-from services.sla.projections.measures.spans import by_date, by_month, merge_overlaps
+from services.sla.projections.measures.spans import by_date, by_month, clip_states, merge_overlaps
 from services.sla.projections.measures.timeline import Timeline, maintenance_ends
 from shared import calendar
 from shared.terms.rules import excludes_maintenance
@@ -27,8 +27,8 @@ def announced_time(timeline: Timeline, start: int, end: int) -> ExcludedSpans:
     """Returns all announced maintenance of a target within [start, end) (ms), even if it was cancelled or the
     terms do not exclude it."""
     announced = items_since(timeline.maintenance, start, maintenance_ends)
-    spans = ((max(each.starts_at, start), min(each.ends_at, end)) for _, each in announced)
-    return merge_overlaps(span for span in spans if span[0] < span[1])
+    parts = [part for _, each in announced for part in (*each.elapsed, (each.starts_at, each.ends_at, 0))]
+    return merge_overlaps(part[:2] for part in clip_states(parts, start, end) if part[0] < part[1])
 
 
 def excluded_time(
@@ -41,15 +41,10 @@ def excluded_time(
     """
     excluded: ExcludedSpans = []
     for _, maintenance in items_since(timeline.maintenance, start, maintenance_ends):
-        begins, ends = maintenance.starts_at, maintenance.ends_at
-        if maintenance.cancelled_at is not None:
-            ends = min(ends, maintenance.cancelled_at)
-        begins, ends = max(begins, start), min(ends, end)
-        notice_ms = maintenance.starts_at - maintenance.announced_at
-        for month, since, until in by_month(begins, ends, zone):
-            rule = maintenance_rule(terms_of(month))
-            if excludes_maintenance(rule, notice_ms):
-                excluded.append((since, until))
+        for begins, ends, notice_ms in clip_states(maintenance.notices, start, end):
+            for month, since, until in by_month(begins, ends, zone):
+                if excludes_maintenance(maintenance_rule(terms_of(month)), notice_ms):
+                    excluded.append((since, until))
     return merge_overlaps(excluded)
 
 

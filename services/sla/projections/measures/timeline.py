@@ -12,13 +12,13 @@ from collections.abc import Callable, Iterator
 from enum import IntEnum
 from heapq import heappop, heappush
 from itertools import pairwise
-from operator import attrgetter
+from operator import attrgetter, itemgetter
 
 from msgspec import Struct
 
 from garant.events import DowntimeCorrected, MaintenanceAnnounced, MaintenanceCancelled, State
 from services.sla.projections.measures.sorted_dict import insert_sorted
-from services.sla.projections.measures.spans import clip_states, join_equal
+from services.sla.projections.measures.spans import clip_states, join_equal, merge_overlaps
 
 NEVER = 1 << 60
 """An instant after all others (ms)."""
@@ -65,6 +65,10 @@ class TimelineCorrection(Struct, frozen=True, array_like=True, gc=False):
     imported: bool = False
 
 
+NoticeSpan = tuple[int, int, int]
+"""The start and end of a part of a maintenance, and how long before that part it was announced (ms)."""
+
+
 class PlannedMaintenance(Struct, array_like=True, gc=False):
     """A maintenance as it was last announced. If it was cancelled twice, `cancelled_at` is the earlier
     time."""
@@ -73,12 +77,34 @@ class PlannedMaintenance(Struct, array_like=True, gc=False):
     ends_at: int
     announced_at: int
     cancelled_at: int | None = None
+    announced: tuple[NoticeSpan, ...] = ()
+    """All time that was ever announced under this id, in order, each part with its longest notice."""
+    elapsed: tuple[NoticeSpan, ...] = ()
+    """The time before `starts_at` that had passed under this maintenance when it was postponed."""
+    keeps_notice: bool = False
+    """Whether `announced` counts. If not, only the last announcement gives notice, as in release 0.6.0."""
+
+    @property
+    def in_force_until(self) -> int:
+        """The end (ms), or the cancellation if that is earlier. A cancellation can lie before the start."""
+        return self.ends_at if self.cancelled_at is None else min(self.ends_at, self.cancelled_at)
+
+    @property
+    def first_start(self) -> int:
+        """The first instant (ms) that the maintenance concerns, even if it was postponed after it began."""
+        return self.elapsed[0][0] if self.elapsed else self.starts_at
+
+    @property
+    def notices(self) -> list[NoticeSpan]:
+        """When the target is under this maintenance, in order, each part with the notice that counts."""
+        last = (self.starts_at, self.ends_at, self.starts_at - self.announced_at)
+        parts = list(self.announced) if self.keeps_notice else [last]
+        return [*self.elapsed, *clip_states(parts, self.starts_at, self.in_force_until)]
 
     @property
     def spans(self) -> list[tuple[int, int]]:
         """When the target is under this maintenance (ms), in order. A cancellation cuts that time short."""
-        ends_at = self.ends_at if self.cancelled_at is None else min(self.ends_at, self.cancelled_at)
-        return [(self.starts_at, ends_at)] if self.starts_at < ends_at else []
+        return merge_overlaps((start, end) for start, end, _ in self.notices)
 
 
 class Exclusion(Struct, frozen=True, array_like=True, gc=False):
@@ -203,10 +229,10 @@ def steady_until(timeline: Timeline, now: int) -> int:
     """
     next_maintenance, disturbed_until = NEVER, timeline.corrected_until
     for maintenance in reversed(timeline.maintenance.values()):
-        if maintenance.starts_at <= now:
+        if maintenance.first_start <= now:
             disturbed_until = max(disturbed_until, maintenance.ends_at)
             break
-        next_maintenance = min(next_maintenance, maintenance.starts_at)
+        next_maintenance = min(next_maintenance, maintenance.first_start)
     observed = timeline.changed_at and timeline.changed_at[-1] < timeline.through <= now
     return next_maintenance if observed and disturbed_until < timeline.through else now
 
@@ -246,15 +272,53 @@ def maintenance_ends(_: str, maintenance: PlannedMaintenance) -> int:
     return maintenance.ends_at
 
 
-def announce_maintenance(timeline: Timeline, event: MaintenanceAnnounced) -> int:
-    """Adds a maintenance to the timeline, replacing an earlier announcement with the same id.
+def announce_maintenance(timeline: Timeline, event: MaintenanceAnnounced, *, corrected: bool = True) -> int:
+    """Adds a maintenance to the timeline, or changes the one with the same id. See `change_maintenance`.
 
     Returns the first instant (ms) at which the timeline may have changed.
     """
     old = timeline.maintenance.get(event.maintenance)
-    new = PlannedMaintenance(event.starts_at, event.ends_at, event.announced_at)
+    new = change_maintenance(old, event, corrected=corrected)
     insert_sorted(timeline.maintenance, event.maintenance, new, maintenance_ends)
     return min(int(event.starts_at), old.starts_at if old else NEVER)
+
+
+def change_maintenance(
+    old: PlannedMaintenance | None, event: MaintenanceAnnounced, *, corrected: bool = True
+) -> PlannedMaintenance:
+    """Returns the maintenance `old` with the times of `event`, and without its cancellation.
+
+    Time that was announced before keeps its notice, and added time has notice until its own start. If the new
+    start is still to come, the time that has passed under the maintenance stays part of it. Unless the rules
+    are `corrected`, the event replaces all earlier announcements.
+    """
+    start, end, at = int(event.starts_at), int(event.ends_at), int(event.announced_at)
+    known = list(old.announced) if old else []
+    announced: list[NoticeSpan] = []
+    for since, until in pairwise(sorted({start, end, *(edge for part in known for edge in part[:2])})):
+        index = bisect_right(known, since, key=itemgetter(1))
+        notices = [notice for _, _, notice in clip_states(known[index : index + 1], since, until)]
+        if start <= since < end:
+            notices.append((start if notices else since) - at)
+        announced += [(since, until, max(notices))] if notices else []
+    elapsed: list[NoticeSpan] = []
+    if old and corrected:
+        passed = at if at <= start else min(start, old.starts_at)
+        elapsed = [part for part in clip_states(old.notices, -NEVER, passed) if part[2] >= 0]
+    return PlannedMaintenance(start, end, at, None, tuple(announced), tuple(elapsed), corrected)
+
+
+def correct_open_maintenance(timeline: Timeline, now: int) -> int:
+    """Lets each maintenance that is not over at `now` keep the notice of its earlier announcements.
+
+    Returns the first instant (ms) at which the timeline may have changed, or NEVER if nothing changed.
+    """
+    since = NEVER
+    for maintenance in timeline.maintenance.values():
+        if maintenance.in_force_until > now:
+            before, maintenance.keeps_notice = maintenance.notices, True
+            since = since if maintenance.notices == before else min(since, maintenance.starts_at)
+    return since
 
 
 def cancel_maintenance(timeline: Timeline, event: MaintenanceCancelled) -> int:
