@@ -36,7 +36,7 @@ from services.status.figures.report_api import keep_report_ready, report_routes
 from services.status.gauges import keep_gauges
 from services.status.history.activity import record_published
 from services.status.history.consumer import EventConsumer
-from services.status.history.snapshot import open_projection, restore_exclusions
+from services.status.history.snapshot import follow_decisions, open_projection
 from services.status.history.turns import PublishingTurns
 from services.status.impact.api import impact_routes
 from services.status.impact.portal_api import own_incident_routes
@@ -309,7 +309,7 @@ async def _run(
         "locations": locations.heard.run(),
         "clock": views.watch_clock(writer.request_write, clock),
         "figures": follow_journal(replica, kafka, clock),
-        "exclusions": despite_faults("exclusions", restore_exclusions, projection, replica),
+        "decisions": despite_faults("decisions", follow_decisions, projection, replica),
         "gauges": despite_faults("gauges", keep_gauges, consumer, projection, views, budgets, clock),
         "budgets": keep_budgets(budgets, replica, clock),
         "quarantine": despite_faults("quarantine", alerts.quarantine.run, support),

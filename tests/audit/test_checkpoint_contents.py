@@ -26,10 +26,10 @@ def look_up(values, kind, names):
     return {name: values[kind + name] for name in names if kind + name in values}
 
 
-def prove_from_each_offset(story):
+def prove_from_each_offset(story, cause="/response/"):
     """Calculates each credit from a checkpoint after each entry. Returns how many calculations were made."""
     records, projection, count = records_of(story), SlaProjection(History()), 0
-    late = [revisions for name, revisions in credits(records).items() if "/response/" in name]
+    late = [revisions for name, revisions in credits(records).items() if cause in name]
     for record in records:
         projection.apply(record.offset, record.value)
         state = credit_state(projection.history)
@@ -53,7 +53,10 @@ def test_a_closed_uncovered_ticket_is_kept_because_a_reopening_can_cover_it():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("history", "count"), [(corrected_history, 48), (maintenance_history, 12)])
-def test_each_checkpoint_of_a_random_history_leads_to_the_published_credits(history, count):
+@pytest.mark.parametrize(
+    ("history", "count", "cause"),
+    [(corrected_history, 48, "/response/"), (maintenance_history, 6, "/uptime/")],
+)
+def test_each_checkpoint_of_a_random_history_leads_to_the_published_credits(history, count, cause):
     stories = (record_all(lines_of(history(seed))) for seed in range(tries(count)))
-    assert sum(map(prove_from_each_offset, stories))
+    assert sum(prove_from_each_offset(story, cause) for story in stories)

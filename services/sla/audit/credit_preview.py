@@ -49,6 +49,9 @@ ChangeKind = Literal["new", "changed", "withdrawn", "temporary", "expected"]
 - expected: the credit's month is still open. It is granted at the close, if the targets stay up from now on.
 """
 
+ComingOutage = tuple[str, int, int]
+"""A target, and the start and end (ms) of a time in which it is expected to be down."""
+
 
 class CreditChange(Struct, frozen=True):
     """A credit's total `before` and `after` the previewed events, and its `highest` in between (hundredths).
@@ -247,12 +250,17 @@ def preview_on(histories: PresentHistories, events: Sequence[Event], now: int) -
     )
 
 
-def preview_partition(projection: SlaProjection, events: Sequence[Event], now: int) -> CreditPreview:
-    """Previews `events` on one partition. This changes `projection`, so discard it afterwards."""
+def preview_partition(
+    projection: SlaProjection, events: Sequence[Event], now: int, coming: Sequence[ComingOutage] = ()
+) -> CreditPreview:
+    """Previews `events` on one partition. This changes `projection`, so discard it afterwards. The forecast
+    after the events includes the `coming` outages."""
     history = projection.history
     if not any(getattr(event, "batch", None) for event in events):
         projection.release_corrections()  # keep a running import's effects out of the preview
-    expected_before, rights_before = _expected_credits(history, events, now), rights_to_terminate(history)
+    through = max([now, *(end - 1 for _, _, end in coming)])
+    expected_before = _expected_credits(history, events, now, through)
+    rights_before = rights_to_terminate(history)
     emitted, renewals = list[EmittedEvent](), dict[JournalPosition, date]()
     for event in events:
         caused, renewed = apply_entry(projection, history.position + 1, encode_entry(now, encode(event)))
@@ -270,7 +278,7 @@ def preview_partition(projection: SlaProjection, events: Sequence[Event], now: i
     raised = (each[-1] for each in by_credit.values() if sum(one.amount for one in each) >= 0)
     imported = {each.credit for each in find_imported(history, raised) if isinstance(each, CreditGranted)}
     changes = [replace(one, is_imported=True) if one.credit in imported else one for one in changes]
-    expected_after = _expected_credits(history, events, now)
+    expected_after = _expected_credits(history, events, now, through, coming)
     for credit, change in (expected_before | expected_after).items():
         before = expected_before[credit].after if credit in expected_before else 0
         after = change.after if credit in expected_after else 0
@@ -360,12 +368,15 @@ def _change(
     )
 
 
-def _expected_credits(history: History, events: Sequence[Event], now: int) -> dict[str, CreditChange]:
-    """Forecasts the uptime credits of the periods that are still open, by credit id. Assumes that monitored
-    targets are up from `now` on. Covers only the subscriptions that `events` concern."""
+def _expected_credits(
+    history: History, events: Sequence[Event], now: int, through: int, coming: Sequence[ComingOutage] = ()
+) -> dict[str, CreditChange]:
+    """Forecasts the uptime credits of the open periods that begin by `through` (ms), by credit id. Assumes
+    that monitored targets are up from `now` on, except in the `coming` outages. Covers only the subscriptions
+    that `events` concern."""
     targets, names = _named(events, "target"), _named(events, "subscription")
     concerns_all = any(_concerns_all(event) for event in events)
-    today = calendar.local_date(now, history.terms.zone)
+    last_day = calendar.local_date(through, history.terms.zone)
     timelines: dict[str, Timeline] = {}
     cache: dict[Any, Any] = {}
     expected = {}
@@ -374,9 +385,10 @@ def _expected_credits(history: History, events: Sequence[Event], now: int) -> di
         if not (concerns_all or name in names or own & targets):
             continue
         for target in own - timelines.keys():
-            timelines[target] = forecast_timeline(history.targets.get(target) or Timeline(), now)
+            outages = [(start, end) for down, start, end in coming if down == target]
+            timelines[target] = forecast_timeline(history.targets.get(target) or Timeline(), now, outages)
         view = SubscriptionView(copy_credits(subscription), timelines, history.terms, cache)
-        while (closing := next_close(view)) is not None and period_of(view, closing[1])[0] <= today:
+        while (closing := next_close(view)) is not None and period_of(view, closing[1])[0] <= last_day:
             periods = month_name(closing[1]), view.period(closing[1]).name
             for each in credits.on_due(view, closing[0]):
                 if isinstance(each, CreditGranted) and each.period in periods:

@@ -3,7 +3,7 @@ hour, so the journal's timelines end up to an hour ago."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import get_args
 
 from msgspec.structs import replace
@@ -30,11 +30,14 @@ def lasting_until(timeline: Timeline, now: int) -> Timeline:
     return replace(timeline, through=max(timeline.through, now) if is_probed else timeline.through)
 
 
-def staying_up(timeline: Timeline, now: int) -> Timeline:
-    """Returns a copy of `timeline` whose last state lasts until `now`, and which is up from then on."""
+def staying_up(timeline: Timeline, now: int, outages: Iterable[tuple[int, int]] = ()) -> Timeline:
+    """Returns a copy of `timeline` whose last state lasts until `now`, and which is up from then on, except
+    in the `outages`."""
     future = replace(lasting_until(timeline, now), corrections=list(timeline.corrections))
     until = Instant(now + _LONGER_THAN_ANY_PERIOD_MS)
-    add_correction(future, DowntimeCorrected("", Instant(now), until, "up", "", "", Instant(NEVER)))
+    up = DowntimeCorrected("", Instant(now), until, "up", "", "", Instant(NEVER))
+    for one in (up, *(replace(up, starts_at=start, ends_at=end, state="down") for start, end in outages)):
+        add_correction(future, one)
     return future
 
 
@@ -47,10 +50,11 @@ def measurement_overdue_at(timeline: Timeline) -> int:
     ) + REPORT_OVERDUE_MS
 
 
-def forecast_timeline(timeline: Timeline, now: int) -> Timeline:
-    """Forecasts the timeline, assuming that there are no more outages. A target that is being measured is up
-    from `now` on, and any other target stays unmeasured."""
-    return (staying_up if measurement_overdue_at(timeline) > now else lasting_until)(timeline, now)
+def forecast_timeline(timeline: Timeline, now: int, outages: Iterable[tuple[int, int]] = ()) -> Timeline:
+    """Forecasts the timeline, assuming that there are no more outages than `outages`. A target that is being
+    measured is otherwise up from `now` on, and any other target stays unmeasured."""
+    is_measured = measurement_overdue_at(timeline) > now
+    return staying_up(timeline, now, outages) if is_measured else lasting_until(timeline, now)
 
 
 class PresentTimelines(Mapping[str, Timeline]):

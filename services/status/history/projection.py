@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from datetime import date
+from operator import attrgetter
 from types import MappingProxyType
 
 import msgspec
@@ -30,7 +31,7 @@ from garant.events import (
 from garant.events.codec import Undecodable, decode_configuration, decode_entry_with_event, decode_event
 from garant.events.origin import origin_of, remember_origin
 from garant.time import plausible_instant
-from services.sla.projections.measures.timeline import NEVER, Exclusion, extend_observation
+from services.sla.projections.measures.timeline import NEVER, Timeline, extend_observation
 from services.status.alert_state.ticket_events import UrgentTicket, note_ticket
 from services.status.history.component_history import ComponentHistory, page_time, refresh
 from services.status.history.figures import decides_credits, first_month_needed
@@ -65,6 +66,7 @@ from shared.topics import LOCATION_KEY_PREFIX, PROBE_TARGETS, TERMS_EVENTS, UPTI
 _FORGET_EVERY = 256
 """Old states are dropped each time a target has gained this many, to keep memory bounded."""
 
+_STATED = attrgetter("starts_at", "ends_at", "announced_at", "cancelled_at")
 _NO_TEXTS: Mapping[str, MaintenanceText] = MappingProxyType({})
 
 
@@ -291,10 +293,17 @@ class PageProjection:
         del waiting[:done]
         return changed
 
-    def add_missing_exclusions(self, target: str, exclusions: dict[str, Exclusion]) -> None:
-        if exclusions and exclusions.keys() - (line := self._history(target).timeline).exclusions.keys():
-            line.exclusions = exclusions | line.exclusions
+    def adopt_decisions(self, target: str, journalled: Timeline) -> None:
+        """Takes from the SLA service's timeline the exclusions that are missing here, and the notice of each
+        maintenance whose latest announcement and cancellation both timelines know."""
+        line = self._history(target).timeline
+        if journalled.exclusions.keys() - line.exclusions.keys():
+            line.exclusions = journalled.exclusions | line.exclusions
             self._mark_target(target, -NEVER)
+        for name, part in journalled.maintenance.items():
+            if (own := line.maintenance.get(name, part)) != part and _STATED(own) == _STATED(part):
+                line.maintenance[name] = part
+                self._mark_target(target, min(own.first_start, part.first_start))
 
     def _apply_configuration(self, key: bytes, data: bytes, timestamp_ms: int) -> bool:
         """Applies a record of `probe.targets`. An empty record removes the target or location in `key`."""

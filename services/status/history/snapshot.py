@@ -7,16 +7,19 @@ that an earlier release skipped. All events are then read again.
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
 
 import msgspec
 import structlog
+from msgspec.structs import replace
 
+from garant.errors import Unavailable
 from garant.events.codec import encode_state, state_decoder
 from garant.events.terms_forms import LATEST_FORM
 from services.sla.figures.replica import JournalReplica
-from services.sla.projections.measures.timeline import Exclusion
+from services.sla.projections.measures.timeline import Timeline
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.site.config import PageConfig
 from shared.locations.monitors import find_lone_monitors
@@ -28,6 +31,7 @@ _HEAD = b"garant status 3\n"
 """The snapshot file's first bytes. The number is the version of `ProjectionState`: increase it when that
 class changes, but not for a new field with a default."""
 _DIGEST_BYTES = 32
+_FOLLOW_EVERY_S = 60
 _decoder = state_decoder(ProjectionState)
 
 
@@ -65,21 +69,30 @@ def _check_imports(state: ProjectionState) -> ProjectionState:
     return state
 
 
-async def restore_exclusions(projection: PageProjection, replica: JournalReplica) -> None:
-    """Copies missing exclusions from the journal to the projection, once, and then idles until cancelled. A
-    snapshot can silently lack exclusions, if an older release that skips their events has written it."""
+async def follow_decisions(projection: PageProjection, replica: JournalReplica) -> None:
+    """Copies exclusions and the notice of maintenance from the journal to the projection, until cancelled.
 
-    def read() -> dict[str, dict[str, Exclusion]]:
+    A snapshot of an older release can lack both. And only the journal says whether a maintenance was changed
+    before the marker `RulesCorrected`, so the projection first assumes that it was not.
+    """
+
+    def read() -> dict[str, Timeline]:
         with replica.reading() as histories:  # every partition has every target
-            return (
-                {name: one.exclusions for name, one in histories[0].targets.items()} if 0 in histories else {}
-            )
+            return {
+                name: Timeline(
+                    maintenance={id: replace(part) for id, part in one.maintenance.items()},
+                    exclusions=one.exclusions.copy(),
+                )
+                for name, one in (histories[0].targets.items() if 0 in histories else ())
+                if one.maintenance or one.exclusions
+            }
 
-    while replica.problem:  # noqa: ASYNC110
-        await asyncio.sleep(1)
-    for target, exclusions in (await asyncio.to_thread(read)).items():
-        projection.add_missing_exclusions(target, exclusions)
-    await asyncio.Future()
+    while True:
+        is_ready = not replica.problem and projection.consumed_until is None
+        with suppress(Unavailable):
+            for target, timeline in (await asyncio.to_thread(read)).items() if is_ready else ():
+                projection.adopt_decisions(target, timeline)
+        await asyncio.sleep(_FOLLOW_EVERY_S if is_ready else 1)
 
 
 def encode_snapshot(state: ProjectionState) -> bytes:

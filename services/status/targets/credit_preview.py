@@ -4,27 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from garant.events import ClockAdvanced, DowntimeCorrected, Event
+from garant.events import ClockAdvanced, Event
 from garant.events.codec import encode_state, state_decoder
-from services.sla.audit.credit_preview import CreditChange, preview_partition
+from services.sla.audit.credit_preview import ComingOutage, CreditChange, preview_partition
 from services.sla.audit.present_history import apply_event
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
-from services.sla.projections.measures.exclusions import ExclusionEvent
 from services.sla.projections.measures.subscriptions import all_targets
+from services.status.history.target_history import EventOfOneTarget
 
 _PATIENCE_S = 5.0
 
 
 def preview_credits(
     replica: JournalReplica,
-    events: Sequence[ExclusionEvent | DowntimeCorrected],
+    events: Sequence[EventOfOneTarget],
     now: int,
     assumed: Sequence[Event] = (),
+    coming: Sequence[ComingOutage] = (),
 ) -> list[CreditChange]:
-    """Returns the credit changes that `events` would cause at `now` (ms), after the `assumed` events. Raises
-    Unavailable if the journal replica is not ready."""
+    """Returns the credit changes that `events` would cause at `now` (ms), after the `assumed` events. The
+    `coming` outages count as a part of the change. Raises Unavailable if the journal replica is not ready."""
     targets = {event.target for event in events}
     with replica.reading(_PATIENCE_S) as histories:
         copies = [
@@ -37,5 +38,5 @@ def preview_credits(
         # Advance the clock first, so that credits that are due anyway are not attributed to `events`.
         for event in (*assumed, ClockAdvanced()):
             apply_event(copy, event, now)
-        changes += preview_partition(copy, events, now).changes
+        changes += preview_partition(copy, events, now, coming).changes
     return changes

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from garant.events import DowntimeExcluded, ExclusionWithdrawn, MonthClosed
 from garant.terms import Exact
 from garant.time import HOUR
-from services.status.history.snapshot import decode_snapshot, encode_snapshot, restore_exclusions
+from services.status.history.snapshot import decode_snapshot, encode_snapshot, follow_decisions
 from services.status.unconfirmed.credits import rest_on_monitors
 from shared.requests.status.locations import CreditTotal
 from tests.figures.replicas import replica_of
@@ -64,7 +64,7 @@ async def test_exclusions_survive_a_snapshot_even_of_a_release_that_skipped_them
     assert ProjectedPage({"shop": ["app"]}, state=saved).at(NOW) == expected
     page, story = page_with(), Customer(terms_with(), *OUTAGE, now=NOW).story
     story.record(FLOOD)
-    restoring = asyncio.create_task(restore_exclusions(page.projection, replica_of(story)))
+    restoring = asyncio.create_task(follow_decisions(page.projection, replica_of(story)))
     while page.at(NOW) != expected:
         assert not (await asyncio.wait([restoring], timeout=0.01))[0]
     restoring.cancel()
