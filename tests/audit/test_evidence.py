@@ -247,7 +247,7 @@ def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(
         (plan_history, [*range(tries(12)), 13]),
         (plan_support_history, range(tries(12))),
         (corrected_history, range(tries(40))),
-        (maintenance_history, range(tries(24))),
+        (maintenance_history, range(0, tries(48), 2)),  # odd seeds are about states from other producers
         (v3_history, [*range(tries(8)), 5, 7, 26, 29, 65]),
         (v4_history, range(tries(16))),
         (v5_history, range(tries(16))),

@@ -196,6 +196,17 @@ def test_a_notice_is_late_after_a_quarter_of_an_hour_though_its_effect_comes_day
     assert effects(late(finish(story, OUTAGE))) == found
 
 
+@pytest.mark.parametrize(("ended", "found"), [(False, []), (True, [("maintenance", 11, 0)])])
+def test_a_new_end_of_running_maintenance_is_late_only_if_it_undoes_an_earlier_end(ended, found):
+    story = begun(terms_with(excluded=True, notice_hours=0))
+    story.record(events.RulesCorrected(), announced(OUTAGE[0], "2026-11-10 12:00"))
+    story.at(OUTAGE[0]).record(state(OUTAGE[0], "down"))
+    story.at("2026-11-10 09:00").record(*[maintenance_cancelled(story.now)] * ended)
+    story.at("2026-11-10 11:00").record(announced(*OUTAGE, story.now))
+    story.at(OUTAGE[1]).record(state(OUTAGE[1], "up"))
+    assert [(kind, before, after) for kind, _, before, after, *_ in effects(late(finish(story)))] == found
+
+
 def test_a_state_that_is_not_the_probes_is_late_at_once_and_for_all_that_it_hides():
     story = begun()
     story.at(OUTAGE[0]).record(state(OUTAGE[0], "down"), state(instant(OUTAGE[0]) + HOUR, "up"))

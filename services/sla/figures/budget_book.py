@@ -190,7 +190,7 @@ class BudgetBook:
                     self._target_changed(partition, name)
         elif isinstance(event, _ABOUT_A_SUBSCRIPTION) and event.subscription in history.subscriptions:
             self._unplaced.add((partition, event.subscription))
-        elif isinstance(event, events.TermsPublished):
+        elif isinstance(event, events.TermsPublished | events.RulesCorrected):
             self._unplaced.update((partition, name) for name in history.subscriptions)
 
     def _target_changed(self, partition: int, target: str) -> None:
