@@ -36,6 +36,12 @@ app = click.Group(help="Schedule, change and cancel maintenance on the status pa
 @title_option
 @text_option
 @component_option
+@click.option(
+    "--target",
+    "targets",
+    multiple=True,
+    help="An affected target; may be repeated. Maintenance with targets and no component is private.",
+)
 @from_option
 @until_option
 @notify_options
@@ -84,6 +90,7 @@ def list_maintenance(as_json: bool) -> None:
         maintenance=lambda row: row.maintenance,
         phase=lambda row: row.phase,
         components=lambda row: row.components,
+        targets=lambda row: row.targets,
         starts_at=lambda row: row.starts_at,
         ends_at=lambda row: row.ends_at,
         title=lambda row: _pick(row.title),
@@ -111,8 +118,8 @@ def _print(maintenance: MaintenanceResponse, as_json: bool = False) -> None:
     if as_json:
         print_json(maintenance)
         return
-    components = ", ".join(maintenance.components)
-    click.echo(f"{maintenance.maintenance}: {maintenance.phase} ({components})")
+    affected = ", ".join(maintenance.components + maintenance.targets)
+    click.echo(f"{maintenance.maintenance}: {maintenance.phase} ({affected})")
     click.echo(f"from {maintenance.starts_at} to {maintenance.ends_at}")
     print_languages(maintenance.title)
     print_languages(maintenance.text)

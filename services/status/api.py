@@ -5,7 +5,7 @@ All other routes require `Authorization: Bearer TOKEN`. Error messages say what 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 
 from fastapi import APIRouter, Depends, FastAPI, Request, Response
 from fastapi.responses import JSONResponse
@@ -52,6 +52,7 @@ def build_api(
     check_caught_up: Callable[[], None] = lambda: None,
     serving: Check = list,
     knows_target: Callable[[str], bool] = lambda _: True,
+    removed: Callable[[], Mapping[str, int]] = dict,
 ) -> FastAPI:
     """Builds the staff API. `page` returns the current public configuration, and `rules` limit webhook
     addresses. `more_routes` adds the routes that depend on Kafka. `check_caught_up` raises Unavailable until
@@ -91,7 +92,7 @@ def build_api(
         batch_routes(api),
         page_routes(page),
         log_activity(api, engine, activity, clock),
-        incident_routes(engine, clock, page, public_ids, check_targets),
+        incident_routes(engine, clock, page, public_ids, check_targets, removed),
         webhook_routes(engine, clock, public_ids, rules, lambda: page().language),
         subscriber_routes(engine, clock, page, check_caught_up),
         *more_routes,

@@ -76,6 +76,7 @@ from services.status.unconfirmed.api import unconfirmed_routes
 from services.status.unconfirmed.downtime import ReportedSpan
 from services.status.unconfirmed.watch import MonitorWatch
 from services.status.writing.api import preview_routes
+from services.status.writing.scopes import keep_scopes
 from services.status.writing.text_watcher import TextWatcher
 from services.status.writing.writer import PageWriter
 from shared.database import (
@@ -244,7 +245,8 @@ async def _run(
         more_routes,
         consumer.check_caught_up,
         lacks_page,
-        lambda target: views.find(target, clock()) is not None,
+        lambda target: target in projection.state.removed or views.find(target, clock()) is not None,
+        lambda: projection.state.removed,
     )
     add_portal_routes(
         api,
@@ -256,8 +258,8 @@ async def _run(
     dispatcher = Dispatcher(
         engine,
         clock,
-        lambda components, targets: find_parts(projection.config, name_target, components, targets),
-        lambda: written.texts.private_incidents,
+        lambda post: find_parts(projection.config, name_target, post),
+        lambda: writer.private_posts,
     )
     alerts = AlertDispatcher(
         engine, projection, replica, budgets, settings.console_url, clock, monitors.spans_until_now
@@ -291,6 +293,7 @@ async def _run(
     needing_database: dict[str, Callable[[Callable[[], None]], Task]] = {
         "declared targets": partial(keep_declared_targets, engine, projection),
         "texts": partial(written.run, engine, clock, writer.request_write),
+        "scopes": partial(despite_faults, "scopes", keep_scopes, engine, projection, written, is_up_to_date),
         "dispatcher": partial(dispatcher.run, lambda: writer.complete_site, settings.gather_s),
         "restores": partial(despite_faults, "restores", restores.run),
         "notifications": notify_subscribers,

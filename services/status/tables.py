@@ -52,6 +52,7 @@ incidents = Table(
     Column("is_private", Boolean, nullable=False, server_default=false()),
     Column("withdrawn_at", BigInteger),
     Column("general_audiences", JSON(none_as_null=True)),
+    Column("scope", JSON(none_as_null=True)),
     CheckConstraint("impact IN ('none', 'minor', 'major', 'critical')", name="known_impact"),
     info=PRIMARY,
 )
@@ -100,6 +101,15 @@ maintenance_changes = Table(
 )
 """The history of each maintenance: planned, changed or cancelled. The page shows `title` and `text` (by
 language, as written) from the latest row that has them. The maintenance's times are on `uptime.changes`."""
+
+maintenance_scopes = Table(
+    "maintenance_scopes",
+    metadata,
+    Column("maintenance", String(200), primary_key=True),
+    Column("scope", JSON, nullable=False),
+    info=PRIMARY,
+)
+"""What each maintenance concerns, whoever announced it. See `Scope`."""
 
 published_terms = Table(
     "published_terms",

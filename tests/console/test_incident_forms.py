@@ -106,7 +106,7 @@ def test_a_target_that_was_only_typed_makes_no_incident_private_unseen(console, 
     page = console.post(NEW, data=sent).text
 
     assert "Check who is told now" in page
-    assert "Private incident" in page
+    assert "Private: this" in page
     assert STATUS.get("/incidents") == []
 
 

@@ -69,7 +69,7 @@ def test_an_incident_is_written_and_resolved_by_mouse(olga: Page, installation: 
     expect(olga.get_by_text("This field is required.")).to_be_visible()
     write(olga, "Slow logins", "We are looking for the cause.")
     pick(olga, "Other affected targets", STATUS.get("/targets/demo-app")["name"])
-    expect(olga.get_by_text("Private incident")).to_be_visible()
+    expect(olga.get_by_text("Private: this")).to_be_visible()
     olga.locator(".picker button").click()
     olga.get_by_role("checkbox", name="Application").check()
     visitors = olga.frame_locator("#preview-incident iframe")

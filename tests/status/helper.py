@@ -19,6 +19,8 @@ from services.status.site.model import (
     Group,
     Incident,
     MaintenanceWindow,
+    PostedComponent,
+    Scope,
     Site,
     Update,
 )
@@ -82,7 +84,8 @@ def update(id: str = "u1", at: int = NOW, text: str = "We look.\n\nMore soon.") 
 def maintenance(
     phase: Phase = Phase.ANNOUNCED, id: str = "m1", starts_at: int = NOW + HOUR
 ) -> MaintenanceWindow:
-    return MaintenanceWindow(id, ("api",), starts_at, starts_at + HOUR, NOW, phase, False)
+    scope = Scope({"api": PostedComponent(component().name, ("api-1",))})
+    return MaintenanceWindow(id, ("api",), starts_at, starts_at + HOUR, NOW, phase, False, scope=scope)
 
 
 def site(

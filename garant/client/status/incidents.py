@@ -8,6 +8,7 @@ from garant.choices import Language
 from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
 from garant.client.fields import MoneyText, Time, TimeText
+from garant.client.status.page import ComponentResponse
 
 Impact = Literal["none", "minor", "major", "critical"]
 Status = Literal["investigating", "identified", "monitoring", "resolved"]
@@ -49,6 +50,9 @@ class IncidentResponse(Answer):
     former_components: list[str] = Field(
         default=[],
         description="The components that staff removed. Their customers and subscribers are still notified",
+    )
+    component_details: list[ComponentResponse] = Field(
+        default=[], description="The name and targets of each component when the incident first named it"
     )
     is_private: bool = Field(default=False, description="Whether only affected customers see the incident")
     edited_at: TimeText | None = Field(default=None, description="When the title was last edited")

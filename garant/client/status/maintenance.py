@@ -9,6 +9,7 @@ from garant.choices import Language
 from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
 from garant.client.fields import TimeText
+from garant.client.status.page import ComponentResponse
 
 Action = Literal["planned", "changed", "cancelled"]
 
@@ -35,7 +36,11 @@ class MaintenanceResponse(Answer):
         "maintenance was announced"
     )
     text: dict[Language, str]
-    components: list[str]
+    components: list[str] = Field(description="Empty if the maintenance is private")
+    component_details: list[ComponentResponse] = Field(
+        default=[], description="The components' names and affected targets when it was announced"
+    )
+    targets: list[str] = Field(default=[], description="The affected targets that were not on the page")
     starts_at: TimeText
     ends_at: TimeText
     announced_at: TimeText

@@ -1,16 +1,19 @@
-"""Planned maintenance as the public sees it: one entry for all the components that it concerns."""
+"""Planned maintenance as people see it: one entry for all the components and targets that it concerns."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+
+from msgspec.structs import replace
 
 from garant.client.status.maintenance import Phase
 from garant.terms import UptimeTerms
 from services.sla.projections.measures.timeline import NEVER, PlannedMaintenance
 from services.status.history.conditions import public_id
 from services.status.history.target_history import TargetHistory
-from services.status.site.config import ComponentConfig
-from services.status.site.model import Exclusion, MaintenanceText, MaintenanceWindow, in_every_language
+from services.status.site.config import PageConfig
+from services.status.site.model import Exclusion, MaintenanceText, MaintenanceWindow, Scope, in_every_language
+from services.status.site.scope import complete_maintenance
 from shared import calendar
 from shared.terms.rules import excludes_maintenance, terms_of_month
 from shared.terms.versions import TermsVersions
@@ -18,32 +21,36 @@ from shared.terms.versions import TermsVersions
 NO_TEXT = MaintenanceText({}, {}, NEVER)
 
 
+def find_announced(targets: Mapping[str, TargetHistory]) -> dict[str, dict[str, TargetHistory]]:
+    """The targets for which each maintenance was announced, by the maintenance id that the events use."""
+    announced: dict[str, dict[str, TargetHistory]] = {}
+    for target, history in targets.items():
+        for name in history.timeline.maintenance:
+            announced.setdefault(name, {})[target] = history
+    return announced
+
+
 def planned_maintenance(
-    components: Iterable[ComponentConfig],
+    config: PageConfig,
     targets: Mapping[str, TargetHistory],
     now: int,
     terms: TermsVersions,
     texts: Mapping[str, MaintenanceText],
+    choose: Callable[[Scope], Iterable[str]] = lambda scope: scope.targets,
 ) -> dict[str, MaintenanceWindow]:
-    """Every maintenance of `components`, newest first, with its phase at `now` (ms). The result and `texts`
-    are keyed by the maintenance id that the events use. If the times differ between targets, the entry shows
-    the first start, the last end, and the time of the latest announcement."""
-    announced: dict[str, list[PlannedMaintenance]] = {}
-    announced_at: dict[str, int] = {}
-    concerned: dict[str, dict[str, None]] = {}
-    for component in components:
-        for target in component.targets:
-            history = targets[target]
-            for name, part in history.timeline.maintenance.items():
-                announced.setdefault(name, []).append(part)
-                announced_at[name] = max(announced_at.get(name, 0), history.announced_at[name])
-                concerned.setdefault(name, {})[component.id] = None
-    found = {
-        name: _combined(
-            name, parts, tuple(concerned[name]), announced_at[name], now, terms, texts.get(name, NO_TEXT)
-        )
-        for name, parts in announced.items()
-    }
+    """Every maintenance of `targets`, newest first, with its phase at `now` (ms). The result and `texts` are
+    keyed by the maintenance id that the events use. If the times differ between targets, the entry shows the
+    first start, the last end, and the time of the latest announcement. Only the targets that `choose` takes
+    from a maintenance's scope count, and a maintenance without any is left out."""
+    found = {}
+    for name, announced in find_announced(targets).items():
+        text = texts.get(name, NO_TEXT)
+        scope = complete_maintenance(config, text.scope, announced)
+        if histories := [announced[target] for target in sorted(choose(scope)) if target in announced]:
+            parts = [one.timeline.maintenance[name] for one in histories]
+            announced_at = max(one.announced_at[name] for one in histories)
+            window = _combined(name, parts, tuple(scope.components), announced_at, now, terms, text)
+            found[name] = replace(window, scope=scope)
     return dict(sorted(found.items(), key=lambda one: (-one[1].starts_at, one[1].id)))
 
 

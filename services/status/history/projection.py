@@ -7,7 +7,7 @@ events were recorded, the projection follows the times and the order in the jour
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from datetime import date
 from types import MappingProxyType
 
@@ -20,6 +20,8 @@ from garant.events import (
     DowntimeCorrected,
     Event,
     LocationConfigured,
+    MaintenanceAnnounced,
+    MaintenanceCancelled,
     Source,
     TargetConfigured,
     TargetDeclared,
@@ -51,6 +53,7 @@ from services.status.site.model import (
     Incident,
     MaintenanceText,
     MaintenanceWindow,
+    Scope,
     Site,
     SlaDocument,
     mark_incidents,
@@ -128,6 +131,7 @@ class PageProjection:
 
     - `config`: the page's configuration file plus the components that staff have added.
     - `consumed_until`: while Kafka is unreachable, the time (ms) up to which all events were read.
+    - `scope_changes`: counts the events that can add to a post's `Scope`.
     - `knows_subscriptions`: False while the state's subscriptions may be incomplete.
     - `ahead_since`: by target, the time (ms) at which its last result was found to be dated in the future.
       Such a target's state is unknown.
@@ -138,6 +142,7 @@ class PageProjection:
     ) -> None:
         self.config = self._file_config = config
         self.consumed_until: int | None = None
+        self.scope_changes = 0
         self.knows_subscriptions = True
         self.ahead_since: Mapping[str, int] = {}
         self._silent_after_ms = silent_after_ms
@@ -312,6 +317,7 @@ class PageProjection:
             self.state.former_locations[location] = timestamp_ms
         elif event is None:
             self.state.removed[removed] = timestamp_ms
+            self.scope_changes += 1
             if last := self.state.configured.pop(removed, None):
                 self.state.former_names[removed] = last.event.name
                 self.state.declared.pop(removed, None)
@@ -363,7 +369,10 @@ class PageProjection:
         self.watch.note(event.target)
         if len(target.timeline.changed_at) % _FORGET_EVERY == 0:
             forget_before(target, self._needed_from)
-        return self._mark_target(event.target, since)
+        # Maintenance of a hidden target leaves the page as it is, but its customers may have to be told.
+        is_maintenance = isinstance(event, MaintenanceAnnounced | MaintenanceCancelled)
+        self.scope_changes += is_maintenance
+        return self._mark_target(event.target, since) or (is_maintenance and since < NEVER)
 
     def _mark_target(self, name: str, since: int) -> bool:
         """Marks the target's timeline as changed from `since` on. Returns whether the page is affected."""
@@ -421,7 +430,7 @@ class PageProjection:
         for _ in self.refresh(now_ms):
             pass
         self._collect_changes()
-        maintenance = self.planned_maintenance(now_ms, maintenance_texts).values()
+        maintenance = self.planned_maintenance(now_ms, maintenance_texts, lambda one: one.public_targets)
         last_report = max((one.last_report_at for one in self._components), default=-NEVER)
         config = self.config
         components = {one.config.id: one.component for one in self._components if one.component is not None}
@@ -438,7 +447,7 @@ class PageProjection:
             tuple(Group(one.id, one.name, tuple(c.id for c in one.components)) for one in config.groups),
             mark_incidents(components, incidents),
             tuple(_choose_by_component(incident, config) for incident in incidents),
-            tuple(one for one in maintenance if one.ends_at > self._now.shown_from),
+            tuple(one for one in maintenance.values() if one.ends_at > self._now.shown_from),
             {month: self._changes[month] for month in sorted(self._changes, reverse=True)},
             self._consumed_until(),
             decides_credits=decides_credits(
@@ -473,11 +482,13 @@ class PageProjection:
         self._months_changed = set()
 
     def planned_maintenance(
-        self, now_ms: int, texts: Mapping[str, MaintenanceText] = _NO_TEXTS
+        self,
+        now_ms: int,
+        texts: Mapping[str, MaintenanceText] = _NO_TEXTS,
+        choose: Callable[[Scope], Iterable[str]] = lambda scope: scope.targets,
     ) -> dict[str, MaintenanceWindow]:
-        """Every maintenance that concerns the page, keyed by the id in its events, the newest first."""
-        components, targets = self.config.components, self.state.targets
-        return planned_maintenance(components, targets, now_ms, self.state.terms, texts)
+        """Every maintenance by the id in its events, the newest first. See the function of this name."""
+        return planned_maintenance(self.config, self.state.targets, now_ms, self.state.terms, texts, choose)
 
     def _consumed_until(self) -> int | None:
         if self.consumed_until is None:

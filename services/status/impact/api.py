@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterable
 from contextlib import suppress
 from itertools import groupby
 
@@ -17,7 +18,7 @@ from services.status.history.projection import PageProjection
 from services.status.impact.cost import CostCache
 from services.status.impact.outages import find_outages
 from services.status.incidents.api import IncidentId
-from services.status.incidents.customers import find_affected, incident_targets
+from services.status.incidents.customers import AffectedSubscription, find_affected, incident_targets
 from services.status.incidents.outage_rule import NEAR_MS, tickets_since
 from services.status.incidents.store import all_incidents_since, find_incident
 from services.status.site.model import Incident
@@ -61,7 +62,8 @@ def impact_routes(
         start = min([found.opened_at, *starts])
         with suppress(Unavailable):
             end = found.resolved_at or clock()
-            customers = await asyncio.to_thread(_list_customers, replica, targets, start, end)
+            affected = find_affected(replica, targets, start, end, found.scope.removed)
+            customers = await asyncio.to_thread(_list_customers, affected)
         return IncidentImpact(
             outages=outages, customers=customers, tickets_since=tickets_since(found, starts)
         )
@@ -77,10 +79,8 @@ def impact_routes(
     return routes
 
 
-def _list_customers(
-    replica: JournalReplica, targets: frozenset[str] | None, start: int, end: int
-) -> list[AffectedCustomer]:
-    affected = sorted(find_affected(replica, targets, start, end), key=lambda one: one.account)
+def _list_customers(subscriptions: Iterable[AffectedSubscription]) -> list[AffectedCustomer]:
+    affected = sorted(subscriptions, key=lambda one: one.account)
     accounts = ((account, [*own]) for account, own in groupby(affected, lambda one: one.account))
     return [
         AffectedCustomer(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from copy import deepcopy
 from typing import Annotated
 
@@ -19,12 +19,12 @@ from garant.time import MINUTE, parse_instant
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import NEVER
-from services.status.history.maintenance import planned_maintenance
+from services.status.history.maintenance import NO_TEXT, find_announced, planned_maintenance
 from services.status.history.projection import PageProjection
 from services.status.impact.outages import find_outages
-from services.status.incidents.customers import affected_targets, incident_targets, used_targets
-from services.status.site.config import ComponentConfig
+from services.status.incidents.customers import affected_targets, incident_targets, local_dates, used_targets
 from services.status.site.model import Incident, PostMortem, Update, in_every_language
+from services.status.site.scope import complete_incident
 from services.status.targets.target_name import name_of_target
 from services.status.targets.target_view import TargetViews
 from services.status.writing.text_watcher import TextWatcher
@@ -49,17 +49,17 @@ class _Customer:
             ]
         self.all_targets = {target for one, _ in self._subscriptions for target in all_targets(one)}
 
-    def targets_between(self, start: int, end: int) -> set[str] | None:
+    def targets_between(self, start: int, end: int, removed: Mapping[str, int]) -> set[str] | None:
         """The targets in use at any time from `start` to `end` (ms); None if no subscription runs then."""
         used = (
-            used_targets(one, local_date(start, zone), local_date(end, zone))
+            used_targets(one, local_date(start, zone), local_date(end, zone), local_dates(removed, zone))
             for one, zone in self._subscriptions
         )
         running = [targets for targets in used if targets is not None]
         return set[str]().union(*running) if running else None
 
-    def uses(self, target: str, start: int, end: int) -> bool:
-        return target in (self.targets_between(start, end) or ())
+    def uses(self, target: str, start: int, end: int, removed: Mapping[str, int]) -> bool:
+        return target in (self.targets_between(start, end, removed) or ())
 
 
 def own_incident_routes(
@@ -92,7 +92,7 @@ def own_incident_routes(
         are cached until the incident or the timeline changes. While the incident or an outage goes on, the
         cache also expires after a minute."""
         line = projection.state.targets[target].timeline
-        scope = incident.resolved_at, incident.all_components, incident.targets, incident.outage_choices
+        scope = incident.resolved_at, incident.scope, incident.targets, incident.outage_choices
         version = scope, line.observed_until, len(line.states), len(line.corrections)
         known_version, expires_at, outages = cached.get((incident.id, target), (None, 0, []))
         if known_version != version or now >= expires_at:
@@ -108,9 +108,9 @@ def own_incident_routes(
     async def describe(incident: Incident, customer: _Customer, language: Language) -> OwnIncident | None:
         """The incident as the customer may see it; None if it does not concern them."""
         now = clock()
-        end = incident.resolved_at or now
+        end, scope = incident.resolved_at or now, complete_incident(projection.config, incident)
         named = incident_targets(projection.config, incident)
-        used = customer.targets_between(incident.opened_at, end)
+        used = customer.targets_between(incident.opened_at, end, scope.removed)
         chosen = {choice.target for choice in incident.outage_choices}
         candidates = customer.all_targets if named is None else customer.all_targets & (named | chosen)
         outages = []
@@ -121,7 +121,7 @@ def own_incident_routes(
                     outage.ends_at and parse_instant(outage.ends_at),
                 )
                 # An outage that outlasts the incident must not show it to the target's next customer.
-                if customer.uses(target, start, min(until or now, end)):
+                if customer.uses(target, start, min(until or now, end), scope.removed):
                     # The exclusion may be another customer's.
                     outages.append(outage.model_copy(update={"has_exclusion": False}))
         targets = {one for one in used or () if named is None or one in named}
@@ -132,8 +132,8 @@ def own_incident_routes(
         def translate(post: Update | PostMortem) -> dict[str, object]:
             return asdict(post) | {"text": in_every_language(post.text)[language]}
 
-        recovered = affected_targets(projection.config, incident.recovered_components) or frozenset()
-        recovered -= affected_targets(projection.config, incident.components) or frozenset()
+        recovered = affected_targets(scope, incident.recovered_components) or frozenset()
+        recovered -= affected_targets(scope, incident.components) or frozenset()
         own = {
             "incident": incident.id,
             "title": in_every_language(incident.title)[language],
@@ -146,25 +146,28 @@ def own_incident_routes(
         return OwnIncident.model_validate(asdict(incident) | own)
 
     def list_maintenance(customer: _Customer, language: Language, now: int) -> Iterator[OwnMaintenance]:
-        state, histories = projection.state, {}
+        state, texts, histories = projection.state, written.texts.maintenance, {}
         for target in state.targets.keys() & customer.all_targets:
             history = state.targets[target]
             if coming := {
                 name: part
                 for name, part in history.timeline.maintenance.items()
-                if part.ends_at > now and customer.uses(target, max(part.starts_at, now), part.ends_at - 1)
+                if part.ends_at > now
+                and customer.uses(
+                    target, max(part.starts_at, now), part.ends_at - 1, texts.get(name, NO_TEXT).scope.removed
+                )
             }:
                 histories[target] = replace(history, timeline=replace(history.timeline, maintenance=coming))
-        components = [ComponentConfig.model_construct(id=one, name={}, targets=(one,)) for one in histories]
-        windows = planned_maintenance(components, histories, now, state.terms, written.texts.maintenance)
-        for window in reversed(windows.values()):
+        windows = planned_maintenance(projection.config, histories, now, state.terms, texts)
+        own_targets = find_announced(histories)
+        for name, window in reversed(windows.items()):
             if window.phase in (Phase.ANNOUNCED, Phase.RUNNING):
                 yield OwnMaintenance(
                     title=window.title.get(language, ""),
                     text=window.text.get(language, ""),
                     starts_at=window.starts_at,
                     ends_at=window.ends_at,
-                    targets=name_targets(window.components),
+                    targets=name_targets(own_targets[name]),
                 )
 
     @routes.get("/accounts/{account}/incidents")

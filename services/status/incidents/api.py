@@ -18,13 +18,14 @@ from services.status.incidents.store import (
     edit_title,
     edit_update,
     find_incident,
+    keep_scope,
     open_incident,
     read_authors,
     set_withdrawal,
     update_incident,
     write_post_mortem,
 )
-from services.status.site.api import PublicIds
+from services.status.site.api import PublicIds, describe_components
 from services.status.site.config import PageConfig
 from services.status.site.model import Incident
 from shared.database import Clock, read_transaction, write_transaction
@@ -48,8 +49,10 @@ def incident_routes(
     page: Callable[[], PageConfig],
     public_ids: PublicIds,
     check_targets: Callable[[Collection[str]], None] = lambda _: None,
+    removed: Callable[[], Mapping[str, int]] = dict,
 ) -> APIRouter:
-    """The staff's routes for incidents. `check_targets` raises an error if a target is unknown."""
+    """The staff's routes for incidents. `check_targets` raises an error if a target is unknown, and
+    `removed` returns when staff removed which target (ms)."""
     routes = APIRouter(tags=["incidents"])
     page_url = f"{page().url}/{page().language}"
 
@@ -64,6 +67,7 @@ def incident_routes(
         check_targets([*new.targets, *(outage.target for outage in new.outages)])
         with write_transaction(engine) as connection:
             incident, is_new = open_incident(connection, new, public_ids(new.components), clock, key)
+            incident = keep_scope(connection, incident.id, page(), removed())
             authors = read_authors(connection, [incident])
         response.status_code = 201 if is_new else 200
         return incident_response(incident, authors, page_url)
@@ -76,6 +80,7 @@ def incident_routes(
         check_targets(new.targets or ())
         with write_transaction(engine) as connection:
             found, is_new = update_incident(connection, incident, new, public_ids(new.components), clock, key)
+            found = keep_scope(connection, incident, page(), removed())
             authors = read_authors(connection, [found])
         response.status_code = 201 if is_new else 200
         return incident_response(found, authors, page_url)
@@ -153,5 +158,6 @@ def incident_response(
     page's URL in its default language."""
     updates = [asdict(one) | {"update": one.id, "author": authors[one.id]} for one in incident.updates]
     fields = {"incident": incident.id, "status": incident.updates[0].status, "updates": updates}
+    details = {"component_details": describe_components(incident.scope)}
     url = "" if incident.is_private else f"{page_url}/incidents/{incident.id}/"
-    return IncidentResponse.model_validate(asdict(incident) | fields | {"url": url})
+    return IncidentResponse.model_validate(asdict(incident) | fields | details | {"url": url})

@@ -4,7 +4,7 @@ because the page speaks for the vendor."""
 from __future__ import annotations
 
 import secrets
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
@@ -16,7 +16,17 @@ from garant.client.status.incidents import Status
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.time import MINUTE
 from services.status.publishing.idempotency import digest_request, find_repeated
-from services.status.site.model import Incident, OutageChoice, PostMortem, Texts, Update, in_every_language
+from services.status.site.config import PageConfig
+from services.status.site.model import (
+    Incident,
+    OutageChoice,
+    PostMortem,
+    Scope,
+    Texts,
+    Update,
+    in_every_language,
+)
+from services.status.site.scope import complete_incident, note_removals
 from services.status.tables import incident_updates, incidents
 from shared.database import Clock, lock_name
 from shared.locales.locale import read_translations
@@ -87,7 +97,7 @@ def update_incident(
         raise InvalidRequest(
             "components: a public incident with targets needs a component; or open a private one"
         )
-    check_components(new.components or (), public)
+    check_components([one for one in new.components or () if one not in found.all_components], public)
     at = _check_time(new.at, clock)
     if at < found.opened_at:
         raise InvalidRequest("at: an update cannot be earlier than its incident")
@@ -103,6 +113,23 @@ def update_incident(
     values |= new.model_dump(include={"impact", "components", "targets"}, exclude_none=True)
     _insert_update(connection, incident, at, status, new, key, digest)
     return _change(connection, incident, **values), True
+
+
+def keep_scope(
+    connection: Connection, incident: str, config: PageConfig, removed: Mapping[str, int]
+) -> Incident:
+    """Adds the incident's new components to its scope, as `config` has them, and its targets that were
+    `removed` (ms). Raises NotFound."""
+    found = _lock_incident(connection, incident)
+    return _change(connection, incident, scope=_to_json(find_scope(found, config, removed)))
+
+
+def find_scope(incident: Incident, config: PageConfig, removed: Mapping[str, int]) -> Scope:
+    """The scope that `keep_scope` would store."""
+    chosen = [choice for choice in incident.outage_choices if choice.included]
+    since = min([incident.opened_at, *(choice.starts_at for choice in chosen)])
+    targets = [*incident.targets, *(choice.target for choice in chosen)]
+    return note_removals(complete_incident(config, incident), targets, removed, since)
 
 
 def edit_title(connection: Connection, incident: str, title: Texts, now: int) -> Incident:
@@ -220,6 +247,7 @@ def _with_updates(connection: Connection, rows: Sequence[Row[Any]]) -> tuple[Inc
             row.withdrawn_at,
             tuple(row.former_components or ()),
             _read_general_audiences(row),
+            convert(row.scope or {}, Scope),
         )
         for row in rows
     )

@@ -20,11 +20,14 @@ from services.status.history.projection import PageProjection
 from services.status.incidents.store import check_components
 from services.status.maintenance.texts import plan_maintenance, read_changes, store_change
 from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
-from services.status.site.model import MaintenanceText, MaintenanceWindow
+from services.status.site.api import describe_components
+from services.status.site.model import MaintenanceText, MaintenanceWindow, Scope
+from services.status.site.scope import complete_maintenance
 from services.status.subscribers.posts import find_audience
 from services.status.writing.text_watcher import TextWatcher
 from shared.database import Clock, read_transaction, write_transaction
 from shared.requests.status.page import MaintenancePlan, NewMaintenance, Post
+from shared.targets.components import implied_targets
 from shared.topics import UPTIME_CHANGES
 from shared.web.api import AnyId, IdempotencyKey
 
@@ -75,6 +78,7 @@ def maintenance_routes(
                 asdict(window)
                 | {"maintenance": name, "changes": changes[name]}
                 | {"title": text_of(name).title, "text": text_of(name).text}
+                | {"targets": window.scope.hidden, "component_details": describe_components(window.scope)}
                 | dict(find_audience(changes[name]))
             )
             for name, window in found.items()
@@ -106,16 +110,14 @@ def maintenance_routes(
     async def plan(
         new: NewMaintenance, response: Response, key: IdempotencyKey = None
     ) -> MaintenanceResponse:
-        """Announces maintenance on the status page and in its feeds, and notifies the chosen audience."""
-        components = {one.id: one.targets for one in projection.config.components}
-        check_components(new.components, components)
-        if not new.components:
-            raise InvalidRequest(f"components: choose the affected components: {', '.join(components)}")
+        """Announces maintenance, and notifies the chosen audience. With a component, it is on the status page
+        and in its feeds. Without one it is private: only the customers of its targets see it."""
+        scope = scope_of_plan(projection, new)
         if new.ends_at <= clock():
             raise InvalidRequest("ends_at: this time is in the past")
-        name, at, is_new = await write(partial(plan_maintenance, plan=new, now=clock(), key=key))
+        name, at, is_new = await write(partial(plan_maintenance, plan=new, now=clock(), key=key, scope=scope))
         await until_applied(lambda: name in written.texts.maintenance)
-        targets = dict.fromkeys(target for one in new.components for target in components[one])
+        targets = sorted(text_of(name).scope.targets or scope.targets)
         # On a retry, some targets may have been announced already, and moved or cancelled since.
         known = times_by_target(name)
         if clock() - at > MINUTE:  # A late retry must not count the notice period from the first attempt.
@@ -128,8 +130,8 @@ def maintenance_routes(
     async def change(maintenance: AnyId, new: MaintenancePlan) -> MaintenanceResponse:
         """Changes a maintenance's texts and times. New times are announced to the audience in the request,
         and restart any notice period in the terms. New texts alone notify nobody. A request that changes the
-        times or sets an audience also decides who is told of the start and end. To change components, cancel
-        the maintenance and plan another."""
+        times or sets an audience also decides who is told of the start and end. To change components or
+        targets, cancel the maintenance and plan another."""
         find_current(maintenance)
         known = times_by_target(maintenance)
         # An earlier change may have reached Kafka for only some of the targets.
@@ -167,6 +169,26 @@ def maintenance_routes(
         return await show(maintenance)
 
     return routes
+
+
+def scope_of_plan(projection: PageProjection, new: NewMaintenance) -> Scope:
+    """Returns what a new maintenance concerns. Raises InvalidRequest for a wrong component or target."""
+    config, state = projection.config, projection.state
+    components = {one.id: one.targets for one in config.components}
+    check_components(new.components, components)
+    if not new.components and not new.targets:
+        raise InvalidRequest(
+            f"components: choose targets, or the affected components: {', '.join(components)}"
+        )
+    if unknown := set(new.targets).difference(state.targets, state.configured, state.declared):
+        raise InvalidRequest(f"targets: not known: {', '.join(unknown)}; `garant target list` lists them")
+    # The page shows such a target as under maintenance, but the text may be meant for its customers only.
+    if public := config.targets.intersection(new.targets).difference(
+        *(components[id] for id in new.components)
+    ):
+        raise InvalidRequest(f"targets: on the status page: {', '.join(public)}; choose their components too")
+    implied = implied_targets((components[id] for id in new.components), new.targets)
+    return complete_maintenance(config, Scope(), implied.union(new.targets))
 
 
 def _read(engine: Engine, maintenance: Iterable[str]) -> dict[str, list[Row[Any]]]:

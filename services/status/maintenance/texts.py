@@ -6,19 +6,23 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Any
 
+from msgspec import convert, to_builtins
+from msgspec.structs import replace
 from sqlalchemy import Connection, Row, insert, select
 
 from garant.client.status.maintenance import Action
+from services.status.history.maintenance import NO_TEXT
 from services.status.incidents.store import new_id
 from services.status.publishing.idempotency import digest_request, find_repeated
-from services.status.site.model import MaintenanceText
+from services.status.site.model import MaintenanceText, Scope
 from services.status.subscribers.posts import find_audience
-from services.status.tables import maintenance_changes
+from services.status.tables import maintenance_changes, maintenance_scopes
+from shared.database import upsert
 from shared.requests.status.page import MaintenancePlan, Post
 
 
 def plan_maintenance(
-    connection: Connection, plan: MaintenancePlan, now: int, key: str | None
+    connection: Connection, plan: MaintenancePlan, now: int, key: str | None, scope: Scope = NO_TEXT.scope
 ) -> tuple[str, int, bool]:
     """Stores a plan under a new id. Returns the id, when the plan was stored (ms), and whether it is new. A
     repeated idempotency key returns the existing plan. So does an identical request, unless that plan was
@@ -31,7 +35,18 @@ def plan_maintenance(
     store_change(
         connection, maintenance, "planned", now, plan, plan, idempotency_key=key, request_digest=digest
     )
+    store_scope(connection, maintenance, scope)
     return maintenance, now, True
+
+
+def store_scope(connection: Connection, maintenance: str, scope: Scope) -> None:
+    upsert(connection, maintenance_scopes, {"maintenance": maintenance, "scope": to_builtins(scope)})
+
+
+def read_scopes(connection: Connection) -> dict[str, Scope]:
+    """What each maintenance concerns, by its id."""
+    rows = connection.execute(select(maintenance_scopes))
+    return {row.maintenance: convert(row.scope, Scope) for row in rows}
 
 
 def _find_unchanged(connection: Connection, digest: str) -> Row[Any] | None:
@@ -61,7 +76,7 @@ def store_change(
 
 
 def read_maintenance_texts(connection: Connection, since_ms: int) -> dict[str, MaintenanceText]:
-    """The texts of maintenance that ends at `since_ms` or later, by its id."""
+    """The scope of every maintenance by its id, with its texts if it ends at `since_ms` or later."""
     c = maintenance_changes.c
     texts: dict[str, MaintenanceText] = {}
     rows = select(maintenance_changes).where(c.ends_at >= since_ms).order_by(c.number)
@@ -69,6 +84,8 @@ def read_maintenance_texts(connection: Connection, since_ms: int) -> dict[str, M
         known = texts.setdefault(row.maintenance, MaintenanceText(row.title, row.text, row.at))
         if (known.title, known.text) != (row.title, row.text):
             texts[row.maintenance] = MaintenanceText(row.title, row.text, known.announced_at, row.at)
+    for name, scope in read_scopes(connection).items():
+        texts[name] = replace(texts.get(name, NO_TEXT), scope=scope)
     return texts
 
 

@@ -201,7 +201,7 @@ def _update_entry(posted: PostedUpdate, locale: Locale) -> FeedEntry:
 
 
 def _maintenance_entry(work: MaintenanceWindow, site: Site, locale: Locale) -> FeedEntry:
-    names = [locale.label(site.components[id].name, id) for id in work.components if id in site.components]
+    names = [locale.label(name, id) for id, name in site.name_components(work.components, work.scope).items()]
     if len(names) > 8:
         names = [*names[:8], locale.text("others_more", n=len(names) - 8)]
     phase = locale.text(f"phase_{work.phase.value}")

@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 
 from garant.client.status.maintenance import Phase
+from garant.client.status.targets import Condition
 from garant.time import format_instant
 from services.status.pages.locale import Locale
 from services.status.pages.overall_state import component_state, count, open_impact, overall_state
@@ -26,6 +27,7 @@ from services.status.site.model import (
     MaintenanceWindow,
     Month,
     Quarter,
+    Scope,
     Site,
     Update,
 )
@@ -65,7 +67,7 @@ def statuspage_documents(site: Site, locale: Locale) -> Iterator[tuple[str, byte
     status = _overall_status(site)
     components = list(_components(site, locale))
     by_id = {one["id"]: one for one in components}
-    incidents = [_incident(one, locale, by_id, url) for one in site.incidents]
+    incidents = [_incident(one, locale, by_id, site, url) for one in site.incidents]
     unresolved = [one for one in incidents if one["resolved_at"] is None]
     works = [_maintenance(one, locale, by_id, site, url) for one in site.maintenance]
     by_status = {name: [one for one in works if one["status"] == name] for name in _PHASES.values()}
@@ -207,8 +209,22 @@ def _component(
     }
 
 
+def _affected(
+    ids: Sequence[str], scope: Scope, components: Mapping[str, dict[str, Any]], locale: Locale, site: Site
+) -> list[dict[str, Any]]:
+    """A post's components under the names that it has kept. One that has left the page is "operational",
+    because Statuspage has no status for "unknown"."""
+    affected = []
+    for id, name in site.name_components(ids, scope).items():
+        gone = Component(id, name, {}, Condition.UP, None, None, (), (), ())
+        affected.append(
+            (components.get(id) or _component(gone, 0, None, locale, site)) | {"name": locale.label(name, id)}
+        )
+    return affected
+
+
 def _incident(
-    incident: Incident, locale: Locale, components: Mapping[str, dict[str, Any]], url: str
+    incident: Incident, locale: Locale, components: Mapping[str, dict[str, Any]], site: Site, url: str
 ) -> dict[str, Any]:
     monitoring = [update.at for update in incident.updates if update.status == "monitoring"]
     updates = list(incident.reports)
@@ -234,7 +250,7 @@ def _incident(
             _update(one.id, incident.id, one.status, clean(locale.pick(one.text)), one.at, one.edited_at)
             for one in updates
         ],
-        "components": [components[name] for name in incident.all_components if name in components],
+        "components": _affected(incident.all_components, incident.scope, components, locale, site),
         "reminder_intervals": None,
     }
 
@@ -264,7 +280,7 @@ def _maintenance(
 ) -> dict[str, Any]:
     status = _PHASES[work.phase]
     announced_at = format_instant(work.announced_at)
-    affected = [components[name] for name in work.components if name in components]
+    affected = _affected(work.components, work.scope, components, locale, site)
     body = clean(locale.pick(work.text)) or locale.text(f"phase_{work.phase.value}")
     update = _update(f"{work.id}-{work.phase.value}", work.id, status, body, work.changed_at)
     return {

@@ -8,10 +8,18 @@ from fastapi import APIRouter
 
 from garant.client.status.page import ComponentResponse, PageResponse
 from services.status.site.config import PageConfig
+from services.status.site.model import Scope
 
 PublicIds = Callable[[Collection[str] | None], list[str]]
 """A function that returns the ids of all public components, for validating the ids in a request. It is given
 the request's ids, and raises Unavailable if any is unknown while the service is still reading events."""
+
+
+def describe_components(scope: Scope) -> list[ComponentResponse]:
+    return [
+        ComponentResponse(component=id, name=dict(one.name), targets=list(one.targets))
+        for id, one in scope.components.items()
+    ]
 
 
 def page_routes(page: Callable[[], PageConfig]) -> APIRouter:

@@ -240,6 +240,32 @@ class Group(Struct, frozen=True):
     components: tuple[str, ...]
 
 
+class PostedComponent(Struct, frozen=True):
+    """A component's public name and its targets, at the time when a post first concerned it."""
+
+    name: Texts
+    targets: tuple[str, ...]
+
+
+class Scope(Struct, frozen=True):
+    """What an incident or maintenance concerns, as it was when it was written. No public page may show the
+    ids of its targets."""
+
+    components: Mapping[str, PostedComponent] = {}
+    hidden: tuple[str, ...] = ()
+    """The targets of a maintenance that were not on the page."""
+    removed: Mapping[str, int] = {}
+    """When staff removed one of the post's targets afterwards (ms). Its last customers remain affected."""
+
+    @property
+    def public_targets(self) -> set[str]:
+        return {target for one in self.components.values() for target in one.targets}
+
+    @property
+    def targets(self) -> set[str]:
+        return self.public_targets.union(self.hidden)
+
+
 class MaintenanceText(Struct, frozen=True):
     """The title and text of a planned maintenance, in the languages that staff wrote. `announced_at` is the
     first announcement, and `edited_at` the last rewording (ms, or 0 if never)."""
@@ -248,13 +274,15 @@ class MaintenanceText(Struct, frozen=True):
     text: Texts
     announced_at: int
     edited_at: int = 0
+    scope: Scope = Scope()
 
 
 Exclusion = Literal["all", "limited", "no promise"]
 
 
 class MaintenanceWindow(Struct, frozen=True):
-    """Planned maintenance of components. If it was cut short, `ends_at` is its actual end."""
+    """Planned maintenance. If it was cut short, `ends_at` is its actual end. Without `components` it is
+    private, and never part of a `Site`."""
 
     id: str
     components: tuple[str, ...]
@@ -273,6 +301,7 @@ class MaintenanceWindow(Struct, frozen=True):
     """How much maintenance may be excluded: "all", a "limited" time, or "no promise" without uptime terms."""
     edited_at: int = 0
     """When the maintenance was last reworded or cancelled (ms), or 0 if never."""
+    scope: Scope = Scope()
 
     @property
     def changed_at(self) -> int:
@@ -336,6 +365,7 @@ class Incident(Struct, frozen=True):
     general_audiences: tuple[str, ...] = ()
     """The audiences ("subscribers", "customers") that were notified while the incident named no component and
     so concerned everybody. All of their members get the later updates too."""
+    scope: Scope = Scope()
 
     @property
     def all_components(self) -> tuple[str, ...]:
@@ -506,6 +536,12 @@ class Site(Struct, frozen=True):
 
     def members(self, group: Group) -> list[Component]:
         return [self.components[name] for name in group.components if name in self.components]
+
+    def name_components(self, ids: Iterable[str], scope: Scope) -> dict[str, Texts]:
+        """The names of a post's components by id, as the post has kept them in `scope`. One that it has not
+        kept has its present name, or else its id. None is left out, as an empty list would mean "all"."""
+        found = {id: scope.components.get(id) or self.components.get(id) for id in ids}
+        return {id: one.name if one else dict.fromkeys(LANGUAGES, id) for id, one in found.items()}
 
     def month_at(self, ms: int) -> date:
         """Returns the first day of the local month that contains the instant `ms`."""

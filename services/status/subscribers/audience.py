@@ -8,18 +8,21 @@ from contextlib import suppress
 from typing import Annotated
 
 from fastapi import APIRouter, Query
+from msgspec import convert
+from msgspec.structs import replace
 from sqlalchemy import Engine, select
 
 from garant.client.status.audience import Audience, UnreachableCustomer
 from garant.client.support.notifications import PREVIEW_CUSTOMER_NOTIFICATIONS
 from garant.errors import Unavailable
 from services.sla.figures.replica import JournalReplica
+from services.status.incidents.customers import incident_targets
 from services.status.incidents.store import check_components, find_incident
 from services.status.site.config import PageConfig
-from services.status.site.model import Incident
+from services.status.site.model import Incident, Scope
 from services.status.subscribers.announcements import is_chosen
-from services.status.subscribers.customer_posts import find_customers, find_parts
-from services.status.tables import subscribers, webhooks
+from services.status.subscribers.customer_posts import find_customers
+from services.status.tables import maintenance_scopes, subscribers, webhooks
 from shared.database import Clock, read_transaction
 from shared.requests.status.fields import InstantText
 from shared.requests.support.status_notifications import MAX_ACCOUNTS
@@ -45,6 +48,7 @@ def audience_routes(
         target: _Ids,
         former: _Ids,
         incident: AnyId | None = None,
+        maintenance: AnyId | None = None,
         private: bool = False,
         with_contacts: bool = True,
         starts_at: InstantText | None = None,
@@ -53,13 +57,21 @@ def audience_routes(
         """Counts who would be notified of a post about these components and targets. A customer counts if
         they use any of them between `starts_at` and `ends_at`, which both default to now. Customers of
         `former` components count too. If the post updates an `incident`, everybody whom that incident has
-        concerned so far also counts. The response is quicker if `with_contacts` is false."""
+        concerned so far also counts. A `maintenance` stands for its own components and targets. The
+        response is quicker if `with_contacts` is false."""
         config, start = page(), starts_at or clock()
-        check_components(component, [one.id for one in config.components])
-        named, general_audiences = component + former, tuple[str, ...]()
+        draft = Incident("", {}, "none", (*component, *former), start, None, (), targets=tuple(target))
         if incident:
-            updated = (await asyncio.to_thread(_read_incident, engine, incident)).with_components(component)
-            named, general_audiences = [*updated.all_components], updated.general_audiences
+            found = await asyncio.to_thread(_read_incident, engine, incident)
+            draft = replace(found.with_components(component), targets=draft.targets)
+            component = [one for one in component if one not in found.all_components]
+        elif maintenance and (kept := await asyncio.to_thread(_read_scope, engine, maintenance)):
+            component, draft = (
+                [],
+                replace(draft, components=(*kept.components,), targets=kept.hidden, scope=kept),
+            )
+        check_components(component, [one.id for one in config.components])
+        named, general_audiences = draft.all_components, draft.general_audiences
         followed = [] if "subscribers" in general_audiences else named
         addresses, hooks = (set(), 0) if private else await asyncio.to_thread(_read_public, engine, followed)
         addresses = addresses if config.url else set()
@@ -72,13 +84,12 @@ def audience_routes(
             webhooks=hooks,
             problems=[] if config.url or private else ["no_page_url"],
         )
-        parts, end, accounts = (
-            None if "customers" in general_audiences else find_parts(config, str, named, target),
-            max(start, ends_at or clock()),
-            [],
-        )
+        targets = None if "customers" in general_audiences else incident_targets(config, draft)
+        end, accounts = max(start, ends_at or clock()), []
         with suppress(Unavailable):
-            accounts = [*await asyncio.to_thread(find_customers, replica, parts, start, end)]
+            accounts = [
+                *await asyncio.to_thread(find_customers, replica, targets, start, end, draft.scope.removed)
+            ]
             audience.customers = len(accounts)
         if not with_contacts:
             return audience
@@ -93,6 +104,12 @@ def audience_routes(
 def _read_incident(engine: Engine, incident: str) -> Incident:
     with read_transaction(engine) as connection:
         return find_incident(connection, incident)
+
+
+def _read_scope(engine: Engine, maintenance: str) -> Scope | None:
+    with read_transaction(engine) as connection:
+        kept = connection.scalar(select(maintenance_scopes.c.scope).filter_by(maintenance=maintenance))
+    return convert(kept, Scope | None)
 
 
 def _read_public(engine: Engine, components: Sequence[str]) -> tuple[set[str], int]:

@@ -7,7 +7,7 @@ only when the row is sent to support, so subscribers never wait for the replica 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any
 
 from msgspec import Struct, to_builtins
@@ -20,7 +20,8 @@ from services.sla.figures.replica import JournalReplica
 from services.status.incidents.customers import affected_targets, find_affected
 from services.status.site.config import PageConfig
 from services.status.site.model import Incident, MaintenanceWindow, PostedUpdate, Site, Texts
-from services.status.subscribers.announcements import Announcement, announce_updates
+from services.status.site.scope import complete_incident
+from services.status.subscribers.announcements import Announcement, announce_updates, find_announcements
 from services.status.subscribers.notifications import change_body, clip_names, mark_recovered
 from services.status.subscribers.posts import read_audience
 from services.status.tables import announced, notifications
@@ -59,34 +60,41 @@ class CustomerPost(Struct, frozen=True):
     failed: list[str] = []
     """The accounts for which the handover failed in this pass. Another pass follows for `only` these."""
     only: list[str] = []
+    removed: Mapping[str, int] = {}
+    """As in `Scope`."""
+
+    @property
+    def targets(self) -> set[str] | None:
+        """The targets whose customers get the post, or None if all customers do."""
+        is_general = self.parts is None or self.is_for_everybody
+        return None if is_general else {target for part in self.parts or () for target in part.targets}
 
 
-FindParts = Callable[[Collection[str], Collection[str]], list[AffectedPart] | None]
+FindParts = Callable[[Incident | MaintenanceWindow], list[AffectedPart] | None]
 
 
 def find_parts(
-    config: PageConfig,
-    name_target: Callable[[str], str],
-    components: Collection[str],
-    targets: Collection[str],
+    config: PageConfig, name_target: Callable[[str], str], post: Incident | MaintenanceWindow
 ) -> list[AffectedPart] | None:
-    """Returns the parts that a post about these components and targets affects, or None for everything."""
-    if (affected := affected_targets(config, components, targets)) is None:
+    """Returns the parts that the incident or maintenance affects, or None for everything."""
+    if isinstance(post, Incident):
+        scope, ids, targets = complete_incident(config, post), post.all_components, post.targets
+    else:
+        scope, ids, targets = post.scope, post.components, post.scope.hidden
+    if (affected := affected_targets(scope, ids, targets)) is None:
         return None
-    by_id = {component.id: component for component in config.components}
-    named = (by_id[id] for id in dict.fromkeys(components) if id in by_id)
-    parts = [AffectedPart(one.name, affected.intersection(one.targets), one.id) for one in named]
+    named = ((id, scope.components[id]) for id in ids if id in scope.components)
+    parts = [AffectedPart(one.name, affected.intersection(one.targets), id) for id, one in named]
     others = sorted(affected.difference(*(part.targets for part in parts)))
     return parts + [AffectedPart({"en": name_target(one) or one}, frozenset([one])) for one in others]
 
 
 def find_customers(
-    replica: JournalReplica, parts: Sequence[AffectedPart] | None, start: int, end: int
+    replica: JournalReplica, targets: Collection[str] | None, start: int, end: int, removed: Mapping[str, int]
 ) -> dict[str, set[str]]:
-    """Maps each affected account, sorted, to the affected targets that it uses. Raises Unavailable."""
-    targets = None if parts is None else {target for part in parts for target in part.targets}
+    """Maps each account that `find_affected` finds, sorted, to the affected targets that it uses."""
     customers = defaultdict[str, set[str]](set)
-    for subscription in find_affected(replica, targets, start, end):
+    for subscription in find_affected(replica, targets, start, end, removed):
         customers[subscription.account] |= subscription.targets
     return dict(sorted(customers.items()))
 
@@ -101,17 +109,20 @@ def name_own_parts(post: CustomerPost, targets: set[str]) -> dict[Language, tupl
 
 
 def find_customer_posts(
-    site: Site, private: Sequence[Incident], found: Sequence[Announcement]
+    site: Site, private: Sequence[Incident | MaintenanceWindow], found: Sequence[Announcement], since: int
 ) -> dict[str, Announcement]:
     """Returns the posts that may be due to customers, keyed as in the table `announced`. Maintenance posts
-    come from `found`, the subscribers' news. Incident updates with `notify_customers` count however old. The
-    reason is that staff have asked for them to be sent."""
+    come from `found`, the subscribers' news, and from the `private` news after `since` (ms). Incident updates
+    with `notify_customers` count however old, because staff have asked for them to be sent."""
+    incidents = [one for one in private if isinstance(one, Incident)]
+    windows = tuple(one for one in private if isinstance(one, MaintenanceWindow))
+    unlisted = replace(site, components={}, changes={}, incidents=(), maintenance=windows)
     posts = {
         f"{CUSTOMERS}/{news.key}": news
-        for news, update in announce_updates((*site.incidents, *private))
+        for news, update in announce_updates((*site.incidents, *incidents))
         if update.notify_customers
     }
-    for news in found:
+    for news in (*found, *find_announcements(unlisted, since)):
         if isinstance(news.subject, MaintenanceWindow):
             # A maintenance's targets arrive one by one, so the page may at first lack some components.
             size = len(news.components) if news.subject.phase in (Phase.ANNOUNCED, Phase.RUNNING) else 0
@@ -131,21 +142,24 @@ def queue_customer_posts(
             match news.subject:
                 case PostedUpdate(incident):
                     is_private, to_all = incident.is_private, "customers" in incident.general_audiences
-                    parts = find(incident.all_components, incident.targets)
+                    parts = find(incident)
+                    removed = incident.scope.removed
                     parts = parts and [
                         replace(part, name=mark_recovered(incident, part.component, part.name))
                         for part in parts
                     ]
                     times = incident.opened_at, max(incident.opened_at, incident.resolved_at or now)
                 case MaintenanceWindow() as window if read_audience(connection, news.key).notify_customers:
-                    is_private = to_all = False
-                    parts, times = find(news.components, ()), (window.starts_at, window.ends_at)
+                    is_private, to_all, removed = not window.components, False, window.scope.removed
+                    parts, times = find(window), (window.starts_at, window.ends_at)
                 case _:
                     continue
             texts = {language: change_body(site, (news,), language) for language in LANGUAGES}
             start, end = map(int, times)  # msgspec refuses an Instant
             body = to_builtins(
-                CustomerPost(news.key, is_private, texts, parts, start, end, is_for_everybody=to_all)
+                CustomerPost(
+                    news.key, is_private, texts, parts, start, end, is_for_everybody=to_all, removed=removed
+                )
             )
             id = f"{news.key}/{CUSTOMERS}/{len(news.components)}"
             row = {"id": id, "purpose": "change", "recipient": CUSTOMERS, "body": body, "due_at": due_at}

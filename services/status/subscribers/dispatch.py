@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from hashlib import sha256
 from typing import Any
 
@@ -23,7 +23,7 @@ from services.status.alert_state.checkpoints import (
     write_checkpoints,
 )
 from services.status.metrics import ANNOUNCEMENTS
-from services.status.site.model import ConditionChange, Incident, Site
+from services.status.site.model import ConditionChange, Incident, MaintenanceWindow, Site
 from services.status.subscribers.announcements import (
     Announcement,
     UpsAndDowns,
@@ -55,15 +55,15 @@ _CHECK_EVERY_S = 1.0
 
 class Dispatcher:
     """Queues notifications for the news on the status page. The database records what has been announced, and
-    a cache saves the query if a page has no news. `private` returns the private incidents, which are on no
-    page. `find_parts` looks up what an announcement affects. Without it, customers are not notified."""
+    a cache saves the query if a page has no news. `private` returns the incidents and maintenance that are
+    on no page. `find_parts` looks up what a post affects. Without it, customers are not notified."""
 
     def __init__(
         self,
         engine: Engine,
         clock: Clock,
         find_parts: FindParts | None = None,
-        private: Callable[[], tuple[Incident, ...]] = tuple,
+        private: Callable[[], Sequence[Incident | MaintenanceWindow]] = tuple,
     ) -> None:
         self._engine, self._clock, self._find_parts, self._private = engine, clock, find_parts, private
         self._known: set[str] = set()
@@ -81,7 +81,7 @@ class Dispatcher:
         keys = {*(one.key for one in found), *(f"component/{one}" for one in site.components)}
         fresh: list[Announcement] = []
         changes = find_ups_and_downs(site)
-        posts = find_customer_posts(site, self._private(), found)
+        posts = find_customer_posts(site, self._private(), found, now - STALE_MS)
         edits = {
             f"edited/{news.key}/{incident.edited_at}/{update.edited_at}": news
             for incident in site.incidents

@@ -145,9 +145,9 @@ class _CustomerDelivery:
         post = convert(body, CustomerPost)
         wording = await asyncio.to_thread(self._read_wording, post.post)
         if id != self._id:
-            parts = None if post.is_for_everybody else post.parts
+            about = post.targets, post.start, post.end, post.removed
             try:
-                found = await asyncio.to_thread(find_customers, self._replica, parts, post.start, post.end)
+                found = await asyncio.to_thread(find_customers, self._replica, *about)
             except Unavailable:
                 return False
             self._id, self._customers = id, found

@@ -17,6 +17,7 @@ from services.status.site.model import (
     Incident,
     MaintenanceWindow,
     PostedUpdate,
+    Scope,
     Site,
     Texts,
     in_every_language,
@@ -95,7 +96,7 @@ def _about(site: Site, group: tuple[Announcement, ...], language: Language) -> m
                 phase=subject.phase.value,
                 starts_at=format_instant(subject.starts_at),
                 ends_at=format_instant(subject.ends_at),
-                components=_names(site, subject.components, language),
+                components=_names(site, subject.components, language, subject.scope),
                 title=_clip(subject.title.get(language, "")),
                 paragraphs=_paragraphs(subject.text.get(language, "")),
                 moved=subject.moved and not began_as_announced,
@@ -138,8 +139,8 @@ def _components_changed(
 
 def _incident_update(site: Site, posted: PostedUpdate, language: Language) -> messages.IncidentUpdate:
     incident, update = posted.incident, posted.update
-    shown = (id for id in incident.all_components if id in site.components)
-    names = [mark_recovered(incident, id, site.components[id].name) for id in shown]
+    shown = site.name_components(incident.all_components, incident.scope)
+    names = [mark_recovered(incident, id, name) for id, name in shown.items()]
     return messages.IncidentUpdate(
         title=_clip(incident.title[language]),
         status=update.status,
@@ -164,8 +165,8 @@ def _paragraphs(text: str) -> tuple[str, ...]:
     return tuple(paragraphs[:_PARAGRAPHS_MOST])
 
 
-def _names(site: Site, ids: Sequence[str], language: Language) -> tuple[str, ...]:
-    return clip_names([site.components[one].name for one in ids if one in site.components], language)
+def _names(site: Site, ids: Sequence[str], language: Language, scope: Scope | None = None) -> tuple[str, ...]:
+    return clip_names([*site.name_components(ids, scope or Scope()).values()], language)
 
 
 def clip_names(names: Sequence[Texts], language: Language) -> tuple[str, ...]:

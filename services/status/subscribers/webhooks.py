@@ -21,7 +21,14 @@ from garant.client.support.staff_alerts import StaffAlert
 from garant.errors import NotFound
 from garant.time import DAY, Instant, format_instant
 from services.status.publishing.idempotency import find_repeated
-from services.status.site.model import ConditionChange, Correction, MaintenanceWindow, PostedUpdate, Site
+from services.status.site.model import (
+    ConditionChange,
+    Correction,
+    MaintenanceWindow,
+    PostedUpdate,
+    Scope,
+    Site,
+)
 from services.status.subscribers.announcements import (
     Announcement,
     corrected_periods,
@@ -294,8 +301,8 @@ def _announcement_body(site: Site, one: Announcement, now: Instant) -> str:
                 "incident": incident.id,
                 "title": incident.title,
                 "impact": incident.impact,
-                "components": [_component(site, one) for one in incident.components],
-                "former_components": [_component(site, one) for one in incident.former_components],
+                "components": _components(site, incident.components, incident.scope),
+                "former_components": _components(site, incident.former_components, incident.scope),
                 "status": posted.status,
                 "text": posted.text,
                 "at": format_instant(posted.at),
@@ -306,7 +313,7 @@ def _announcement_body(site: Site, one: Announcement, now: Instant) -> str:
                 "maintenance": subject.id,
                 "title": subject.title,
                 "text": subject.text,
-                "components": [_component(site, one) for one in subject.components],
+                "components": _components(site, subject.components, subject.scope),
                 "starts_at": format_instant(subject.starts_at),
                 "ends_at": format_instant(subject.ends_at),
                 "excluded": subject.excluded,
@@ -320,6 +327,10 @@ def _announcement_body(site: Site, one: Announcement, now: Instant) -> str:
 def _component(site: Site, id: str) -> dict[str, Any]:
     found = site.components.get(id)
     return {"component": id, "name": found.name if found else {}}
+
+
+def _components(site: Site, ids: Sequence[str], scope: Scope) -> list[dict[str, Any]]:
+    return [{"component": id, "name": name} for id, name in site.name_components(ids, scope).items()]
 
 
 def _body(kind: str, announcement: str, now: Instant, data: dict[str, Any]) -> str:

@@ -25,7 +25,7 @@ from services.status.history.projection import PageProjection
 from services.status.pages.page_folder import PageFolder
 from services.status.runtime.pauses import with_pauses
 from services.status.site.config import public_id
-from services.status.site.model import Site
+from services.status.site.model import Incident, MaintenanceWindow, Site
 from services.status.writing.text_watcher import SHOWN_MS, TextWatcher
 from shared.clock import Clock
 from shared.runtime.demonstration import read_step
@@ -53,6 +53,7 @@ the file is missing, both are assumed."""
 class PageWriter:
     """Writes the status page whenever it changes. `site` is the latest page, or None before the first.
     `complete_site` is the latest page with all events and texts, and the only source of notifications.
+    `private_posts` are the incidents and maintenance of that moment that only their customers may see.
     `failure` says why the last write failed. `send` gets the changed paths, or None if they are unknown."""
 
     def __init__(
@@ -75,6 +76,7 @@ class PageWriter:
         self._is_retracting = False
         self.site: Site | None = None
         self.complete_site: Site | None = None
+        self.private_posts: tuple[Incident | MaintenanceWindow, ...] = ()
         self.failure: str | None = None
 
     def request_write(self) -> None:
@@ -195,7 +197,10 @@ class PageWriter:
             site = replace(site, zone=texts.brand.zone)  # the figures use this zone once terms are published
         self.site = replace(site, feed_revisions_since=texts.feed_revisions_since, keys=texts.keys)
         if has_everything:  # subscribers wait neither for a slow disk nor for a full one
-            self.complete_site = self.site
+            private = self._projection.planned_maintenance(
+                self._clock(), texts.maintenance, lambda scope: () if scope.components else scope.hidden
+            )
+            self.complete_site, self.private_posts = self.site, (*texts.private_incidents, *private.values())
         # Record this first, so that after a crash a placeholder page does not count as a real one.
         if not sources >= self._sources:
             self._note_sources(sources)

@@ -45,7 +45,7 @@ _Targets = Annotated[
     Components,
     Field(
         description="Affected targets that are not on the page, or those of a component that are affected "
-        "if not all are. An incident that is opened with targets and without components is private"
+        "if not all are. An incident or maintenance that begins with targets and no component is private"
     ),
 ]
 
@@ -105,4 +105,5 @@ class MaintenancePlan(Post):
 
 
 class NewMaintenance(MaintenancePlan):
-    components: Components = Field(description="Public ids of what may be interrupted, at least one")
+    components: Components = Field(default=(), description="Public ids of what may be interrupted")
+    targets: _Targets = Field(default=(), exclude_if=not_)

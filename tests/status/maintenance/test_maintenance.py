@@ -162,7 +162,7 @@ def test_a_plan_that_makes_no_sense_is_refused_with_its_field(page: StatusPage) 
     assert (answer.status_code, answer.json()["detail"][0]["loc"]) == (422, ["body", "ends_at"])
     assert ask(page, "POST", "/maintenance", plan(now) | {"components": ["web"]}).status_code == 422
     of_nothing = ask(page, "POST", "/maintenance", plan(now) | {"components": []})
-    assert of_nothing.json()["detail"] == "components: choose the affected components: api"
+    assert of_nothing.json()["detail"] == "components: choose targets, or the affected components: api"
     over = plan(now, -DAY) | {"components": ["api"]}
     assert "past" in ask(page, "POST", "/maintenance", over).json()["detail"]
 

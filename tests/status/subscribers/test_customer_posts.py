@@ -113,7 +113,7 @@ class Vendor:
         public = tuple(one for one in found if not one.is_private and one.withdrawn_at is None)
         private = tuple(one for one in found if one.is_private)
         page = site(component("api"), component("web"), incidents=public, maintenance=windows, url=url)
-        parts = lambda *named: find_parts(CONFIG, NAMES.__getitem__, *named)  # noqa: E731
+        parts = lambda post: find_parts(CONFIG, NAMES.__getitem__, post)  # noqa: E731
         Dispatcher(self.engine, self.clock, parts, lambda: private).dispatch(page)
 
     @asynccontextmanager

@@ -11,6 +11,7 @@ from msgspec import Struct
 from garant.client import RequestRefused
 from garant.client.status.audience import GET_AUDIENCE, Audience
 from garant.client.status.incidents import IncidentResponse
+from garant.client.status.maintenance import MaintenanceResponse
 from garant.time import format_instant
 from services.console.pages.forms import Form
 from services.console.screens.status_page.screen import SCREEN, WRITERS, read_components, read_targets
@@ -19,7 +20,7 @@ from services.console.staff.request import RequestContext, StaffRequest
 
 class Reach(Struct, frozen=True):
     """The recipients of a post. `audience` is None if they cannot be counted now. `fixed` holds the hidden
-    form fields that describe the post's incident."""
+    form fields that describe the post's incident or maintenance."""
 
     audience: Audience | None
     is_private: bool
@@ -30,18 +31,25 @@ def read_audience(
     request: RequestContext,
     components: Sequence[str] = (),
     targets: Sequence[str] = (),
-    incident: IncidentResponse | None = None,
+    post: IncidentResponse | MaintenanceResponse | None = None,
 ) -> Reach:
     """Counts the recipients of a post about `components` and `targets`, or about those selected in the form
     if it was submitted."""
     values = request.form.values
     if "asks_audience" in values:
         components, targets = read_components(request.form), read_targets(request.form)
-    fixed = {name: values[name] for name in ("private", "since", "until", "incident") if name in values}
-    if incident:
-        fixed = {"since": incident.opened_at, "until": incident.resolved_at or ""}
-        fixed["incident"] = incident.incident
-        fixed["private"] = "yes" if incident.is_private else ""
+    fixed = {
+        name: values[name]
+        for name in ("private", "since", "until", "incident", "maintenance")
+        if name in values
+    }
+    if isinstance(post, MaintenanceResponse):
+        fixed = {"since": post.starts_at, "until": post.ends_at, "maintenance": post.maintenance}
+        fixed["private"] = "" if post.components else "yes"
+    elif post:
+        fixed = {"since": post.opened_at, "until": post.resolved_at or ""}
+        fixed["incident"] = post.incident
+        fixed["private"] = "yes" if post.is_private else ""
     is_private = bool(fixed.get("private", (targets or values.get("targets")) and not components))
     if request.request.method == "GET" and "garant-live" in request.request.headers:
         return Reach(None, is_private, fixed)  # a self-reloading page keeps its earlier count
@@ -51,7 +59,7 @@ def read_audience(
         for name, hidden in (("starts_at", "since"), ("ends_at", "until"))
     }
     query: dict[str, Any] = {"component": components, "target": targets, "private": is_private, **times}
-    query["incident"] = fixed.get("incident")
+    query |= {name: fixed.get(name) for name in ("incident", "maintenance")}
     try:
         audience = request.status.call(GET_AUDIENCE, **query)
     except RequestRefused:  # staff must still be able to notify customers

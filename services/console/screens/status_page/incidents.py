@@ -25,6 +25,7 @@ from services.console.screens.status_page.screen import (
     address_of,
     form_values,
     pick,
+    pick_targets,
     read_components,
     read_targets,
     read_texts,
@@ -78,7 +79,7 @@ def _describe_form(
 ) -> dict[str, Any]:
     """The values of a form for an incident or its update, in which `components` and `targets` are ticked."""
     is_sent = "status" in request.form.values
-    return form_values(request, page) | {
+    return form_values(request, page, kept=incident.component_details if incident else ()) | {
         "reach": read_audience(request, components, targets, incident),
         "targets": request.pickers["targets"].read_names(targets),
         "chosen": () if is_sent else components,
@@ -111,13 +112,7 @@ def _read_post(request: RequestContext, status: str | None) -> dict[str, Any]:
         "impact": form.choice("impact", IMPACTS),
         "components": read_components(form),
     }
-    counted = read_targets(form)
-    form.values = {**form.values, "picked": " ".join(counted)}
-    notify, targets = read_notify(form), request.pickers["targets"].read("targets", unknown="ask")
-    # A typed target can make the incident permanently private.
-    if {*read_targets(form)} - {*counted} and not form.errors:
-        form.refuse("targets", "check_audience")
-    return post | notify | {"targets": targets}
+    return post | read_notify(form) | {"targets": pick_targets(request)}
 
 
 @SCREEN.post("/incidents/new", *WRITERS, is_routine=True)
@@ -152,7 +147,7 @@ def show(request: StaffRequest, incident: str) -> Response:
     impact, targets = read_impact(request, details), details.targets
     named = (*details.components, *details.former_components)
     if named or targets:  # an added outage's customers should get the next update, too
-        implied = implied_targets((one.targets for one in page.components if one.component in named), targets)
+        implied = implied_targets((one.targets for one in details.component_details), targets)
         targets = sorted({*targets, *(outage.target for outage in impact["outages"])} - implied)
     return request.render(
         "incident.html",

@@ -28,6 +28,7 @@ from services.console.screens.status_page.screen import (
     Chosen,
     form_values,
     pick,
+    pick_targets,
     read_components,
     read_texts,
 )
@@ -35,22 +36,27 @@ from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
 
 _OVER = (Phase.DONE, Phase.CANCELLED)
+_MAX_NAMED = 20
 _USUAL_MOST_MS = 7 * DAY
 """Longer maintenance needs confirmation: the date may be mistyped, and subscribers are emailed at once."""
 
 
 @SCREEN.get("/maintenance/new")
-def begin(request: StaffRequest, component: Chosen = ()) -> Response:
-    """Shows the form for new maintenance, preset to the evening in two days, with each `component` ticked."""
+def begin(request: StaffRequest, component: Chosen = (), target: Chosen = ()) -> Response:
+    """Shows the form for new maintenance, preset to the evening in two days, with each `component` and
+    `target` chosen."""
     evening = day_start(local_date(request.now + 2 * DAY, request.zone), request.zone) + 20 * HOUR
-    return _render_form(request, None, evening, evening + 2 * HOUR, component)
+    return _render_form(request, None, evening, evening + 2 * HOUR, component, target)
 
 
 @SCREEN.post("/maintenance/new", *WRITERS)
 def plan(request: StaffRequest) -> Response:
     """Announces maintenance."""
-    body = _read_plan(request) | {"components": read_components(request.form)}
-    if not body["components"]:
+    body = _read_plan(request) | {
+        "components": read_components(request.form),
+        "targets": pick_targets(request),
+    }
+    if not body["components"] and not body["targets"]:
         request.form.refuse("components", "form_choose")
     if not request.form.errors:
         with request.form.sending():
@@ -96,14 +102,19 @@ def _render_form(
     starts_at: int,
     ends_at: int,
     chosen: Sequence[str] = (),
+    targets: Sequence[str] = (),
 ) -> Response:
     written = [*maintenance.title, *maintenance.text] if maintenance else []
+    kept = maintenance.component_details if maintenance else ()
     return request.render(
         "maintenance.html",
-        **form_values(request, request.status.call(GET_PAGE), written),
+        **form_values(request, request.status.call(GET_PAGE), written, kept),
         maintenance=maintenance,
         chosen=chosen,
-        reach=read_audience(request, maintenance.components if maintenance else chosen),
+        targets=request.pickers["targets"].read_names(
+            maintenance.targets[:_MAX_NAMED] if maintenance else targets
+        ),
+        reach=read_audience(request, chosen, targets, maintenance),
         title=pick(request, maintenance.title) if maintenance else "",
         text=pick(request, maintenance.text) if maintenance else "",
         address=_address(maintenance.maintenance) if maintenance else "/status-page/maintenance/new",

@@ -48,13 +48,13 @@ def preview_post_mortem(request: StaffRequest, incident: str) -> Response:
 def preview_maintenance(request: StaffRequest) -> Response:
     """Previews planned maintenance."""
     starts_at = request.form.moment("starts_at", request.zone) or request.now
-    ends_at = request.form.moment("ends_at", request.zone) or starts_at
+    ends_at = request.form.moment("ends_at", request.zone) or starts_at + HOUR
     body = {
         "title": _texts(request, "title"),
         "text": _texts(request, "text"),
         "components": read_components(request.form),
         "starts_at": format_instant(starts_at),
-        "ends_at": format_instant(max(ends_at, starts_at + HOUR)),
+        "ends_at": format_instant(ends_at),
     }
     return _render(request, "/previews/maintenance", body)
 

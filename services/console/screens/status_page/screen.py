@@ -9,7 +9,7 @@ from fastapi import Query
 
 from garant.choices import LANGUAGES, Language, Role
 from garant.client import quote_path
-from garant.client.status.page import PageResponse
+from garant.client.status.page import ComponentResponse, PageResponse
 from services.console.pages.forms import Form
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
@@ -37,6 +37,17 @@ def read_components(form: Form) -> list[str]:
     return _read_ticks(form, "component-")
 
 
+def pick_targets(request: RequestContext) -> list[str]:
+    """Reads the field `targets` of a post. A target that was only typed can make the post permanently
+    private, so the form is then shown again with its new audience."""
+    form, counted = request.form, read_targets(request.form)
+    form.values = {**form.values, "picked": " ".join(counted)}
+    targets = request.pickers["targets"].read("targets", unknown="ask")
+    if {*read_targets(form)} - {*counted} and not form.errors:
+        form.refuse("targets", "check_audience")
+    return targets
+
+
 def read_targets(form: Form) -> list[str]:
     """The ids of the targets chosen in the form, either in the picker or by a checkbox `target-ID`."""
     return [*form.values.get("picked", "").split(), *_read_ticks(form, "target-")]
@@ -50,9 +61,12 @@ def address_of(incident: str) -> str:
     return f"/status-page/incidents/{quote_path(incident)}"
 
 
-def name_components(request: RequestContext, page: PageResponse) -> dict[str, str]:
-    """The name of each component in this person's language, by its id."""
-    return {one.component: pick(request, one.name) or one.component for one in page.components}
+def name_components(
+    request: RequestContext, page: PageResponse, kept: Sequence[ComponentResponse] = ()
+) -> dict[str, str]:
+    """The name of each component in this person's language, by its id. The components that a post has `kept`
+    are added, or replace the page's."""
+    return {one.component: pick(request, one.name) or one.component for one in (*page.components, *kept)}
 
 
 def pick(request: RequestContext, texts: dict[Language, str]) -> str:
@@ -60,7 +74,12 @@ def pick(request: RequestContext, texts: dict[Language, str]) -> str:
     return texts.get(request.locale.language) or next(iter(texts.values()), "")
 
 
-def form_values(request: RequestContext, page: PageResponse, written: Sequence[str] = ()) -> dict[str, Any]:
+def form_values(
+    request: RequestContext,
+    page: PageResponse,
+    written: Sequence[str] = (),
+    kept: Sequence[ComponentResponse] = (),
+) -> dict[str, Any]:
     """Returns the template values for a post's form. It has a tab for each of the vendor's languages and each
     language already `written`. The person's language opens first if it has a tab, unless an existing post has
     no text in it."""
@@ -70,7 +89,7 @@ def form_values(request: RequestContext, page: PageResponse, written: Sequence[s
     wanted = (typed.get("language"), *(one for one in usual if one in (written or shown)), *written, *shown)
     return {
         "page": page,
-        "components": name_components(request, page),
+        "components": name_components(request, page, kept),
         "text_languages": shown,
         "first_language": next(one for one in wanted if one in shown),
     }

@@ -85,7 +85,8 @@ def show(request: StaffRequest, target: str) -> Response:
         causes=causes(),
         unconfirmed_outages=unconfirmed(),
         wording=BudgetWording(request.locale.language),
-        on_page="&".join(f"component={quote_path(one)}" for one in details.components),
+        subject="&".join(f"component={quote_path(one)}" for one in details.components)
+        or f"target={quote_path(target)}",
         months=[(datetime.fromisoformat(f"{one.month}-01").date(), one) for one in details.months],
     )
 
