@@ -82,7 +82,7 @@ def list_maintenance(as_json: bool) -> None:
         STATUS.call(LIST_MAINTENANCE),
         as_json,
         maintenance=lambda row: row.maintenance,
-        phase=lambda row: row.phase,
+        phase=lambda row: row.shown_phase,
         components=lambda row: row.components,
         starts_at=lambda row: row.starts_at,
         ends_at=lambda row: row.ends_at,

@@ -15,9 +15,8 @@ from garant.client.status.targets import Condition
 from garant.errors import Unavailable
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budgets import BudgetGroup
-from services.sla.projections.measures.timeline import NEVER, Timeline
+from services.sla.projections.measures.timeline import NEVER
 from services.status import metrics
-from services.status.alerts.target_alerts import AFTER_MAINTENANCE_MS
 from services.status.history.consumer import EventConsumer
 from services.status.history.projection import PageProjection
 from services.status.runtime.pauses import with_pauses
@@ -71,19 +70,9 @@ async def targets_not_up(projection: PageProjection, views: TargetViews, now_ms:
         is_gone = view.settings is not None or name in state.removed or view.condition is Condition.SILENT
         if view.source is None and is_gone:
             continue
-        is_planned = view.condition is Condition.DOWN and _in_maintenance(
-            state.targets[name].timeline, now_ms
-        )
+        is_planned = view.maintenance is not None and not view.maintenance.overrunning
         found[name, "maintenance" if is_planned else view.condition.value] = view.since / 1_000
     return found
-
-
-def _in_maintenance(timeline: Timeline, now_ms: int) -> bool:
-    for one in timeline.maintenance.values():
-        ends_at = min(one.ends_at, NEVER if one.cancelled_at is None else one.cancelled_at)
-        if one.starts_at < ends_at and one.starts_at <= now_ms < ends_at + AFTER_MAINTENANCE_MS:
-            return True
-    return False
 
 
 def budget_series(groups: Sequence[BudgetGroup] | None) -> Mapping[Gauge, Series]:

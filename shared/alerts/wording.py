@@ -85,6 +85,12 @@ def _write_alert(alert: StaffAlert, language: Language) -> AlertText:
         case TargetsChanged():
             title, rows = writer.targets_title(about), writer.targets_rows(about)
             path = _page("targets", about.targets[0].target) if about.count == 1 else "/targets"
+            if (
+                overrun := about.targets[0].overruns
+                if len({x.overruns for x in about.targets}) == 1
+                else None
+            ):
+                path = _page("status-page/maintenance", overrun)
         case UrgentTickets():
             title, rows = writer.tickets_title(about), writer.tickets_rows(about)
             path = _page("tickets", about.tickets[0].ticket) if about.count == 1 else "/"
@@ -175,6 +181,8 @@ class _Writer:
     def targets_title(self, about: TargetsChanged) -> str:
         if about.type == "target.up":
             key = "up"
+        elif all(one.overruns for one in about.targets):
+            key = "overrunning"
         elif about.count > len(about.targets):
             key = "down"
         elif all(one.maintenance_until for one in about.targets):
@@ -203,6 +211,8 @@ class _Writer:
             yield self.text("keeps_failing", since=since, minutes=SETTLED_MINUTES)
         else:
             yield self.text("down_since", since=since)
+        if one.gap_ms:
+            yield self.text("outage_gap", length=self.duration(one.gap_ms))
         if one.maintenance_until is not None:
             yield self.text("in_maintenance", until=self.time(one.maintenance_until))
         elif one.up_at is None:

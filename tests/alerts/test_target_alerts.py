@@ -9,6 +9,7 @@ import pytest
 from garant import events
 from garant.time import DAY, HOUR, Instant
 from shared.alerts.pacing import BURST
+from shared.alerts.wording import describe_alert
 from shared.topics import PROBE_TARGETS
 from tests.alerts.installation import Installation, Instance, words
 from tests.sla.story import announced, cancelled, started
@@ -90,6 +91,7 @@ def test_unmeasured_time_neither_ends_an_outage_nor_begins_one(engine):
     here.up()
     (up,) = here.alerts()
     assert "Was down for 11 min, from 10 Nov 2026, 12:00 to 10 Nov 2026, 14:11." in words(up)
+    assert "There was no monitoring data for 2 h 5 min." in words(up)
 
 
 def test_maintenance_is_named_and_an_outage_that_outlasts_it_is_reported_again(engine):
@@ -100,8 +102,12 @@ def test_maintenance_is_named_and_an_outage_that_outlasts_it_is_reported_again(e
     assert "Covered by maintenance announced until 10 Nov 2026, 13:00." in words(planned)
     assert here.alerts(60) == []
     (overdue,) = here.alerts(4)
-    assert (overdue.title, "maintenance is over" in words(overdue)) == ("Down: app", True)
+    assert (overdue.title, "maintenance is over" in words(overdue)) == ("Maintenance overrunning: app", True)
+    assert describe_alert(overdue.alert, "en").path == "/status-page/maintenance/M-1"
     assert here.alerts(60) == []
+    here.publish(announced("2026-11-10 12:00", "2026-11-10 15:00", "2026-11-10 14:06"))
+    assert here.titles(50) == []
+    assert here.titles(10) == ["Maintenance overrunning: app"]
 
 
 @pytest.mark.parametrize("keeps_snapshot", [True, False])

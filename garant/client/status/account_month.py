@@ -15,6 +15,7 @@ from garant.client.endpoint import Endpoint
 from garant.client.fields import Money, Time
 from garant.client.status.figures import Figures
 from garant.client.status.late_facts import LateFact
+from garant.client.status.maintenance import PlannedDowntime
 
 ResponseOutcome = Literal["met", "late", "missed", "waiting", "withdrawn", "no-deadline"]
 """Whether a ticket's deadline was met. `missed` means that the deadline has passed and there is still no
@@ -73,6 +74,8 @@ class Outage(Figures):
     is_under_review: bool = Field(default=False, description="Whether any of the outage is unconfirmed")
     is_imported: bool = Field(default=False, description="Whether all corrections of the outage are imported")
     excluded_ms: int = Field(default=0, description="The part of `down_ms` that exclusions cover")
+    gap_ms: int = Field(default=0, description="How long there was no monitoring data during the outage")
+    maintenance: PlannedDowntime | None = Field(default=None, description="As for a target's outage")
 
 
 class ExcludedTime(Figures):

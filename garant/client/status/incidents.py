@@ -8,6 +8,7 @@ from garant.choices import Language
 from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
 from garant.client.fields import MoneyText, Time, TimeText
+from garant.client.status.maintenance import PlannedDowntime
 
 Impact = Literal["none", "minor", "major", "critical"]
 Status = Literal["investigating", "identified", "monitoring", "resolved"]
@@ -66,6 +67,8 @@ class IncidentOutage(Answer):
         description="Whether the outage belongs to the incident. If not, staff could add it"
     )
     has_exclusion: bool
+    gap_ms: int = Field(default=0, description="How long there was no monitoring data during the outage")
+    maintenance: PlannedDowntime | None = Field(default=None, description="As for a target's outage")
 
 
 class AffectedCustomer(Answer):

@@ -11,6 +11,9 @@ from garant.client.endpoint import Endpoint
 from garant.client.fields import TimeText
 
 Action = Literal["planned", "changed", "cancelled"]
+PlannedDowntime = Literal["within", "overrun"]
+"""Whether an outage that began in a maintenance stayed within it, or lasted longer."""
+ShownPhase = Literal["announced", "running", "overrunning", "done", "cancelled"]
 
 
 class Phase(StrEnum):
@@ -18,6 +21,11 @@ class Phase(StrEnum):
     RUNNING = "running"
     DONE = "done"
     CANCELLED = "cancelled"
+
+
+def show_phase(phase: Phase, awaits_recovery: bool, overrunning: bool) -> ShownPhase:
+    """The phase that people are told. For them, a maintenance is done only once its targets were seen up."""
+    return "overrunning" if overrunning else "running" if awaits_recovery else phase.value
 
 
 class ChangeResponse(Answer):
@@ -51,6 +59,16 @@ class MaintenanceResponse(Answer):
         default=True, description="Whether subscribers are notified of the start and end"
     )
     notify_customers: bool = Field(default=False, description="Whether the affected customers are notified")
+    awaits_recovery: bool = Field(
+        default=False, description="Whether a target was down when the maintenance ended, and is not up yet"
+    )
+    overrunning: bool = Field(
+        default=False, description="Whether `awaits_recovery` has been true for five minutes"
+    )
+
+    @property
+    def shown_phase(self) -> ShownPhase:
+        return show_phase(self.phase, self.awaits_recovery, self.overrunning)
 
 
 LIST_MAINTENANCE = Endpoint("GET", "/maintenance", list[MaintenanceResponse])

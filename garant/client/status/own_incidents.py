@@ -44,6 +44,7 @@ class OwnMaintenance(Figures):
     starts_at: Time
     ends_at: Time
     targets: dict[str, str] = Field(description="The names of the customer's affected targets, by id")
+    overrunning: bool = Field(default=False, description="Whether a target is still down after the end")
 
 
 class OwnIncidents(Figures):

@@ -12,6 +12,7 @@ from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
 from garant.client.fields import MoneyText, TimeText
 from garant.client.status.checks import CheckResponse
+from garant.client.status.maintenance import PlannedDowntime
 
 Measuring = Literal["measured", "silent", "removed"]
 
@@ -38,6 +39,21 @@ class ResultResponse(Answer):
     warning: str | None = Field(
         default=None, description="A problem that staff should look into, although the check succeeded"
     )
+
+
+class OutageResponse(Answer):
+    starts_at: TimeText
+    ends_at: TimeText | None = Field(description="When the target was seen up again, or null until then")
+    down_ms: int
+    gap_ms: int = Field(default=0, description="How long there was no monitoring data during the outage")
+    maintenance: PlannedDowntime | None = Field(
+        default=None, description="Set if the outage began in a maintenance: whether it stayed within it"
+    )
+
+
+class TargetMaintenance(Answer):
+    maintenance: str
+    overrunning: bool
 
 
 class TargetResponse(Answer):
@@ -68,6 +84,15 @@ class TargetResponse(Answer):
     page_group: str | None
     author: str | None = Field(description="The staff id of the person who configured the target")
     configured_at: TimeText | None
+    outage: OutageResponse | None = Field(default=None, description="The outage of a target that is down")
+    maintenance: TargetMaintenance | None = Field(
+        default=None, description="The maintenance in which the target is down, or which it makes overrun"
+    )
+
+    @property
+    def shown_state(self) -> str:
+        """The `state`, or "maintenance" for planned downtime."""
+        return "maintenance" if self.maintenance and not self.maintenance.overrunning else self.state
 
 
 class MonthResponse(Answer):
@@ -86,12 +111,6 @@ class MonthResponse(Answer):
 class DayResponse(Answer):
     day: date
     uptime_percent: str | None
-    down_ms: int
-
-
-class OutageResponse(Answer):
-    starts_at: TimeText
-    ends_at: TimeText | None
     down_ms: int
 
 

@@ -44,6 +44,8 @@ class AlertedTarget(Figures):
     )
     outlasts_maintenance: bool
     failed_checks: list[FailedCheck]
+    gap_ms: int = Field(default=0, description="How long there was no monitoring data during the outages")
+    overruns: str | None = Field(default=None, description="The id of the maintenance that is overrunning")
 
 
 class Dependents(Figures):

@@ -339,6 +339,10 @@ class _Writer:
 
     def _outage(self, outage: Outage, counts: bool) -> list[Cell]:
         marks = [self._source(outage) if outage.is_corrected else "", self._reserve(outage)]
+        if outage.gap_ms:
+            marks.append(self._shared_text("outage_gap", time=self._locale.duration(outage.gap_ms)))
+        if outage.maintenance:
+            marks.append(self._shared_text(f"outage_{outage.maintenance}"))
         if outage.excluded_ms:
             marks.append(self._shared_text("excluded_part", time=self._locale.duration(outage.excluded_ms)))
         return [

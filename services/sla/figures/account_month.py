@@ -22,6 +22,7 @@ from garant.errors import NotFound
 from garant.events import State
 from services.sla.figures.consequences import awaits_usage, termination_right, zero_credits
 from services.sla.figures.excluded_downtime import compute_cost, find_excluded, find_measured_outages
+from services.sla.figures.measured_outages import MeasuredOutage, combine_outages, list_outages
 from services.sla.figures.month_uptime import MonthUptimes, claim_deadline, measure_targets, month_uptimes
 from services.sla.figures.present_timelines import PresentTimelines
 from services.sla.figures.replica import JournalReplica
@@ -30,6 +31,8 @@ from services.sla.figures.target_states import present_states
 from services.sla.figures.ticket_journal import TicketJournal
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import (
+    Availability,
+    Span,
     SubscriptionView,
     month_bounds,
     target_periods,
@@ -136,9 +139,11 @@ def subscription_month(
     for own, spans, findings in judged.values():
         counted = {each[0][0]: total_ms(clip(each, start, end)) for each in findings.outages}
         measured += (outages := find_measured_outages(spans, now >= view.window_end))
+        down = [span for each, _ in outages for span in each.down_spans]
+        excused = {span[:2] for span in spans if span[2] is Availability.EXCUSED_DOWN}
         listed += [
-            _outage(own, each.down_spans, not each.ended, counted, excluded_ms)
-            for each, excluded_ms in outages
+            _outage(own, each, counted, excused)
+            for each in combine_outages(_target_outages(own, spans, now), down)
             if clip(each.down_spans, start, end)
         ]
     listed.sort(key=lambda each: each.starts_at)
@@ -181,10 +186,18 @@ def subscription_month(
     )
 
 
+def _target_outages(view: SubscriptionView, spans: list[Span], now: int) -> Iterator[MeasuredOutage]:
+    """The outages of the subscription's targets in the time of `spans`, while it had those targets."""
+    for since, until, names in target_periods(view, spans[0][0], spans[-1][1]) if spans else ():
+        for name in names:
+            yield from list_outages(view.timeline(name), since, until, view.bridge_ms, is_final=until < now)
+
+
 def _outage(
-    view: SubscriptionView, down: list[DownSpan], is_ongoing: bool, counted: dict[int, int], excluded_ms: int
+    view: SubscriptionView, outage: MeasuredOutage, counted: dict[int, int], excused: set[DownSpan]
 ) -> Outage:
-    begins, ends = down[0][0], down[-1][1]
+    down = outage.down_spans
+    begins, ends = outage.starts_at, down[-1][1]
     targets = {
         name: None
         for since, until, names in target_periods(view, begins, ends)
@@ -196,11 +209,13 @@ def _outage(
     touching = [each for each in _corrections(view, begins - 1, ends + 1) if each.target in targets]
     return Outage(
         starts_at=begins,
-        ends_at=ends,
-        is_ongoing=is_ongoing,
-        down_ms=total_ms(down),
+        ends_at=outage.ends_at or ends,
+        is_ongoing=outage.ends_at is None,
+        down_ms=outage.down_ms,
+        gap_ms=outage.gap_ms,
+        maintenance=outage.maintenance,
         counted_ms=sum(counted.get(start, 0) for start, _ in down),
-        excluded_ms=excluded_ms,
+        excluded_ms=total_ms(excused.intersection(down)),
         targets=list(targets),
         is_corrected=bool(touching),
         is_imported={each.is_imported for each in touching} == {True},

@@ -30,12 +30,14 @@ class Reached(Struct, frozen=True, tag=True):
 
 class TargetAlerted(Struct, frozen=True, tag=True):
     """A target's checkpoint. Outages that ended by `until` (ms) need no more alerts. `down_at` is the start
-    of the last outage that staff were alerted about, or None once they were told that it is over."""
+    of the last outage that staff were alerted about, or None once they were told that it is over.
+    `overran_at` is the end of the last maintenance that they were told the outage has overrun."""
 
     until: int = 0
     down_at: int | None = None
     is_flapping: bool = False
     maintenance_until: int | None = None
+    overran_at: int | None = None
 
 
 class BudgetAlerted(Struct, frozen=True, tag=True):

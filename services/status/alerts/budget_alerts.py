@@ -17,6 +17,7 @@ from garant.time import DAY, MINUTE
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budget_prices import Payer
 from services.sla.figures.budgets import BudgetGroup, TimeBudget
+from services.sla.figures.measured_outages import MeasuredOutage
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.measures.credit_amounts import clip, total_ms
 from services.status.alert_state.checkpoints import (
@@ -27,7 +28,7 @@ from services.status.alert_state.checkpoints import (
     checkpoint_of,
     first_start,
 )
-from services.status.alerts.recent_outages import MeasuredOutage, TargetOutages
+from services.status.alerts.recent_outages import TargetOutages
 
 THRESHOLDS = (90, 50)
 _COUNTED_AFTER_MS = MINUTE

@@ -3,15 +3,14 @@ corrections are ignored."""
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
 
 from garant.events import Evidence
-from garant.time import HOUR, MINUTE
+from services.sla.figures.measured_outages import MeasuredOutage, maintenance_spans
 from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
-from services.sla.projections.measures.timeline import Timeline, TimelineState, spans_between
+from services.sla.projections.measures.timeline import Timeline
 from services.status.alert_state.checkpoints import (
     STALE_MS,
     Checkpoints,
@@ -21,33 +20,27 @@ from services.status.alert_state.checkpoints import (
     first_start,
 )
 from services.status.history.projection import ProjectionState
+from services.status.history.target_history import TargetHistory
+from services.status.history.target_outages import (
+    CoveringMaintenance,
+    find_covering_maintenance,
+    outages_since,
+)
 from services.status.targets.target_name import name_of_target
-from shared.calendar import local_date
 from shared.terms.versions import TermsVersions
-
-_CLOCK_ERROR_MS = 5 * MINUTE
-"""A state dated further in the future is ignored for now. An alert about it would move the target's
-checkpoint into the future, and so hide all outages until then."""
-
-
-class MeasuredOutage(Struct, frozen=True):
-    """The time from when a target went down until it was up again (ms). Unmeasured time does not end an
-    outage. Once the outage has ended, `unmeasured_ms` is the part that does not count as downtime."""
-
-    starts_at: int
-    ends_at: int | None
-    unmeasured_ms: int = 0
 
 
 class TargetOutages(Struct, frozen=True):
     """A copy of the target data that alerts need, for another thread. `outages` are oldest first. `failed`
-    has the check results that explain the last outage. `maintenance` has (start, end) pairs in ms."""
+    has the check results that explain the last outage. `maintenance` has (start, end) pairs in ms.
+    `overrun` is the maintenance that the target keeps from being over."""
 
     target: str
     name: str
     outages: Sequence[MeasuredOutage]
     failed: Sequence[Evidence]
     maintenance: Sequence[tuple[int, int]]
+    overrun: CoveringMaintenance | None = None
 
 
 def find_recent_outages(
@@ -65,14 +58,13 @@ def find_recent_outages(
         line = history.timeline
         if _is_done(line, target, checkpoints) or _is_removed(state, target, line):
             yield None
-        elif outages := _outages_since(line, state.terms, since, now):
+        elif outages := _find_news(history, state.terms, since, now):
             failure = history.last_failure
             failed = failure.because if failure and failure.at >= outages[-1].starts_at else ()
-            windows = [
-                (each.starts_at, min(each.ends_at, each.cancelled_at or each.ends_at))
-                for each in line.maintenance.values()
-            ]
-            yield TargetOutages(target, name_of_target(state, target) or target, outages, failed, windows)
+            last, name = outages[-1], name_of_target(state, target) or target
+            covering = None if last.ends_at else find_covering_maintenance(line, last.starts_at, now)
+            overrun = covering if covering and covering.overrunning else None
+            yield TargetOutages(target, name, outages, failed, maintenance_spans(line), overrun)
 
 
 def _is_removed(state: ProjectionState, target: str, line: Timeline) -> bool:
@@ -89,29 +81,12 @@ def _is_done(line: Timeline, target: str, checkpoints: Checkpoints) -> bool:
     return line.changed_at[-1] <= min(alerted.until, counted.at)
 
 
-def _outages_since(line: Timeline, terms: TermsVersions, since: int, now: int) -> list[MeasuredOutage]:
+def _find_news(history: TargetHistory, terms: TermsVersions, since: int, now: int) -> list[MeasuredOutage]:
     """The outages that began or ended after `since`, and an ongoing outage that is still being reported."""
-    first = max(bisect_right(line.changed_at, since) - 1, 0)
-    while first and line.states[first] != "up":
-        first -= 1
-    outages: list[MeasuredOutage] = []
-    starts_at: int | None = None
-    for index in range(first, bisect_right(line.changed_at, now + _CLOCK_ERROR_MS)):
-        if line.states[index] == "down" and starts_at is None:
-            starts_at = line.changed_at[index]
-        elif line.states[index] == "up" and starts_at is not None:
-            ends_at = line.changed_at[index]
-            outages.append(
-                MeasuredOutage(starts_at, ends_at, _unmeasured_ms(line, terms, starts_at, ends_at))
-            )
-            starts_at = None
+    line = history.timeline
     is_down_now = line.states[-1] == "down" and line.observed_until > now - REPORT_OVERDUE_MS
-    if starts_at is not None and (starts_at > since or is_down_now):
-        outages.append(MeasuredOutage(starts_at, None))
-    return outages
-
-
-def _unmeasured_ms(line: Timeline, terms: TermsVersions, start: int, end: int) -> int:
-    """The unmeasured time from `start` to `end`, except the gaps that the terms count as downtime."""
-    spans = spans_between(line, start, end, lambda at: terms.bridge_hours(local_date(at, terms.zone)) * HOUR)
-    return sum(ends - begins for begins, ends, state in spans if state is TimelineState.UNMEASURED)
+    return [
+        one
+        for one in outages_since(history, since, now, terms)
+        if not one.is_abandoned and (one.ends_at is not None or one.starts_at > since or is_down_now)
+    ]

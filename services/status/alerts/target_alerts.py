@@ -19,13 +19,10 @@ from garant.client.support.staff_alerts import (
     FailedCheck,
     TargetsChanged,
 )
-from garant.time import MINUTE
+from services.sla.figures.measured_outages import AFTER_MAINTENANCE_MS, MeasuredOutage
 from services.status.alert_state.checkpoints import Checkpoints, Finding, TargetAlerted, checkpoint_of
 from services.status.alert_state.pacing import SETTLED_MS, down_sort, is_third_outage
-from services.status.alerts.recent_outages import MeasuredOutage, TargetOutages
-
-AFTER_MAINTENANCE_MS = 5 * MINUTE
-"""The grace time after maintenance ends. It takes a few probes to confirm that a target is up again."""
+from services.status.alerts.recent_outages import TargetOutages
 
 FindDependents = Callable[[Collection[str]], Dependents | None]
 _Change = tuple[AlertedTarget, TargetAlerted]
@@ -78,13 +75,21 @@ def _find_change(target: TargetOutages, alerted: TargetAlerted, now: int) -> _Ch
             return shown, TargetAlerted(new[0].starts_at, last.starts_at)
         return (shown, TargetAlerted(last.ends_at)) if last.ends_at > alerted.down_at else None
     is_known = alerted.down_at is not None and (alerted.is_flapping or last.starts_at <= alerted.down_at)
-    if is_known and not _has_outlasted(target, last, alerted, now):
+    overran_at = target.overrun and target.overrun.ends_at
+    if (
+        is_known
+        and overran_at in (None, alerted.overran_at)
+        and not _has_outlasted(target, last, alerted, now)
+    ):
         return None
     shown = _summarize(target, [last], now, up_at=None, has_checks=True)
-    shown = shown.model_copy(update={"is_flapping": is_flapping, "outlasts_maintenance": is_known})
+    outlasts = is_known or overran_at is not None
+    shown = shown.model_copy(update={"is_flapping": is_flapping, "outlasts_maintenance": outlasts})
     if is_known:
-        return shown, replace(alerted, maintenance_until=None)
-    return shown, TargetAlerted(new[0].starts_at, last.starts_at, is_flapping, shown.maintenance_until)
+        return shown, replace(alerted, maintenance_until=None, overran_at=overran_at)
+    return shown, TargetAlerted(
+        new[0].starts_at, last.starts_at, is_flapping, shown.maintenance_until, overran_at
+    )
 
 
 def _has_outlasted(target: TargetOutages, outage: MeasuredOutage, alerted: TargetAlerted, now: int) -> bool:
@@ -112,7 +117,9 @@ def _summarize(
         down_at=outages[0].starts_at,
         up_at=up_at,
         outages=len(outages),
-        down_ms=sum(max((one.ends_at or now) - one.starts_at - one.unmeasured_ms, 0) for one in outages),
+        down_ms=sum(one.down_ms for one in outages),
+        gap_ms=sum(one.gap_ms for one in outages),
+        overruns=target.overrun and target.overrun.maintenance,
         is_flapping=False,
         maintenance_until=_maintenance_until(target, outages[0].starts_at, up_at or now),
         outlasts_maintenance=False,

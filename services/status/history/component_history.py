@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from garant.client.status.targets import Condition
 from garant.time import MINUTE
+from services.sla.figures.measured_outages import MeasuredOutage, list_outages
 from services.sla.projections.measures.availability import (
     DOWN_STATES,
     Span,
@@ -48,6 +49,7 @@ from services.status.history.figures import (
 )
 from services.status.history.maintenance import is_running
 from services.status.history.target_history import CorrectionIndex, TargetHistory, index_staff_corrections
+from services.status.history.target_outages import is_planned_downtime
 from services.status.site.config import ComponentConfig
 from services.status.site.model import (
     DAYS,
@@ -121,6 +123,7 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
     silent = last_report < now.at - now.silent_after_ms
     first_known = min(each.first_known for each in history.targets)
     spans: list[ConditionSpan] = []
+    measured: list[MeasuredOutage] = []
     outages, changes = [], dict[date, tuple[ConditionChange, ...]]()
     if first_known < NEVER:
         timelines = [each.timeline for each in history.targets]
@@ -143,7 +146,12 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
         spans = conditions_between(
             without_windows(_view(history.config, shown, starts_on, terms)), start, last_report + 1
         )
-        down_since = spans[-1][0] if spans and spans[-1][2] is Condition.DOWN else None
+        until = max(known_until + 1, now.counted_until)
+        measured = [
+            outage
+            for target, line in zip(history.targets, counted, strict=True)
+            for outage in list_outages(line, start, until, view.bridge_ms, target.is_gone)
+        ]
         spans = without_short_gaps(spans, history.targets)
         # A gap that has just begun may still turn out to be short.
         is_new_gap = (
@@ -152,9 +160,9 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
             and now.counted_until - spans[-1][0] <= SHORT_GAP_MS
         )
         listed = spans[:-1] if is_new_gap else spans
-        found = condition_changes(history.config.id, listed, now.shown_from, history.targets)
+        found = condition_changes(history.config.id, listed, now.shown_from, history.targets, measured)
         changes = _by_month(found, now.zone)
-        outages = component_outages(history.config.id, availabilities, history.targets, down_since)
+        outages = component_outages(history.config.id, availabilities, history.targets, measured)
         if has_exclusions(probed):
             judged = availability_between(probed, start, end)
             for index, one in enumerate(outages):
@@ -175,6 +183,9 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
         since = last_report = min(noticed)
     elif spans and not silent:
         since, _, condition = spans[-1]
+    if condition is Condition.DOWN:
+        since = min([spans[-1][0], *(one.starts_at for one in measured if one.ends_at is None)])
+    planned = condition is Condition.DOWN and is_planned_downtime(history.targets, now.at)
     component = Component(
         history.config.id,
         history.config.name,
@@ -185,9 +196,10 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
         tuple(history.days.values()),
         tuple(reversed(history.months.values())),
         tuple(one for one in reversed(outages) if (one.ends_at or NEVER) > now.shown_from),
-        is_running(history.targets, now.at),
+        planned or is_running(history.targets, now.at),
         first_known if first_known < NEVER else None,
         _corrections(history, now),
+        planned=planned,
     )
     if component != history.component:
         history.component = component

@@ -6,19 +6,21 @@ up. Credits follow the same rule, except that the page also shows downtime durin
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from collections.abc import Sequence
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterator, Sequence
 from hashlib import sha256
 
 from garant.client.status.targets import Condition
+from services.sla.figures.measured_outages import MeasuredOutage, combine_outages
 from services.sla.projections.measures.availability import (
     Availability,
     Span,
     SubscriptionView,
     availability_between,
 )
-from services.sla.projections.measures.credit_amounts import total_ms
-from services.sla.projections.promises import outages
+from services.sla.projections.measures.credit_amounts import clip
+from services.sla.projections.measures.spans import merge_overlaps
+from services.sla.projections.measures.timeline import NEVER
 from services.status.history.target_history import (
     CorrectionIndex,
     TargetHistory,
@@ -83,15 +85,19 @@ def without_short_gaps(
 
 
 def condition_changes(
-    component: str, spans: Sequence[ConditionSpan], since: int, targets: Sequence[TargetHistory]
+    component: str,
+    spans: Sequence[ConditionSpan],
+    since: int,
+    targets: Sequence[TargetHistory],
+    outages: Sequence[MeasuredOutage],
 ) -> list[ConditionChange]:
     """Returns the component's changes of condition from `since` on, oldest first. Before the first of the
-    `spans`, the condition is taken to be "silent"."""
+    `spans`, the condition is taken to be "silent". `outages` are those of the `targets`."""
     by_age = sorted(index_staff_corrections(targets).all, key=lambda one: one.at)
     corrected_at = {int(edge): int(one.at) for one in by_age for edge in (one.starts_at, one.ends_at)}
     imports = [(target, CorrectionIndex(target.imported)) for target in targets if target.imported]
 
-    def make_change(at: int, condition: Condition, before: Condition) -> ConditionChange:
+    def make_change(at: int, condition: Condition, before: Condition, planned: bool) -> ConditionChange:
         confirmed_at, causes = corrected_at.get(at, 0), set[FailureCause]()
         for target in targets:
             if (index := state_index(target, at)) is not None:
@@ -107,46 +113,64 @@ def condition_changes(
             shown_causes(causes) if condition is Condition.DOWN else (),
             at in corrected_at,
             at not in corrected_at and any(is_imported(target, at, own) for target, own in imports),
+            planned,
         )
 
+    starts = list(_mark_planned(spans, outages))
     return [
-        make_change(at, condition, spans[index - 1][2] if index else Condition.SILENT)
-        for index, (at, _, condition) in enumerate(spans)
+        make_change(at, condition, starts[index - 1][1] if index else Condition.SILENT, planned)
+        for index, (at, condition, planned) in enumerate(starts)
         if at >= since and condition is not Condition.SILENT
     ]
 
 
-def component_outages(
-    component: str, spans: list[Span], targets: Sequence[TargetHistory], down_since: int | None
-) -> list[ComponentOutage]:
-    """The outages in `spans`, as credits count them, the oldest first.
+def _mark_planned(
+    spans: Sequence[ConditionSpan], outages: Sequence[MeasuredOutage]
+) -> Iterator[tuple[int, Condition, bool]]:
+    """Yields the start, condition and `ConditionChange.planned` of each span. Planned downtime is split where
+    another target has an outage, because subscribers must hear of that outage."""
+    unplanned = merge_overlaps(
+        (one.starts_at, one.ends_at or NEVER) for one in outages if not one.maintenance
+    )
+    edges = [at for span in unplanned for at in span]
+    any_planned, planned = any(one.maintenance for one in outages), False
+    for begins, ends, condition in spans:
+        if condition is Condition.DOWN and any_planned:
+            first = bisect_right(edges, begins)
+            for passed, at in enumerate([begins, *edges[first : bisect_left(edges, ends)]], first):
+                planned = passed % 2 == 0  # after an even number of edges, no unplanned outage is going on
+                yield at, condition, planned
+        else:
+            yield begins, condition, planned
+            planned &= condition is not Condition.UP
 
-    If the component is down now, `down_since` says since when. That outage has length zero until the next
-    report shows how long it has lasted.
-    """
+
+def component_outages(
+    component: str, spans: list[Span], targets: Sequence[TargetHistory], outages: Sequence[MeasuredOutage]
+) -> list[ComponentOutage]:
+    """The component's outages, the oldest first, from its targets' `outages` and its availability `spans`. An
+    outage that has just been reported has length zero, until the figures reach its start."""
     corrections = index_staff_corrections(targets)
     imports = CorrectionIndex(one for target in targets for one in target.imported)
+    counted = [span[:2] for span in spans if span[2] is Availability.DOWN]
+    unreported = [span[:2] for span in spans if span[2] is Availability.NO_DATA_SINCE_DOWN]
+    for at in (one.starts_at for one in outages if one.ends_at is None):
+        counted += [(at, at)] if clip(unreported, at, at + 1) else []
 
-    def make_outage(start: int, end: int, ended: bool, down_ms: int) -> ComponentOutage:
+    def make_outage(outage: MeasuredOutage) -> ComponentOutage:
+        start, end = outage.starts_at, outage.down_spans[-1][1]
         causes = {cause for each in targets for cause in causes_between(each, start, max(end - 1, start))}
         return ComponentOutage(
             public_id(component, "outage", start),
             component,
             start,
-            end if ended else None,
-            down_ms,
+            outage.ends_at,
+            outage.down_ms,
             shown_causes(causes),
             any(corrections.between(start - 1, end + 1)),
             any(imports.between(start, end)),
+            gap_ms=outage.gap_ms,
+            maintenance=outage.maintenance,
         )
 
-    found = [
-        make_outage(outage.start, outage.down_spans[-1][1], outage.ended, total_ms(outage.down_spans))
-        for outage in outages.find_outages(spans, False)
-    ]
-    lasting = bool(found) and found[-1].ends_at is None
-    if down_since is not None and not lasting:
-        index = bisect_right(spans, down_since, key=lambda span: span[0]) - 1
-        if index >= 0 and spans[index][2] is Availability.NO_DATA_SINCE_DOWN:
-            found.append(make_outage(down_since, down_since, False, 0))
-    return found
+    return [make_outage(one) for one in combine_outages(outages, sorted(counted))]

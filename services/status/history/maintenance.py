@@ -9,6 +9,7 @@ from garant.terms import UptimeTerms
 from services.sla.projections.measures.timeline import NEVER, PlannedMaintenance
 from services.status.history.conditions import public_id
 from services.status.history.target_history import TargetHistory
+from services.status.history.target_outages import mark_overrun
 from services.status.site.config import ComponentConfig
 from services.status.site.model import Exclusion, MaintenanceText, MaintenanceWindow, in_every_language
 from shared import calendar
@@ -31,11 +32,13 @@ def planned_maintenance(
     announced: dict[str, list[PlannedMaintenance]] = {}
     announced_at: dict[str, int] = {}
     concerned: dict[str, dict[str, None]] = {}
+    histories: dict[str, list[TargetHistory]] = {}
     for component in components:
         for target in component.targets:
             history = targets[target]
             for name, part in history.timeline.maintenance.items():
                 announced.setdefault(name, []).append(part)
+                histories.setdefault(name, []).append(history)
                 announced_at[name] = max(announced_at.get(name, 0), history.announced_at[name])
                 concerned.setdefault(name, {})[component.id] = None
     found = {
@@ -44,6 +47,7 @@ def planned_maintenance(
         )
         for name, parts in announced.items()
     }
+    found = {name: mark_overrun(one, name, histories[name], now) for name, one in found.items()}
     return dict(sorted(found.items(), key=lambda one: (-one[1].starts_at, one[1].id)))
 
 

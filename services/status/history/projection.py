@@ -312,12 +312,14 @@ class PageProjection:
             self.state.former_locations[location] = timestamp_ms
         elif event is None:
             self.state.removed[removed] = timestamp_ms
+            self._note_removal(removed, True)
             if last := self.state.configured.pop(removed, None):
                 self.state.former_names[removed] = last.event.name
                 self.state.declared.pop(removed, None)
         elif not event.trial:
             last = self.state.configured.get(event.target)
             self.state.configured[event.target] = ConfiguredTarget(event, timestamp_ms)
+            self._note_removal(event.target, False)
             self.watch.note(event.target)
             if last and (last.event.name, last.event.page_group) == (event.name, event.page_group):
                 # Rebuilding all components is slow, and one new location can change thousands of targets.
@@ -325,6 +327,10 @@ class PageProjection:
         before = self.config
         self._update_components()
         return self.config != before
+
+    def _note_removal(self, target: str, is_removed: bool) -> None:
+        if target in self.state.targets:
+            self.state.targets[target].is_removed = is_removed
 
     def note_declaration(self, event: TargetDeclared) -> None:
         """Stores how agents probe a target, which they declare only when it changes. A declaration from
@@ -334,6 +340,7 @@ class PageProjection:
         known = self.state.declared.get(event.target)
         if known is None or known.at <= event.at:
             self.state.declared[event.target] = event
+            self._note_removal(event.target, False)
             self.watch.note(event.target)
 
     def note_ahead(self, targets: Collection[str], now_ms: int) -> bool:

@@ -77,6 +77,7 @@ class TargetHistory(Struct):
     - `last_failure` is the latest change to down, with the checks that failed.
     - `monitors` names, by outage start, the third-party monitors that alone confirmed an outage.
     - `expired` names, by outage start, the monitors whose alerts expired and left the target unmeasured.
+    - `is_removed`: staff have removed the target, and have not added it again.
     """
 
     timeline: Timeline = msgspec.field(default_factory=Timeline)
@@ -90,6 +91,12 @@ class TargetHistory(Struct):
     last_failure: TargetStateChanged | None = None
     monitors: dict[int, tuple[str, ...]] = {}
     expired: dict[int, tuple[str, ...]] = {}
+    is_removed: bool = False
+
+    @property
+    def is_gone(self) -> bool:
+        """Whether the target was removed and its probes have stopped, so that it will not be seen up."""
+        return self.is_removed and self.timeline.states[-1:] == ["unmeasured"]
 
 
 def apply_event(history: TargetHistory, event: EventOfOneTarget) -> int:

@@ -61,6 +61,8 @@ def find_outages(
                         "starts_at": outage.starts_at,
                         "ends_at": outage.ends_at,
                         "down_ms": outage.down_ms,
+                        "gap_ms": outage.gap_ms,
+                        "maintenance": outage.maintenance,
                         "is_included": belongs_to(incident, targets, outage, 0 if is_taken else NEAR_MS),
                         "has_exclusion": any(
                             one.starts_at < until and outage.starts_at < one.ends_at for one in exclusions

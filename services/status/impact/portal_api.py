@@ -21,6 +21,7 @@ from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import NEVER
 from services.status.history.maintenance import planned_maintenance
 from services.status.history.projection import PageProjection
+from services.status.history.target_outages import find_recovery
 from services.status.impact.outages import find_outages
 from services.status.incidents.customers import affected_targets, incident_targets, used_targets
 from services.status.site.config import ComponentConfig
@@ -152,19 +153,21 @@ def own_incident_routes(
             if coming := {
                 name: part
                 for name, part in history.timeline.maintenance.items()
-                if part.ends_at > now and customer.uses(target, max(part.starts_at, now), part.ends_at - 1)
+                if (part.ends_at > now or find_recovery(history, name, now) == NEVER)
+                and customer.uses(target, max(part.starts_at, now), max(part.ends_at - 1, now))
             }:
                 histories[target] = replace(history, timeline=replace(history.timeline, maintenance=coming))
         components = [ComponentConfig.model_construct(id=one, name={}, targets=(one,)) for one in histories]
         windows = planned_maintenance(components, histories, now, state.terms, written.texts.maintenance)
         for window in reversed(windows.values()):
-            if window.phase in (Phase.ANNOUNCED, Phase.RUNNING):
+            if window.phase in (Phase.ANNOUNCED, Phase.RUNNING) or window.awaits_recovery:
                 yield OwnMaintenance(
                     title=window.title.get(language, ""),
                     text=window.text.get(language, ""),
                     starts_at=window.starts_at,
                     ends_at=window.ends_at,
                     targets=name_targets(window.components),
+                    overrunning=window.overrunning,
                 )
 
     @routes.get("/accounts/{account}/incidents")

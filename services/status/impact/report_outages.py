@@ -4,7 +4,6 @@ mark their tickets. Each report is complete and replaces the last, so every inst
 from __future__ import annotations
 
 import asyncio
-from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
@@ -12,10 +11,13 @@ from garant.choices import LANGUAGES
 from garant.client.support.outages import PUT_OUTAGES, TicketIncident
 from garant.errors import Unavailable
 from garant.time import DAY, MINUTE, SECOND
-from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
+from services.sla.figures.measured_outages import maintenance_spans
 from services.sla.figures.replica import JournalReplica
-from services.sla.projections.measures.timeline import NEVER, Timeline
+from services.sla.projections.measures.credit_amounts import clip, subtract
+from services.sla.projections.measures.timeline import NEVER
 from services.status.history.projection import PageProjection, ProjectionState
+from services.status.history.target_history import TargetHistory
+from services.status.history.target_outages import outages_since
 from services.status.incidents.customers import find_affected, incident_targets
 from services.status.incidents.outage_rule import MAX_UNNOTICED_MS, NEAR_MS, belongs_to, tickets_since
 from services.status.runtime.pauses import with_pauses
@@ -89,42 +91,26 @@ def _find_all(state: ProjectionState, now: int) -> Iterator[tuple[str, list[Down
         if line.states and (line.states[-1] == "down" or line.changed_at[-1] > now - DAY):
             configured = state.configured.get(target)
             settings = configured.event if configured else state.declared.get(target)
-            yield target, find_downtime(line, settings.interval_s * SECOND if settings else 0, now)
+            yield target, find_downtime(history, settings.interval_s * SECOND if settings else 0, now)
 
 
-def find_downtime(line: Timeline, interval_ms: int, now: int) -> list[Downtime]:
+def find_downtime(history: TargetHistory, interval_ms: int, now: int) -> list[Downtime]:
     """The outages that probes measured in the day before `now` (ms), for a target probed every `interval_ms`.
-    A gap in the measurements does not end an outage, but is left out of its `spans`. Corrections and imports
-    are ignored."""
-    first = max(bisect_right(line.changed_at, now - DAY) - 1, 0)
-    while first and line.states[first] != "up":
-        first -= 1
-    is_reported = line.observed_until > now - REPORT_OVERDUE_MS
-    ends = [*line.changed_at[first + 1 :], now + _TRUSTED_MS if is_reported else line.observed_until]
-    lead_ms, outages = min(interval_ms, MAX_UNNOTICED_MS), list[Downtime]()
-    for start, end, state in zip(line.changed_at[first:], ends, line.states[first:], strict=True):
-        lasts = bool(outages) and outages[-1].ends_at is None
-        if state == "down":
-            outages += [] if lasts else [Downtime(starts_at=start, ends_at=None, spans=[])]
-            if end > now - DAY:
-                outages[-1].spans += _without_maintenance(line, start - lead_ms, end, start)
-        elif state == "up" and lasts:
-            outages[-1].ends_at = start
-    return [outage for outage in outages if outage.spans][-_MAX_OUTAGES:]
-
-
-def _without_maintenance(line: Timeline, start: int, end: int, down_at: int) -> list[tuple[int, int]]:
-    """The parts of an outage, from `start` to `end`, that lie outside announced maintenance. `start` can be a
-    little before `down_at`, when the target went down. If the target went down during maintenance, this
-    lead-in is dropped too."""
-    spans = []
-    for window in sorted(line.maintenance.values(), key=lambda window: window.starts_at):
-        until = min(window.ends_at, window.cancelled_at or NEVER)
-        if max(start, window.starts_at) < min(end, until):
-            if max(start, down_at) < window.starts_at:
-                spans.append((start, window.starts_at))
-            start = until
-    return [*spans, (start, end)] if start < end else spans
+    Their `spans` leave out gaps in the measurements. Corrections and imports are ignored."""
+    lead_ms, planned = min(interval_ms, MAX_UNNOTICED_MS), maintenance_spans(history.timeline)
+    found = []
+    for outage in outages_since(history, now - DAY, now + _TRUSTED_MS):
+        spans = [
+            span
+            for start, end in outage.down_spans
+            if end > now - DAY
+            # A target that went down in a maintenance was not down before it.
+            for span in subtract(
+                [(start if clip(planned, start, start + 1) else start - lead_ms, end)], planned
+            )
+        ]
+        found += [Downtime(starts_at=outage.starts_at, ends_at=outage.ends_at, spans=spans)] if spans else []
+    return found[-_MAX_OUTAGES:]
 
 
 def _describe(

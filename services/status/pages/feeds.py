@@ -139,7 +139,7 @@ def _revision(work: MaintenanceWindow, site: Site) -> tuple[str, int]:
     because some feed readers detect new entries by the id and others by the date."""
     if work.changed_at <= (site.feed_revisions_since or 0):
         return _urn(f"maintenance/{work.id}"), work.announced_at
-    return _urn(f"maintenance/{work.id}/{work.phase}/{work.changed_at:d}"), work.changed_at
+    return _urn(f"maintenance/{work.id}/{work.shown_phase}/{work.changed_at:d}"), work.changed_at
 
 
 def _urn(name: str) -> str:
@@ -160,12 +160,12 @@ def feed_entry(subject: Subject, site: Site, locale: Locale) -> FeedEntry:
 def _change_entry(change: ConditionChange, site: Site, locale: Locale) -> FeedEntry:
     component = site.components[change.component]
     title = f"{locale.label(component.name, component.id)}{locale.text('colon')}"
-    title += locale.text(f"state_{change.condition.value}")
+    title += locale.text(f"state_{change.state}")
     lines = [f"{title}, {_local_and_utc(change.at, site, locale)}"]
     if change.before is not Condition.SILENT:
-        before = locale.text(f"state_{change.before.value}")
+        before = locale.text(f"state_{change.state_before}")
         lines.append(locale.text("change_before", condition=before))
-    if change.condition is Condition.DOWN:
+    if change.state == "down":
         lines.append(locale.text("cause", causes=locale.causes(change.causes)))
     if change.corrected:
         lines.append(locale.text("change_stated"))
@@ -204,7 +204,7 @@ def _maintenance_entry(work: MaintenanceWindow, site: Site, locale: Locale) -> F
     names = [locale.label(site.components[id].name, id) for id in work.components if id in site.components]
     if len(names) > 8:
         names = [*names[:8], locale.text("others_more", n=len(names) - 8)]
-    phase = locale.text(f"phase_{work.phase.value}")
+    phase = locale.text(f"phase_{work.shown_phase}")
     start, end = _local_and_utc(work.starts_at, site, locale), _local_and_utc(work.ends_at, site, locale)
     title = locale.label(work.title)
     lines = [phase, locale.text("from_to", start=start, end=end)]

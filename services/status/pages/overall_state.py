@@ -45,13 +45,13 @@ class Counts(Struct, frozen=True):
     def describe(self, locale: Locale) -> str:
         """Returns the counts in words, such as "1 down, 2 with no data" or "all up"."""
         numbers = [(kind, getattr(self, kind)) for kind in ("down", "critical", "incident")]
-        numbers.append(("silent", self.unmeasured + self.silent))
+        numbers += [("silent", self.unmeasured + self.silent), ("maintenance", self.maintenance)]
         return ", ".join(locale.text(f"n_{kind}", n=n) for kind, n in numbers if n) or locale.text("all_up")
 
 
 def count(components: Iterable[Component]) -> Counts:
     every = list(components)
-    conditions = [component.condition for component in every]
+    conditions = [component.shown_condition for component in every]
     states = [component_state(component) for component in every if component.impact != "none"]
     return Counts(
         total=len(every),
@@ -65,12 +65,12 @@ def count(components: Iterable[Component]) -> Counts:
 
 
 def component_state(component: Component) -> State:
-    """Returns the state to display. Maintenance and non-critical incidents show only on up components."""
-    if component.impact == "critical" and component.condition is not Condition.DOWN:
+    """Returns the state to display. Maintenance and non-critical incidents do not hide an outage."""
+    if component.impact == "critical" and component.shown_condition is not Condition.DOWN:
         return "critical"
-    if component.condition is Condition.UP and component.impact != "none":
+    if component.shown_condition is Condition.UP and component.impact != "none":
         return "incident"
-    if component.condition is Condition.UP and component.maintenance_now:
+    if component.shown_condition is Condition.UP and component.maintenance_now:
         return "maintenance"
     return component.condition.value
 
@@ -101,7 +101,9 @@ def overall_sentence(site: Site, locale: Locale) -> str:
     if state == "down" and counts.total == counts.down > 1:
         return locale.text("overall_all_down")
     conditions = (Condition.DOWN,) if state == "down" else (Condition.UNMEASURED, Condition.SILENT)
-    affected = [component for component in site.components.values() if component.condition in conditions]
+    affected = [
+        component for component in site.components.values() if component.shown_condition in conditions
+    ]
     if len(affected) == 1:
         name = locale.label(affected[0].name, affected[0].id)
         return locale.text(f"overall_{state}_one", name=name)

@@ -29,6 +29,7 @@ from services.status.pages.feeds import (
     render_root_feed,
 )
 from services.status.pages.locale import LOCALES
+from services.status.pages.overall_state import component_state
 from services.status.pages.renderer import PageRenderer, asset, asset_name
 from services.status.pages.statuspage_api import statuspage_documents, uptime_document
 from services.status.pages.timeline import TimelineEntry, last_edit, list_entries
@@ -144,7 +145,9 @@ class SiteFiles:
         values: dict[str, Any] = {
             "grouped": len(every) > GROUPED_OVER,
             "groups": [(group, members) for group in site.groups if (members := site.members(group))],
-            "not_up": sorted(not_up, key=lambda one: (one.condition != "down", one.impact != "critical")),
+            "not_up": sorted(
+                not_up, key=lambda one: (one.shown_condition != "down", one.impact != "critical")
+            ),
             "works": _current_maintenance(site)[::-1][:_MAINTENANCE_MOST],
             "active": [one for one in self._entries if one.has_open_incident],
             "latest": latest,
@@ -169,7 +172,7 @@ class SiteFiles:
             works=works,
         )
         yield from (replace(page, component=id) for page in pages)
-        state = (component.name, component.condition, component.maintenance_now, component.impact)
+        state = (component.name, component_state(component))
         badge = partial(component_badge, component, LOCALES[self._default])
         yield PageFile(f"badge/{id}.svg", (self._frame, self._default, *state), badge)
 
@@ -253,7 +256,7 @@ class SiteFiles:
 
 def _current_maintenance(site: Site) -> list[MaintenanceWindow]:
     """Maintenance that is announced or under way, the newest first."""
-    return [one for one in site.maintenance if one.phase in ("announced", "running")]
+    return [one for one in site.maintenance if one.shown_phase not in ("done", "cancelled")]
 
 
 def _by_day[Dated: (ConditionChange, TimelineEntry)](

@@ -145,11 +145,12 @@ class PageFolder:
 
     def _has_new_condition(self, component: Component) -> bool:
         before = self._components.get(component.id, component)
-        return (before.condition, before.since, before.maintenance_now, before.impact) != (
+        return (before.condition, before.since, before.maintenance_now, before.impact, before.planned) != (
             component.condition,
             component.since,
             component.maintenance_now,
             component.impact,
+            component.planned,
         )
 
     def _as_of(self, file: PageFile) -> int:

@@ -13,7 +13,6 @@ from typing import Any
 
 import msgspec
 
-from garant.client.status.maintenance import Phase
 from garant.time import format_instant
 from services.status.pages.locale import Locale
 from services.status.pages.overall_state import component_state, count, open_impact, overall_state
@@ -42,12 +41,12 @@ _STATUS = {
 }
 _WORST_LAST = ("operational", "under_maintenance", "degraded_performance", "partial_outage", "major_outage")
 _PHASES = {
-    Phase.ANNOUNCED: "scheduled",
-    Phase.RUNNING: "in_progress",
-    Phase.DONE: "completed",
-    Phase.CANCELLED: "completed",
+    "announced": "scheduled",
+    "running": "in_progress",
+    "overrunning": "in_progress",
+    "done": "completed",
+    "cancelled": "completed",
 }
-_OVER = (Phase.DONE, Phase.CANCELLED)
 _NO_URL = "http://localhost"
 """A placeholder for the page's URL if none is configured, because clients reject an empty URL."""
 
@@ -262,11 +261,12 @@ def _update(
 def _maintenance(
     work: MaintenanceWindow, locale: Locale, components: Mapping[str, dict[str, Any]], site: Site, url: str
 ) -> dict[str, Any]:
-    status = _PHASES[work.phase]
+    status = _PHASES[work.shown_phase]
     announced_at = format_instant(work.announced_at)
     affected = [components[name] for name in work.components if name in components]
-    body = clean(locale.pick(work.text)) or locale.text(f"phase_{work.phase.value}")
-    update = _update(f"{work.id}-{work.phase.value}", work.id, status, body, work.changed_at)
+    body = clean(locale.pick(work.text)) or locale.text(f"phase_{work.shown_phase}")
+    body = locale.text("overrun_note") if work.overrunning else body
+    update = _update(f"{work.id}-{work.shown_phase}", work.id, status, body, work.changed_at)
     return {
         "id": work.id,
         "name": locale.label(work.title)
@@ -275,7 +275,9 @@ def _maintenance(
         "created_at": announced_at,
         "updated_at": format_instant(work.changed_at),
         "monitoring_at": None,
-        "resolved_at": format_instant(work.ends_at) if work.phase in _OVER else None,
+        "resolved_at": format_instant(max(work.ends_at, work.recovered_at))
+        if status == "completed"
+        else None,
         "impact": "maintenance",
         "shortlink": f"{url}/{locale.language}/history/{site.month_at(work.starts_at):%Y-%m}/#m-{work.id}",
         "started_at": announced_at,

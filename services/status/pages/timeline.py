@@ -24,14 +24,15 @@ from services.status.site.model import Component, ComponentOutage, Incident, Sit
 _TOGETHER_MS = 5 * MINUTE
 """Outages that overlap and begin within this time are taken to have one cause."""
 _NAMES_MOST = 3
-_State = Literal["down", "silent", "up"]
-_WORST_FIRST: tuple[_State, ...] = ("down", "silent", "up")
+_State = Literal["down", "maintenance", "silent", "up"]
+_LASTING = ("down", "maintenance")
+_WORST_FIRST: tuple[_State, ...] = ("down", "maintenance", "silent", "up")
 
 
 class TimelineEntry(Struct, frozen=True):
     """Related outages, an incident, or both, lasting from `at` to `until` (NEVER if ongoing). `outages` are
-    the oldest first. `state` is "down" while an outage lasts, "silent" if monitoring stopped before it showed
-    a recovery, and otherwise "up"."""
+    the oldest first. `state` is "down" or "maintenance" while an outage lasts, "silent" if monitoring stopped
+    before it showed a recovery, and otherwise "up"."""
 
     at: int
     until: int
@@ -73,15 +74,15 @@ def describe_outages(entry: TimelineEntry, site: Site, locale: Locale) -> str:
     """Summarises the entry's outages, such as "Shop was down for 7 minutes" or "Shop and API are down"."""
     lengths = Counter[str]()
     for outage in entry.outages:
-        if entry.state != "down" or outage.ends_at is None:
+        if entry.state not in _LASTING or outage.ends_at is None:
             lengths[outage.component] += outage.down_ms
     if len(lengths) > _NAMES_MOST:
         names = locale.count("components", len(lengths))
     else:
         names = locale.listing([locale.label(site.components[id].name, id) for id in lengths])
     number = "one" if len(lengths) == 1 else "many"
-    if entry.state == "down":
-        return locale.text(f"is_down_{number}", names=names)
+    if entry.state in _LASTING:
+        return locale.text(f"is_{entry.state}_{number}", names=names)
     length = locale.length(max(lengths.values()))
     if entry.state == "silent":
         length = locale.text("at_least", length=length)
@@ -146,5 +147,5 @@ def _state(outage: ComponentOutage, component: Component) -> _State:
     if component.condition is Condition.UP:
         return "up"
     if component.condition is Condition.DOWN:
-        return "down" if outage.ends_at is None else "up"
+        return "up" if outage.ends_at is not None else "maintenance" if component.planned else "down"
     return "silent" if outage.ends_at in (None, component.since) else "up"

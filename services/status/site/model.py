@@ -18,10 +18,11 @@ from msgspec.structs import replace
 
 from garant.choices import LANGUAGES, Language, PeriodLength
 from garant.client.status.incidents import Impact, Status
-from garant.client.status.maintenance import Phase
+from garant.client.status.maintenance import Phase, PlannedDowntime, ShownPhase, show_phase
 from garant.client.status.targets import Condition
 from garant.client.support.profile import Brand
 from garant.time import MINUTE
+from services.sla.figures.measured_outages import AFTER_MAINTENANCE_MS
 from services.sla.projections.promises.uptime import format_percent
 from shared.calendar import local_date, month_of
 from shared.terms.rules import measured_time
@@ -168,7 +169,8 @@ class ConditionChange(Struct, frozen=True):
     """A change of a component's condition at `at`, as listed in the history and the feeds.
 
     `id` is stable. `confirmed_at` is when the change became certain. `corrected` means that the change comes
-    from a correction by staff, and `imported` that it comes from a former monitor.
+    from a correction by staff, and `imported` that it comes from a former monitor. `planned` means that
+    the downtime which the change begins or follows began in a maintenance.
     """
 
     id: str
@@ -180,11 +182,24 @@ class ConditionChange(Struct, frozen=True):
     causes: tuple[FailureCause, ...] = ()
     corrected: bool = False
     imported: bool = False
+    planned: bool = False
+
+    @property
+    def state(self) -> str:
+        """The new condition, or "maintenance" for planned downtime."""
+        return "maintenance" if self.planned and self.condition is Condition.DOWN else self.condition.value
+
+    @property
+    def state_before(self) -> str:
+        """Like `state`, for `before`. A change from down to down is one between planned and unplanned."""
+        was_planned = self.planned != (self.condition is Condition.DOWN)
+        return "maintenance" if was_planned and self.before is Condition.DOWN else self.before.value
 
 
 class ComponentOutage(Struct, frozen=True):
     """An outage of a component, from `starts_at` until `ends_at` (None if ongoing). `down_ms` is its length
-    so far, without excluded maintenance. `excluded` is the part of `down_ms` that staff have excused."""
+    so far, without excluded maintenance. `excluded` is the part of `down_ms` that staff have excused.
+    `gap_ms` and `maintenance` are as in `MeasuredOutage`."""
 
     id: str
     component: str
@@ -195,6 +210,8 @@ class ComponentOutage(Struct, frozen=True):
     corrected: bool = False
     imported: bool = False
     excluded: ExcludedDowntime | None = None
+    gap_ms: int = 0
+    maintenance: PlannedDowntime | None = None
 
 
 class Correction(Struct, frozen=True, order=True):
@@ -214,7 +231,8 @@ class Component(Struct, frozen=True):
 
     `days` has up to 90 days, today last. `months` has up to 13 months and `outages` their outages, both the
     newest first. `corrections` covers the same months. `impact` comes from the component's worst open
-    incident, and affects neither its condition nor its figures.
+    incident, and affects neither its condition nor its figures. `planned` means that it is down only for
+    maintenance.
     """
 
     id: str
@@ -230,6 +248,12 @@ class Component(Struct, frozen=True):
     known_since: int | None = None
     corrections: tuple[Correction, ...] = ()
     impact: Impact = "none"
+    planned: bool = False
+
+    @property
+    def shown_condition(self) -> Condition:
+        """The condition for summaries and badges, in which planned downtime is no outage."""
+        return Condition.UP if self.planned else self.condition
 
 
 class Group(Struct, frozen=True):
@@ -273,12 +297,29 @@ class MaintenanceWindow(Struct, frozen=True):
     """How much maintenance may be excluded: "all", a "limited" time, or "no promise" without uptime terms."""
     edited_at: int = 0
     """When the maintenance was last reworded or cancelled (ms), or 0 if never."""
+    awaits_recovery: bool = False
+    """Whether a target was down at `ends_at` and has not been seen up since."""
+    overrunning: bool = False
+    """Whether `awaits_recovery` has lasted longer than it takes to confirm a recovery."""
+    recovered_at: int = 0
+    """When the last of the targets that were down at `ends_at` was seen up (ms), or 0."""
+
+    @property
+    def shown_phase(self) -> ShownPhase:
+        return show_phase(self.phase, self.awaits_recovery, self.overrunning)
+
+    @property
+    def phase_since(self) -> int:
+        """When `shown_phase` began (ms), or 0 if the maintenance is only announced or was cancelled."""
+        overruns_at, done_at = self.ends_at + AFTER_MAINTENANCE_MS, max(self.ends_at, self.recovered_at)
+        return {"running": self.starts_at, "overrunning": overruns_at, "done": done_at}.get(
+            self.shown_phase, 0
+        )
 
     @property
     def changed_at(self) -> int:
         """The time (ms) of the maintenance's latest announcement, rewording, cancellation, start or end."""
-        phase_since = {Phase.RUNNING: self.starts_at, Phase.DONE: self.ends_at}.get(self.phase, 0)
-        return max(self.announced_at, self.edited_at, phase_since)
+        return max(self.announced_at, self.edited_at, self.phase_since)
 
 
 class Update(Struct, frozen=True):

@@ -9,11 +9,12 @@ from datetime import timedelta
 
 from msgspec import Struct
 
-from garant.client.status.maintenance import Phase
 from garant.client.status.targets import Condition
+from services.sla.figures.measured_outages import AFTER_MAINTENANCE_MS
 from services.status.site.model import (
     DAYS,
     MONTHS,
+    ComponentOutage,
     ConditionChange,
     Correction,
     Incident,
@@ -25,6 +26,7 @@ from services.status.site.model import (
 from shared.calendar import add_months, dates, local_date, month_of
 
 _KNOWN = (Condition.UP, Condition.DOWN)
+_CURRENT = ("announced", "running")
 UpsAndDowns = Mapping[str, Sequence[ConditionChange]]
 
 
@@ -80,13 +82,16 @@ def find_announcements(site: Site, since: int) -> Iterator[Announcement]:
         if update.at > since and update.notify_subscribers:
             yield news
     for one in reversed(site.maintenance):
-        running_since = max(one.starts_at, one.announced_at)  # a late announcement counts as the start
-        times = {Phase.ANNOUNCED: one.announced_at, Phase.RUNNING: running_since, Phase.DONE: one.ends_at}
-        at = times.get(one.phase)
+        phase, at = one.shown_phase, None
+        if phase != "cancelled":  # a late announcement counts as the start
+            at = max(one.phase_since, one.announced_at) if phase in _CURRENT else one.phase_since
         if at is None or at > since:
             # Moving a maintenance changes `announced_at`, so it gets a new key and is announced again.
-            version = f"/{one.announced_at}" if one.phase in (Phase.ANNOUNCED, Phase.RUNNING) else ""
-            yield Announcement(f"maintenance/{one.id}/{one.phase}{version}", at, one.components, one)
+            version = f"/{one.announced_at}" if phase in _CURRENT else ""
+            # An overrun that is reported late follows a "done", so its own end needs another key.
+            if one.overrunning or one.recovered_at > one.ends_at + AFTER_MAINTENANCE_MS:
+                version = f"/{one.ends_at}"
+            yield Announcement(f"maintenance/{one.id}/{phase}{version}", at, one.components, one)
     for component in site.components.values():
         for correction in component.corrections:
             if correction.at > since:
@@ -96,31 +101,29 @@ def find_announcements(site: Site, since: int) -> Iterator[Announcement]:
 
 
 def find_ups_and_downs(site: Site) -> UpsAndDowns:
-    """Each component's changes from up to down and back, the oldest first. Unmeasured time is ignored, so
-    "up, unmeasured, up" is no change."""
+    """Each component's changes between up, down and maintenance, the oldest first. Unmeasured time is
+    ignored, so "up, unmeasured, up" is no change."""
     changes: dict[str, list[ConditionChange]] = {}
     for month in sorted(site.changes):
         for one in reversed(site.changes[month]):
             own = changes.setdefault(one.component, [])
-            if one.condition in _KNOWN and one.condition is not (own[-1].condition if own else Condition.UP):
+            if one.condition in _KNOWN and one.state != (own[-1].state if own else "up"):
                 own.append(one)
     return changes
 
 
 def differs_from_last_known(site: Site, change: ConditionChange, changes: UpsAndDowns | None = None) -> bool:
-    """Whether `change` differs from the component's last known condition (up or down) before it. When calling
+    """Whether `change` differs from the component's last known state before it. When calling
     repeatedly, pass the result of `find_ups_and_downs` as `changes`."""
     own = (changes or find_ups_and_downs(site)).get(change.component, ())
     index = bisect_left(own, change.at, key=lambda one: one.at)
-    return (own[index - 1].condition if index else Condition.UP) is not change.condition
+    return (own[index - 1].state if index else "up") != change.state
 
 
-def outage_ms(site: Site, change: ConditionChange) -> int | None:
-    """Returns the length of the outage that `change` ends, or None if it ends no outage."""
-    if change.condition is not Condition.UP:
-        return None
-    outages = site.components[change.component].outages
-    return next((change.at - one.starts_at for one in outages if one.ends_at == change.at), None)
+def ended_outage(site: Site, change: ConditionChange) -> ComponentOutage | None:
+    """Returns the outage that `change` ends, or None if it ends no outage."""
+    outages = site.components[change.component].outages if change.condition is Condition.UP else ()
+    return next((one for one in outages if one.ends_at == change.at), None)
 
 
 def corrected_periods(site: Site, correction: Correction) -> list[str]:

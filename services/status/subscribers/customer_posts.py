@@ -15,7 +15,6 @@ from msgspec.structs import replace
 from sqlalchemy import Connection, func, select
 
 from garant.choices import LANGUAGES, Language
-from garant.client.status.maintenance import Phase
 from services.sla.figures.replica import JournalReplica
 from services.status.incidents.customers import affected_targets, find_affected
 from services.status.site.config import PageConfig
@@ -114,7 +113,7 @@ def find_customer_posts(
     for news in found:
         if isinstance(news.subject, MaintenanceWindow):
             # A maintenance's targets arrive one by one, so the page may at first lack some components.
-            size = len(news.components) if news.subject.phase in (Phase.ANNOUNCED, Phase.RUNNING) else 0
+            size = len(news.components) if news.subject.shown_phase in ("announced", "running") else 0
             posts[f"{CUSTOMERS}/{news.key}/{size}"] = news
     return posts
 

@@ -97,7 +97,11 @@ class Dispatcher:
                 fresh = _note(connection, site, found, keys - self._known, changes, now)
                 checkpoints = read_checkpoints(connection)
                 # A component gets its checkpoint with its first new change, so its past is not announced.
-                changed = {("component", one.components[0]) for one in fresh if one.kind == "change"}
+                changed = {
+                    ("component", one.components[0])
+                    for one in fresh
+                    if isinstance(one.subject, ConditionChange) and not one.subject.planned
+                }
                 reached: Checkpoints = dict.fromkeys(changed - checkpoints.keys(), TargetAlerted())
                 messages = list(find_messages(site, changes, {**checkpoints, **reached}, now))
                 for message in messages:
@@ -158,8 +162,18 @@ def _note(
         if one.key in new
         and not (one.components and added.issuperset(f"component/{id}" for id in one.components))
         and (not isinstance(one.subject, ConditionChange) or differs_from_last_known(site, one.subject, past))
-        and (one.kind != "maintenance" or read_audience(connection, one.key).notify_subscribers)
+        and (one.kind != "maintenance" or _is_for_subscribers(connection, one.key))
     ]
+
+
+def _is_for_subscribers(connection: Connection, post: str) -> bool:
+    """Whether subscribers get a post about a maintenance. An overrun and its end take the place of an
+    outage's emails, so they are sent even if staff chose not to notify subscribers of the maintenance."""
+    _, id, phase, *_ = post.split("/")
+    overruns = select(announced.c.key).where(announced.c.key.startswith(f"maintenance/{id}/overrunning/"))
+    if phase in ("overrunning", "done") and connection.execute(overruns).first():
+        return True
+    return read_audience(connection, post).notify_subscribers
 
 
 def _first_subscribed_at(connection: Connection) -> int | None:

@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from typing import Any
 
 from garant.choices import Language
-from garant.client.status.maintenance import Phase
 from garant.client.status.targets import Condition
 from garant.time import HOUR, format_instant
 from services.status.pages.locale import LOCALES
@@ -21,7 +20,7 @@ from services.status.site.model import (
     Texts,
     in_every_language,
 )
-from services.status.subscribers.announcements import Announcement, merge_corrections, outage_ms
+from services.status.subscribers.announcements import Announcement, ended_outage, merge_corrections
 from shared.requests.support import status_notifications as messages
 from shared.requests.support.status_notifications import MAX_NAME_LENGTH, MAX_TEXT_LENGTH
 
@@ -90,9 +89,11 @@ def _about(site: Site, group: tuple[Announcement, ...], language: Language) -> m
         case PostedUpdate():
             return _incident_update(site, subject, language)
         case MaintenanceWindow():
-            began_as_announced = subject.phase is Phase.RUNNING and subject.announced_at <= subject.starts_at
+            began_as_announced = (
+                subject.shown_phase == "running" and subject.announced_at <= subject.starts_at
+            )
             return messages.MaintenanceUpdate(
-                phase=subject.phase.value,
+                phase=subject.shown_phase,
                 starts_at=format_instant(subject.starts_at),
                 ends_at=format_instant(subject.ends_at),
                 components=_names(site, subject.components, language),
@@ -107,14 +108,18 @@ def _about(site: Site, group: tuple[Announcement, ...], language: Language) -> m
             )
 
 
-def _length_to_tell(site: Site, change: ConditionChange) -> int | None:
-    """Returns the outage length (ms) to state in a recovery email, or None if `change` ends no outage. It is
-    also None if an earlier outage ended within an hour before this one began. Rate limiting may have hidden
-    the earlier outage from subscribers, so this outage's length would understate the downtime."""
-    if (length := outage_ms(site, change)) is None:
-        return None
-    began, outages = change.at - length, site.components[change.component].outages
-    return None if any(began - HOUR < (one.ends_at or 0) <= began for one in outages) else length
+def _describe_change(site: Site, change: ConditionChange, language: Language) -> messages.ComponentChange:
+    """A recovery states the outage's length, unless an earlier outage ended within an hour before this one
+    began. Rate limiting may have hidden that outage, so the length would understate the downtime."""
+    component, outage = site.components[change.component], ended_outage(site, change)
+    if outage and any(0 <= outage.starts_at - (one.ends_at or 0) < HOUR for one in component.outages):
+        outage = None
+    return messages.ComponentChange(
+        name=_clip(component.name[language]),
+        at=format_instant(change.at),
+        lasted_ms=outage and outage.down_ms,
+        gap_ms=outage.gap_ms if outage else 0,
+    )
 
 
 def _components_changed(
@@ -124,14 +129,7 @@ def _components_changed(
     in_order = sorted(changes, key=lambda one: one.at)[:_CHANGES_MOST]
     return messages.ComponentsChanged(
         condition="down" if in_order[0].condition is Condition.DOWN else "up",
-        components=tuple(
-            messages.ComponentChange(
-                name=_clip(site.components[one.component].name[language]),
-                at=format_instant(one.at),
-                lasted_ms=_length_to_tell(site, one),
-            )
-            for one in in_order
-        ),
+        components=tuple(_describe_change(site, one, language) for one in in_order),
         unlisted=len(changes) - len(in_order),
     )
 

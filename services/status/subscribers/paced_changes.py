@@ -9,6 +9,7 @@ Each component has two checkpoints for this (times in ms):
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import dropwhile, groupby
 
 from msgspec import Struct
 
@@ -62,7 +63,7 @@ def find_messages(
     for id, component in site.components.items():
         if not isinstance(told := checkpoints.get(("component", id)), TargetAlerted):
             continue
-        change = _change_to_tell(ups_and_downs.get(id, ()), told.until, now)
+        change = _change_to_tell(_without_maintenance(ups_and_downs.get(id, ())), told.until, now)
         is_down, at = change is not None and change.condition is Condition.DOWN, change.at if change else 0
         is_new = change and at > told.until and _is_measured(change) and change.confirmed_at > now - STALE_MS
         # A correction or a late result can make an earlier message wrong. A lagging page must not.
@@ -86,6 +87,12 @@ def find_messages(
                 reached |= {("component", id): told_next[id], ("message", id): Reached(number)}
             yield PacedMessage(number, changes, previous, reached)
             previous = previous | dict.fromkeys(changes, number)
+
+
+def _without_maintenance(changes: Sequence[ConditionChange]) -> list[ConditionChange]:
+    """The changes without planned downtime and its end, of which the posts about the maintenance tell."""
+    runs = groupby((one for one in changes if one.state != "maintenance"), key=lambda one: one.condition)
+    return list(dropwhile(lambda one: one.planned, (next(run) for _, run in runs)))
 
 
 def _change_to_tell(changes: Sequence[ConditionChange], told_until: int, now: int) -> ConditionChange | None:

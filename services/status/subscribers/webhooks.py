@@ -25,8 +25,8 @@ from services.status.site.model import ConditionChange, Correction, MaintenanceW
 from services.status.subscribers.announcements import (
     Announcement,
     corrected_periods,
+    ended_outage,
     group_for_email,
-    outage_ms,
 )
 from services.status.subscribers.paced_changes import PREFIX, PacedMessage
 from services.status.subscribers.webhook_chat import announcement_chat_body, chat_body
@@ -278,7 +278,7 @@ def _announcement_body(site: Site, one: Announcement, now: Instant) -> str:
     subject = one.subject
     match subject:
         case ConditionChange():
-            kind = "component.changed"
+            kind, outage = "component.changed", ended_outage(site, subject)
             data = {
                 **_component(site, subject.component),
                 "condition": subject.condition,
@@ -286,7 +286,9 @@ def _announcement_body(site: Site, one: Announcement, now: Instant) -> str:
                 "at": format_instant(subject.at),
                 "confirmed_at": format_instant(subject.confirmed_at),
                 "causes": subject.causes,
-                "lasted_ms": outage_ms(site, subject),
+                "lasted_ms": outage and outage.down_ms,
+                "gap_ms": outage and outage.gap_ms,
+                "maintenance": subject.planned,
             }
         case PostedUpdate(incident, posted):
             kind = "incident.updated"
@@ -301,7 +303,7 @@ def _announcement_body(site: Site, one: Announcement, now: Instant) -> str:
                 "at": format_instant(posted.at),
             }
         case MaintenanceWindow():
-            kind = f"maintenance.{subject.phase}"
+            kind = f"maintenance.{subject.shown_phase}"
             data = {
                 "maintenance": subject.id,
                 "title": subject.title,

@@ -337,6 +337,8 @@ def _target_fields(view: TargetView, month: Month | None, projection: PageProjec
         "source": view.source,
         "state": view.condition.value,
         "since": view.since,
+        "outage": view.outage,
+        "maintenance": view.maintenance,
         "reported_at": view.as_of,
         "uptime_percent": month and month.figure.uptime_percent,
         "promised_percent": month and month.target_percent,

@@ -7,10 +7,12 @@ from collections.abc import Callable, Iterable
 from typing import Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from garant.client.status.targets import Condition
 from garant.events import Check, TargetConfigured, TargetDeclared
 from garant.time import DAY, MINUTE, SECOND
+from services.sla.figures.measured_outages import MeasuredOutage
 from services.status import metrics
 from services.status.history.component_history import (
     ComponentHistory,
@@ -21,6 +23,11 @@ from services.status.history.component_history import (
 )
 from services.status.history.projection import ConfiguredTarget, PageProjection
 from services.status.history.target_history import TargetHistory
+from services.status.history.target_outages import (
+    CoveringMaintenance,
+    find_covering_maintenance,
+    outages_since,
+)
 from services.status.site.config import ComponentConfig
 from services.status.site.model import Component, Month
 from services.status.targets.checks import has_checks
@@ -37,7 +44,8 @@ _PROBED_MS = 10 * MINUTE
 
 class TargetView(Struct, frozen=True):
     """A target's settings, state and latest results. `source` says where it is configured, and is None if it
-    no longer is. `since` is when `condition` began, and `as_of` is the time of the last report (both ms)."""
+    no longer is. `since` is when `condition` began, and `as_of` is the time of the last report (both ms).
+    A target that is down has an `outage`, and may have a `maintenance` that explains it."""
 
     target: str
     source: Source | None
@@ -47,6 +55,8 @@ class TargetView(Struct, frozen=True):
     since: int | None
     as_of: int | None
     results: Results
+    outage: MeasuredOutage | None = None
+    maintenance: CoveringMaintenance | None = None
 
     @property
     def name(self) -> str:
@@ -91,7 +101,12 @@ class TargetViews:
         if (noticed_at := self._projection.ahead_since.get(target)) is not None:
             condition, since, as_of = Condition.SILENT, noticed_at, noticed_at
         settings = configured.event if configured and source == "console" else declared
-        return TargetView(target, source, settings, configured, condition, since, as_of, results)
+        view = TargetView(target, source, settings, configured, condition, since, as_of, results)
+        if history and condition is Condition.DOWN:
+            for outage in outages_since(history, now_ms, now_ms, state.terms, corrected=True)[-1:]:
+                maintenance = find_covering_maintenance(history.timeline, outage.starts_at, now_ms)
+                view = replace(view, since=outage.starts_at, outage=outage, maintenance=maintenance)
+        return view
 
     def list_targets(self, now_ms: int) -> list[TargetView]:
         """Returns the targets that are probed, or were in the last month. Those that are down come first, and

@@ -221,8 +221,12 @@ def _values(about: About, language: Language, zone: str) -> dict[str, Any]:
 
 
 def _change(component: ComponentChange, at: str) -> dict[str, str]:
-    lasted = "" if component.lasted_ms is None else format_minutes_nowrap(-(-component.lasted_ms // MINUTE))
-    return {"name": component.name, "at": at, "lasted": lasted}
+    def length(ms: int) -> str:  # rounded as on the status page
+        return format_minutes_nowrap(max((ms + MINUTE // 2) // MINUTE, 1))
+
+    lasted = "" if component.lasted_ms is None else length(component.lasted_ms)
+    gap = length(component.gap_ms) if component.gap_ms else ""
+    return {"name": component.name, "at": at, "lasted": lasted, "gap": gap}
 
 
 def _format_period(text: str, language: Language) -> str:

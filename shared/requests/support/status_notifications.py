@@ -74,11 +74,13 @@ class ConfirmSubscription(_Part):
 
 
 class ComponentChange(_Part):
-    """A component that went down or recovered at `at`. On recovery, `lasted_ms` is how long it was down."""
+    """A component that went down or recovered at `at`. On recovery, `lasted_ms` is how long it was down,
+    and `gap_ms` how long there was no monitoring data meanwhile."""
 
     name: Name
     at: Moment
     lasted_ms: int | None = Field(default=None, ge=0)
+    gap_ms: int = Field(default=0, ge=0)
 
 
 class ComponentsChanged(_Part):
@@ -111,7 +113,7 @@ class MaintenanceUpdate(_Part):
     last notified. `title` and `paragraphs` are written by staff."""
 
     kind: Literal["maintenance"] = "maintenance"
-    phase: Literal["announced", "running", "done", "cancelled"]
+    phase: Literal["announced", "running", "overrunning", "done", "cancelled"]
     starts_at: Moment
     ends_at: Moment
     components: tuple[Name, ...] = Field(max_length=1_000)

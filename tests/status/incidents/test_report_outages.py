@@ -28,24 +28,28 @@ def timeline(*changes, through=0):
 
 
 def minutes(line, interval_ms=0):
-    found = find_downtime(line, interval_ms, NOW)
+    found = find_downtime(TargetHistory(line), interval_ms, NOW)
     return [[((start - NOW) // MINUTE, (end - NOW) // MINUTE) for start, end in one.spans] for one in found]
 
 
 def test_outages_of_the_last_day_are_found_and_one_that_lasts_is_vouched_for_five_minutes():
     line = timeline(("down", -3_000), ("up", -2_900), ("down", -60), ("up", -50), ("down", -10))
     assert minutes(line) == [[(-60, -50)], [(-10, 5)]]
-    assert [one.ends_at for one in find_downtime(line, 0, NOW)] == [NOW - 50 * MINUTE, None]
+    assert [one.ends_at for one in find_downtime(TargetHistory(line), 0, NOW)] == [NOW - 50 * MINUTE, None]
 
 
 def test_a_gap_in_the_measurements_raises_nothing_and_does_not_end_the_outage():
     line = timeline(("down", -60), ("unmeasured", -50), ("down", -10), ("unmeasured", -5))
     assert minutes(line) == [[(-60, -50), (-10, -5)]]
-    assert [(one.starts_at, one.ends_at) for one in find_downtime(line, 0, NOW)] == [(NOW - HOUR, None)]
+    assert [(one.starts_at, one.ends_at) for one in find_downtime(TargetHistory(line), 0, NOW)] == [
+        (NOW - HOUR, None)
+    ]
 
 
 def test_a_long_outage_keeps_its_start_although_its_state_was_repeated():
-    (outage,) = find_downtime(timeline(("up", -9_000), ("down", -5_000), ("down", -3_000)), 0, NOW)
+    (outage,) = find_downtime(
+        TargetHistory(timeline(("up", -9_000), ("down", -5_000), ("down", -3_000))), 0, NOW
+    )
     assert outage.starts_at == NOW - 5_000 * MINUTE
 
 

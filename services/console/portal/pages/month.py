@@ -105,6 +105,8 @@ def _render(request: CustomerContext, month: date) -> Response:
     postponed = {one.ticket: word_postponements(request, one.changes) for one in responses}
     late = [one.ticket for one in figures.late_facts if one.ticket] if figures else []
     tickets = read_tickets(request, [one.ticket for one in responses] + late)
+    maintenance = news.maintenance if news and is_present else []
+    running = (one for one in maintenance if one.starts_at <= request.now and not one.overrunning)
     return request.render(
         "month.html",
         month=month,
@@ -117,7 +119,8 @@ def _render(request: CustomerContext, month: date) -> Response:
         incidents=incidents,
         open_incidents=open_incidents,
         troubled={target for one in open_incidents for target in one.targets if target not in one.recovered},
-        maintenance=news.maintenance if news and is_present else [],
+        maintenance=maintenance,
+        maintained={target for one in running for target in one.targets},
         explains=explains,
         responses=responses,
         postponed=postponed,

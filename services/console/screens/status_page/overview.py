@@ -78,13 +78,13 @@ def _incident(request: RequestContext, one: IncidentResponse, names: dict[str, s
 
 
 def _maintenance(request: RequestContext, one: MaintenanceResponse, names: dict[str, str]) -> Entry:
-    group = {"running": "now", "announced": "planned"}.get(one.phase, "past")
+    group = {"running": "now", "overrunning": "now", "announced": "planned"}.get(one.shown_phase, "past")
     return Entry(
         "clock",
         group,
         pick(request, one.title) or request.locale.text("maintenance"),
         f"/status-page/maintenance/{quote_path(one.maintenance)}",
-        request.locale.text(f"phase_{one.phase}"),
+        request.locale.text(f"phase_{one.shown_phase}"),
         _list_names(request, one.components, names),
         parse_instant(one.starts_at),
         {"now": "warn", "planned": "blue"}.get(group, "grey"),

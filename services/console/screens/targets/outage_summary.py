@@ -11,7 +11,7 @@ from msgspec import Struct
 from garant.client import RequestRefused
 from garant.client.status.audience import GET_AUDIENCE
 from garant.client.status.incidents import LIST_INCIDENTS
-from garant.client.status.targets import TargetResponse
+from garant.client.status.targets import OutageResponse, TargetResponse
 from services.console.screens.status_page.screen import address_of, pick
 from services.console.staff.request import RequestContext
 
@@ -29,10 +29,16 @@ class OutageSummary(Struct, frozen=True):
     incidents: dict[str, str]
     new_incident: str
 
+    @property
+    def oldest(self) -> OutageResponse | None:
+        return min(
+            (one.outage for one in self.targets if one.outage), key=lambda one: one.starts_at, default=None
+        )
+
 
 def summarize_outage(request: RequestContext, targets: Sequence[TargetResponse]) -> OutageSummary | None:
-    """Summarises the targets that are down, or returns None if none is. Omits data that is slow or fails."""
-    if not (down := [one for one in targets if one.state == "down"][:MAX_DOWN]):
+    """Summarises the unplanned outages, or returns None if there is none. Omits slow or failed data."""
+    if not (down := [one for one in targets if one.shown_state == "down"][:MAX_DOWN]):
         return None
     ids, components = [one.target for one in down], {name for one in down for name in one.components}
     status, customers, incidents = request.status._replace(timeout_s=_TIMEOUT_S), None, {}

@@ -293,10 +293,14 @@ def _targets_down(
 ) -> Iterator[Task]:
     for target in targets:
         since = None if target.since is None else parse_instant(target.since)
-        title = request.locale.text("target_down", target=target.name)
+        key, address, tone = "target_down", f"/targets/{quote_path(target.target)}", "down"
+        if work := target.maintenance:
+            key, tone = ("target_overrunning", tone) if work.overrunning else ("target_maintenance", "blue")
+            address = f"/status-page/maintenance/{quote_path(work.maintenance)}"
+        title = request.locale.text(key, target=target.name)
         cause = causes.get(target.target)
         detail = "" if cause is None else wording.cause_detail(cause, with_left=True)
-        yield Task("targets", title, f"/targets/{quote_path(target.target)}", detail, since, "down")
+        yield Task("targets", title, address, detail, since, tone)
 
 
 def _budget(cause: BudgetCause, wording: BudgetWording) -> Task:

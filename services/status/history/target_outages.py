@@ -1,0 +1,107 @@
+"""A target's recent outages, and whether they are planned or make a maintenance overrun. Times are in ms."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from garant.client.status.maintenance import Phase
+from garant.time import HOUR, MINUTE
+from services.sla.figures.measured_outages import (
+    AFTER_MAINTENANCE_MS,
+    MeasuredOutage,
+    list_outages,
+    maintenance_spans,
+)
+from services.sla.figures.present_timelines import lasting_until
+from services.sla.projections.measures.timeline import NEVER, Timeline
+from services.status.history.target_history import TargetHistory
+from services.status.site.model import MaintenanceWindow
+from shared.calendar import local_date
+from shared.terms.versions import TermsVersions
+
+_CLOCK_ERROR_MS = 5 * MINUTE
+"""A state dated further in the future is ignored for now. An alert about it would move the target's
+checkpoint into the future, and so hide all outages until then."""
+
+
+class CoveringMaintenance(Struct, frozen=True):
+    """The maintenance in which a target is down, or that it was still down at the end of."""
+
+    maintenance: str
+    ends_at: int
+    overrunning: bool
+
+
+def outages_since(
+    history: TargetHistory, since: int, now: int, terms: TermsVersions | None = None, corrected: bool = False
+) -> list[MeasuredOutage]:
+    """The target's outages that last or ended after `since`. Without `terms`, no gap counts as down.
+    Corrections and imports are ignored unless `corrected` is set."""
+    line = lasting_until(history.timeline if corrected else replace(history.timeline, corrections=[]), now)
+    first = max(bisect_right(line.changed_at, since) - 1, 0)
+    while first and line.states[first] != "up":
+        first -= 1
+    start = line.changed_at[first] if line.states else now
+    start = line.known_since if line.corrected_until >= start else start
+
+    def bridge_ms(at: int) -> int:
+        return terms.bridge_hours(local_date(at, terms.zone)) * HOUR if terms else 0
+
+    end = max(now, min(line.observed_until + 1, now + _CLOCK_ERROR_MS))
+    outages = list_outages(line, start, end, bridge_ms, history.is_gone)
+    return [one for one in outages if (one.ends_at or NEVER) > since]
+
+
+def find_covering_maintenance(line: Timeline, down_since: int, now: int) -> CoveringMaintenance | None:
+    """The last maintenance that a target has been in since it went down, if it was not seen up since."""
+    begun = [
+        (end, name)
+        for name, one in line.maintenance.items()
+        for start, end in one.spans
+        if start <= now and down_since < end
+    ]
+    if not begun:
+        return None
+    ends_at, name = max(begun)
+    return CoveringMaintenance(name, ends_at, now >= ends_at + AFTER_MAINTENANCE_MS)
+
+
+def is_planned_downtime(targets: Iterable[TargetHistory], now: int) -> bool:
+    """Whether any of the targets is down, and each one that is down is in a maintenance or its grace time."""
+    covering = [
+        find_covering_maintenance(one.timeline, outage.starts_at, now)
+        for one in targets
+        if one.timeline.states[-1:] == ["down"]
+        for outage in outages_since(one, now, now)
+    ]
+    return bool(covering) and all(one and not one.overrunning for one in covering)
+
+
+def find_recovery(history: TargetHistory, maintenance: str, now: int) -> int:
+    """When a target that was down at the end of `maintenance` was seen up again, or NEVER if it was not yet.
+    Returns 0 if it was not down then, or if another maintenance went on."""
+    line = history.timeline
+    for _, end in line.maintenance[maintenance].spans[-1:]:
+        index = bisect_left(line.changed_at, end)
+        if end <= now and index and line.states[index - 1] != "up":
+            if any(since <= end < until for since, until in maintenance_spans(line)):
+                return 0
+            outages = outages_since(history, end - 1, now)
+            return next((one.ends_at or NEVER for one in outages if one.starts_at < end), 0)
+    return 0
+
+
+def mark_overrun(
+    window: MaintenanceWindow, maintenance: str, targets: Iterable[TargetHistory], now: int
+) -> MaintenanceWindow:
+    """Adds to the window of a maintenance that has ended whether its `targets` are back up."""
+    if window.phase is not Phase.DONE:
+        return window
+    recovered_at = max(find_recovery(one, maintenance, now) for one in targets)
+    if recovered_at < NEVER:
+        return replace(window, recovered_at=recovered_at)
+    return replace(window, awaits_recovery=True, overrunning=now >= window.ends_at + AFTER_MAINTENANCE_MS)
