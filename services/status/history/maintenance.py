@@ -11,6 +11,7 @@ from garant.terms import UptimeTerms
 from services.sla.projections.measures.timeline import NEVER, PlannedMaintenance
 from services.status.history.conditions import public_id
 from services.status.history.target_history import TargetHistory
+from services.status.history.target_outages import mark_overrun
 from services.status.site.config import PageConfig
 from services.status.site.model import Exclusion, MaintenanceText, MaintenanceWindow, Scope, in_every_language
 from services.status.site.scope import complete_maintenance
@@ -50,7 +51,7 @@ def planned_maintenance(
             parts = [one.timeline.maintenance[name] for one in histories]
             announced_at = max(one.announced_at[name] for one in histories)
             window = _combined(name, parts, tuple(scope.components), announced_at, now, terms, text)
-            found[name] = replace(window, scope=scope)
+            found[name] = mark_overrun(replace(window, scope=scope), name, histories, now)
     return dict(sorted(found.items(), key=lambda one: (-one[1].starts_at, one[1].id)))
 
 

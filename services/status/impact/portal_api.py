@@ -21,6 +21,7 @@ from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import NEVER
 from services.status.history.maintenance import NO_TEXT, find_announced, planned_maintenance
 from services.status.history.projection import PageProjection
+from services.status.history.target_outages import find_recovery
 from services.status.impact.outages import find_outages
 from services.status.incidents.customers import affected_targets, incident_targets, local_dates, used_targets
 from services.status.site.model import Incident, PostMortem, Update, in_every_language
@@ -152,22 +153,26 @@ def own_incident_routes(
             if coming := {
                 name: part
                 for name, part in history.timeline.maintenance.items()
-                if part.ends_at > now
+                if (part.ends_at > now or find_recovery(history, name, now) == NEVER)
                 and customer.uses(
-                    target, max(part.starts_at, now), part.ends_at - 1, texts.get(name, NO_TEXT).scope.removed
+                    target,
+                    max(part.starts_at, now),
+                    max(part.ends_at - 1, now),
+                    texts.get(name, NO_TEXT).scope.removed,
                 )
             }:
                 histories[target] = replace(history, timeline=replace(history.timeline, maintenance=coming))
         windows = planned_maintenance(projection.config, histories, now, state.terms, texts)
         own_targets = find_announced(histories)
         for name, window in reversed(windows.items()):
-            if window.phase in (Phase.ANNOUNCED, Phase.RUNNING):
+            if window.phase in (Phase.ANNOUNCED, Phase.RUNNING) or window.awaits_recovery:
                 yield OwnMaintenance(
                     title=window.title.get(language, ""),
                     text=window.text.get(language, ""),
                     starts_at=window.starts_at,
                     ends_at=window.ends_at,
                     targets=name_targets(own_targets[name]),
+                    overrunning=window.overrunning,
                 )
 
     @routes.get("/accounts/{account}/incidents")
