@@ -211,7 +211,9 @@ async def _run(
             consumer.check_caught_up,
             location_routes(projection, locations, views, results, events, settings.receiver_url, clock),
         ),
-        only_when(consumer.check_caught_up, maintenance_routes(engine, projection, written, events, clock)),
+        only_when(
+            consumer.check_caught_up, maintenance_routes(engine, projection, written, replica, events, clock)
+        ),
         only_when(
             partial(consumer.check_caught_up, TERMS_EVENTS),
             terms_routes(engine, projection, events, support, clock),

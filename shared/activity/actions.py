@@ -81,6 +81,8 @@ _CAUSES = {
     "hook.tested": ["POST /hooks/{}/test"],
     "maintenance.announced": ["POST /maintenance"],
     "maintenance.changed": ["PUT /maintenance/{}"],
+    "maintenance.restored": ["POST /maintenance/{}/restore"],
+    "maintenance.reviewed": ["POST /maintenance/{}/review"],
     "maintenance.cancelled": ["DELETE /maintenance/{}"],
     "target.maintenance_announced": ["MaintenanceAnnounced"],
     "target.maintenance_cancelled": ["MaintenanceCancelled"],

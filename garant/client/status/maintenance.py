@@ -8,7 +8,7 @@ from typing import Literal
 from garant.choices import Language
 from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
-from garant.client.fields import TimeText
+from garant.client.fields import MoneyText, TimeText
 from garant.client.status.page import ComponentResponse
 
 Action = Literal["planned", "changed", "cancelled"]
@@ -34,6 +34,20 @@ class ChangeResponse(Answer):
     action: Action
     author: str | None = Field(
         description="The staff id of the person who made the change, or null if a program made it"
+    )
+
+
+class CountedTime(Answer):
+    """A part of a maintenance in which downtime counts, because it was not announced early enough."""
+
+    starts_at: TimeText
+    ends_at: TimeText
+
+
+class MaintenanceCost(Answer):
+    counted: list[CountedTime] = Field(description="The coming time that the change adds without notice")
+    credits: dict[str, MoneyText] = Field(
+        description="By currency, how much the credits change if the targets are down for all that time"
     )
 
 
@@ -70,6 +84,17 @@ class MaintenanceResponse(Answer):
     overrunning: bool = Field(
         default=False, description="Whether `awaits_recovery` has been true for five minutes"
     )
+    counted: list[CountedTime] = Field(
+        default=[], description="If only a part of the maintenance is excluded, the other parts"
+    )
+    can_restore: bool = Field(
+        default=False, description="Whether it was cancelled or ended early, and its planned end is to come"
+    )
+    lost_ms: int = Field(
+        default=0,
+        description="The downtime that counts only because an earlier release dropped the notice when the "
+        "maintenance was changed. It is 0 once staff have reviewed that",
+    )
 
     @property
     def shown_phase(self) -> ShownPhase:
@@ -80,4 +105,7 @@ LIST_MAINTENANCE = Endpoint("GET", "/maintenance", list[MaintenanceResponse])
 GET_MAINTENANCE = Endpoint("GET", "/maintenance/{maintenance}", MaintenanceResponse)
 PLAN_MAINTENANCE = Endpoint("POST", "/maintenance", MaintenanceResponse)
 CHANGE_MAINTENANCE = Endpoint("PUT", "/maintenance/{maintenance}", MaintenanceResponse)
+GET_MAINTENANCE_COST = Endpoint("GET", "/maintenance/{maintenance}/cost", MaintenanceCost)
+RESTORE_MAINTENANCE = Endpoint("POST", "/maintenance/{maintenance}/restore", MaintenanceResponse)
+REVIEW_MAINTENANCE = Endpoint("POST", "/maintenance/{maintenance}/review", MaintenanceResponse)
 CANCEL_MAINTENANCE = Endpoint("DELETE", "/maintenance/{maintenance}", MaintenanceResponse)

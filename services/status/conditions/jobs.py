@@ -12,6 +12,7 @@ from sqlalchemy import Engine
 
 from garant.client import BILLING, SLA
 from garant.client.conditions import ActiveCondition, ConditionCase, ConditionKind
+from garant.time import SECOND
 from services.status import metrics
 from services.status.conditions.finders import find_in_alerts, find_in_events, would_nobody_be_told
 from services.status.conditions.heartbeat import list_obstacles, send_heartbeat
@@ -19,6 +20,7 @@ from services.status.conditions.store import record_round
 from services.status.history.projection import PageProjection
 from services.status.locations.findings import find_in_locations, list_agents_conditions
 from services.status.locations.location_view import LocationViews
+from services.status.maintenance.notice import find_unreviewed
 from services.status.settings import StatusSettings
 from services.status.targets.latest_results import LatestResults
 from services.status.unconfirmed.watch import MonitorWatch
@@ -109,6 +111,8 @@ class ConditionRounds:
         found += await asyncio.to_thread(find_in_alerts, self._engine, self._clock())
         found += find_in_locations(self._projection.state, self._locations, self._results, self._clock())
         found += await self._monitors.find_conditions()
+        for name, lost_ms in (await find_unreviewed(self._engine, self._projection.state)).items():
+            found.append(("maintenance_lost_notice", ConditionCase(subject=name, value=lost_ms / SECOND)))
         if self._heartbeat_problem:
             found.append(("heartbeat_failing", ConditionCase(detail=self._heartbeat_problem)))
         if self._settings.condition_alerts != "none" and await asyncio.to_thread(self._is_unheard):

@@ -7,7 +7,8 @@ from collections.abc import Callable, Iterable, Mapping
 from msgspec.structs import replace
 
 from garant.client.status.maintenance import Phase
-from garant.terms import UptimeTerms
+from garant.terms import Terms
+from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.timeline import NEVER, PlannedMaintenance
 from services.status.history.conditions import public_id
 from services.status.history.target_history import TargetHistory
@@ -50,12 +51,13 @@ def planned_maintenance(
         if histories := [announced[target] for target in sorted(choose(scope)) if target in announced]:
             parts = [one.timeline.maintenance[name] for one in histories]
             announced_at = max(one.announced_at[name] for one in histories)
-            window = _combined(name, parts, tuple(scope.components), announced_at, now, terms, text)
-            found[name] = mark_overrun(replace(window, scope=scope), name, histories, now)
+            window = combine_parts(name, parts, tuple(scope.components), announced_at, now, terms, text)
+            window = replace(window, scope=scope, resumed=any(name in one.resumed for one in histories))
+            found[name] = mark_overrun(window, name, histories, now)
     return dict(sorted(found.items(), key=lambda one: (-one[1].starts_at, one[1].id)))
 
 
-def _combined(
+def combine_parts(
     name: str,
     parts: list[PlannedMaintenance],
     components: tuple[str, ...],
@@ -64,15 +66,18 @@ def _combined(
     terms: TermsVersions,
     text: MaintenanceText,
 ) -> MaintenanceWindow:
+    """The maintenance `name` at `now` (ms), from its `parts`: its times for each target."""
     starts_at = min(part.starts_at for part in parts)
     taking_place = [part for part in parts if not _is_cancelled(part)]
-    ends_at = max((_ends_at(part) for part in taking_place), default=parts[0].ends_at)
+    ends_at = max((part.in_force_until for part in taking_place), default=parts[0].ends_at)
     if not taking_place:
         phase = Phase.CANCELLED
     elif now < starts_at:
         phase = Phase.ANNOUNCED
     else:
         phase = Phase.RUNNING if now < ends_at else Phase.DONE
+    notices = {one for part in taking_place for one in part.notices if one[0] >= part.starts_at}
+    counted = merge_overlaps(one[:2] for one in notices if not _is_excluded(one[0], one[2], terms))
     return MaintenanceWindow(
         public_id("maintenance", name),
         components,
@@ -80,13 +85,13 @@ def _combined(
         ends_at,
         announced_at,
         phase,
-        bool(taking_place)
-        and all(is_excluded(part.starts_at, part.announced_at, terms) for part in taking_place),
+        bool(taking_place) and not counted,
         in_every_language(text.title) if text.title else {},
         in_every_language(text.text) if text.text else {},
         announced_at > text.announced_at,
-        exclusion_at(starts_at, terms),
+        _exclusion_at(starts_at, terms),
         text.edited_at if taking_place else max(part.cancelled_at or 0 for part in parts),
+        counted=() if counted == merge_overlaps(one[:2] for one in notices) else tuple(counted),
     )
 
 
@@ -95,28 +100,24 @@ def _is_cancelled(part: PlannedMaintenance) -> bool:
     return part.cancelled_at is not None and part.cancelled_at <= part.starts_at
 
 
-def _ends_at(part: PlannedMaintenance) -> int:
-    return part.ends_at if part.cancelled_at is None else min(part.ends_at, part.cancelled_at)
-
-
-def is_excluded(starts_at: int, announced_at: int, terms: TermsVersions) -> bool:
+def _is_excluded(starts_at: int, notice_ms: int, terms: TermsVersions) -> bool:
     """Whether a maintenance is excluded from downtime: the terms of its month must allow that, and it must
-    have been announced early enough. Times are in ms."""
-    uptime = _promise_at(starts_at, terms)
-    return uptime is not None and excludes_maintenance(uptime.maintenance, starts_at - announced_at)
+    have been announced early enough."""
+    uptime = terms_at(starts_at, terms).uptime
+    return uptime is not None and excludes_maintenance(uptime.maintenance, notice_ms)
 
 
-def exclusion_at(starts_at: int, terms: TermsVersions) -> Exclusion:
+def _exclusion_at(starts_at: int, terms: TermsVersions) -> Exclusion:
     """Returns how much maintenance the terms exclude from downtime, if it begins at `starts_at` (ms)."""
-    if (uptime := _promise_at(starts_at, terms)) is None:
+    if (uptime := terms_at(starts_at, terms).uptime) is None:
         return "no promise"
     return "all" if uptime.maintenance.limit is None else "limited"
 
 
-def _promise_at(instant: int, terms: TermsVersions) -> UptimeTerms | None:
-    """The uptime promise for the instant's month, or for its quarter or year if that is judged as a whole."""
+def terms_at(instant: int, terms: TermsVersions) -> Terms:
+    """The terms for the instant's month, or for its quarter or year if that is judged as a whole."""
     month = calendar.month_of(calendar.local_date(instant, terms.zone))
-    return terms_of_month(terms.as_promised().on, month).terms.uptime
+    return terms_of_month(terms.as_promised().on, month).terms
 
 
 def is_running(targets: Iterable[TargetHistory], now: int) -> bool:

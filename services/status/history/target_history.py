@@ -77,6 +77,7 @@ class TargetHistory(Struct):
     - `last_failure` is the latest change to down, with the checks that failed.
     - `monitors` names, by outage start, the third-party monitors that alone confirmed an outage.
     - `expired` names, by outage start, the monitors whose alerts expired and left the target unmeasured.
+    - `resumed` has each maintenance that was announced again after it had been cancelled or had ended.
     - `is_removed`: staff have removed the target, and have not added it again.
     """
 
@@ -91,6 +92,7 @@ class TargetHistory(Struct):
     last_failure: TargetStateChanged | None = None
     monitors: dict[int, tuple[str, ...]] = {}
     expired: dict[int, tuple[str, ...]] = {}
+    resumed: set[str] = set()
     is_removed: bool = False
 
     @property
@@ -114,6 +116,8 @@ def apply_event(history: TargetHistory, event: EventOfOneTarget) -> int:
             known, times = line.maintenance.get(event.maintenance), (event.starts_at, event.ends_at, None)
             if known is None or (known.starts_at, known.ends_at, known.cancelled_at) != times:
                 history.announced_at[event.maintenance] = int(event.announced_at)
+            if known and max(known.announced_at + 1, known.in_force_until) <= event.announced_at:
+                history.resumed.add(event.maintenance)
             since = announce_maintenance(line, event)
     elif isinstance(event, MaintenanceCancelled) and event.maintenance in line.maintenance:
         since = cancel_maintenance(line, event)

@@ -3,29 +3,36 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from typing import Any
 
 from fastapi import APIRouter, Response
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 from sqlalchemy import Connection, Engine, Row
 
-from garant.client.status.maintenance import MaintenanceResponse, Phase
+from garant.client.status.maintenance import MaintenanceCost, MaintenanceResponse, Phase
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.events import MaintenanceAnnounced, MaintenanceCancelled
 from garant.time import MINUTE, Instant
+from services.sla.figures.replica import JournalReplica
+from services.sla.projections.measures.spans import merge_overlaps
+from services.sla.projections.measures.timeline import PlannedMaintenance
 from services.status.history.maintenance import NO_TEXT
 from services.status.history.projection import PageProjection
 from services.status.incidents.store import check_components
+from services.status.maintenance.notice import find_unreviewed, preview_notice
 from services.status.maintenance.texts import plan_maintenance, read_changes, store_change
 from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
 from services.status.site.api import describe_components
 from services.status.site.model import MaintenanceText, MaintenanceWindow, Scope
 from services.status.site.scope import complete_maintenance
 from services.status.subscribers.posts import find_audience
+from services.status.targets.credit_preview import preview_credits
 from services.status.writing.text_watcher import TextWatcher
 from shared.database import Clock, read_transaction, write_transaction
+from shared.requests.status.fields import InstantText
 from shared.requests.status.page import MaintenancePlan, NewMaintenance, Post
 from shared.targets.components import implied_targets
 from shared.topics import UPTIME_CHANGES
@@ -38,6 +45,7 @@ def maintenance_routes(
     engine: Engine,
     projection: PageProjection,
     written: TextWatcher,
+    replica: JournalReplica,
     events: EventPublisher,
     clock: Clock,
 ) -> APIRouter:
@@ -56,29 +64,45 @@ def maintenance_routes(
             raise NotFound(f"no maintenance {maintenance}; `garant maintenance list` lists them")
         return window
 
-    def find_current(maintenance: str) -> MaintenanceWindow:
+    def find_current(maintenance: str, may_overrun: bool = False) -> MaintenanceWindow:
         window = find(maintenance)
-        if window.phase in _OVER:
+        if window.phase in _OVER and not (may_overrun and window.awaits_recovery):
             raise Conflict(f"maintenance {maintenance} is already {window.phase}")
         return window
 
-    def times_by_target(maintenance: str) -> dict[str, tuple[int, int]]:
-        """The start and end that were announced for each target."""
+    def parts_of(maintenance: str) -> dict[str, PlannedMaintenance]:
+        """The maintenance as it was announced for each target."""
         return {
-            target: (planned.starts_at, planned.ends_at)
+            target: planned
             for target, history in projection.state.targets.items()
             if (planned := history.timeline.maintenance.get(maintenance)) is not None
         }
 
+    def repeat(maintenance: str, at: int) -> list[MaintenanceAnnounced]:
+        """The events that announce the maintenance again at `at` (ms), with the times that it has."""
+        return [
+            MaintenanceAnnounced(target, maintenance, *map(Instant, (one.starts_at, one.ends_at, at)))
+            for target, one in parts_of(maintenance).items()
+        ]
+
     async def respond(found: Mapping[str, MaintenanceWindow]) -> list[MaintenanceResponse]:
         """Builds the API's response for each maintenance in `found`, with its texts as they were written."""
         changes = await asyncio.to_thread(_read, engine, found)
+        lost, now = await find_unreviewed(engine, projection.state), clock()
+        restorable = {
+            name
+            for history in projection.state.targets.values()
+            for name, one in history.timeline.maintenance.items()
+            if one.cancelled_at is not None and one.ends_at > now
+        }
         return [
             MaintenanceResponse.model_validate(
                 asdict(window)
                 | {"maintenance": name, "changes": changes[name]}
                 | {"title": text_of(name).title, "text": text_of(name).text}
                 | {"targets": window.scope.hidden, "component_details": describe_components(window.scope)}
+                | {"counted": _describe_times(window.counted), "lost_ms": lost.get(name, 0)}
+                | {"can_restore": name in restorable and window.phase in _OVER}
                 | dict(find_audience(changes[name]))
             )
             for name, window in found.items()
@@ -89,12 +113,21 @@ def maintenance_routes(
         written.check_soon()
         return found
 
+    async def publish(announcements: Collection[MaintenanceAnnounced]) -> None:
+        """Publishes a maintenance's times. Call it only once `written` has the texts."""
+
+        def is_applied(event: MaintenanceAnnounced) -> bool:
+            history = projection.state.targets.get(event.target)
+            part = history.timeline.maintenance.get(event.maintenance) if history else None
+            return part is not None and _has_times(part, event) and part.cancelled_at is None
+
+        for event in announcements:
+            await events.publish(event)
+        await confirm_applied(lambda: all(map(is_applied, announcements)))
+
     async def announce(maintenance: str, targets: Collection[str], plan: MaintenancePlan, at: int) -> None:
-        """Publishes the maintenance's times for each target. Call it only once `written` has the texts."""
-        times = Instant(plan.starts_at), Instant(plan.ends_at)
-        for target in targets:
-            await events.publish(MaintenanceAnnounced(target, maintenance, *times, Instant(at)))
-        await confirm_applied(lambda: all(times_by_target(maintenance).get(one) == times for one in targets))
+        times = Instant(plan.starts_at), Instant(plan.ends_at), Instant(at)
+        await publish([MaintenanceAnnounced(target, maintenance, *times) for target in targets])
 
     @routes.get("/maintenance")
     async def list_() -> list[MaintenanceResponse]:
@@ -119,7 +152,7 @@ def maintenance_routes(
         await until_applied(lambda: name in written.texts.maintenance)
         targets = sorted(text_of(name).scope.targets or scope.targets)
         # On a retry, some targets may have been announced already, and moved or cancelled since.
-        known = times_by_target(name)
+        known = parts_of(name)
         if clock() - at > MINUTE:  # A late retry must not count the notice period from the first attempt.
             at = clock()
         await announce(name, [one for one in targets if one not in known], new, at)
@@ -128,14 +161,15 @@ def maintenance_routes(
 
     @routes.put("/maintenance/{maintenance}", dependencies=events.in_turn(UPTIME_CHANGES))
     async def change(maintenance: AnyId, new: MaintenancePlan) -> MaintenanceResponse:
-        """Changes a maintenance's texts and times. New times are announced to the audience in the request,
-        and restart any notice period in the terms. New texts alone notify nobody. A request that changes the
-        times or sets an audience also decides who is told of the start and end. To change components or
-        targets, cancel the maintenance and plan another."""
-        find_current(maintenance)
-        known = times_by_target(maintenance)
+        """Changes a maintenance's texts and times, also while it overruns. New times are announced to the
+        audience in the request, and only added time needs its own notice. New texts alone notify nobody. A
+        request that changes the times or sets an audience also decides who is told of the start and end. To
+        change components or targets, cancel the maintenance and plan another."""
+        window, parts = find_current(maintenance, may_overrun=True), parts_of(maintenance)
         # An earlier change may have reached Kafka for only some of the targets.
-        moved = [target for target, times in known.items() if times != (new.starts_at, new.ends_at)]
+        moved = [target for target, part in parts.items() if not _has_times(part, new)]
+        if window.phase in _OVER:  # It may have been ended early, so its end need not be the announced one.
+            moved = [] if _has_times(window, new) else list(parts)
         if moved and new.ends_at <= clock():
             raise InvalidRequest("ends_at: this time is in the past; cancel the maintenance to end it now")
         chooses = moved or not new.model_fields_set.isdisjoint(Post.model_fields)
@@ -160,13 +194,58 @@ def maintenance_routes(
         await write(
             partial(store_change, maintenance=maintenance, action="cancelled", now=now, audience=audience)
         )
-        for target in times_by_target(maintenance):
+        for target, part in parts_of(maintenance).items():
             # An earlier attempt may have reached Kafka for only some of the targets.
-            cancelled_at = projection.state.targets[target].timeline.maintenance[maintenance].cancelled_at
-            if cancelled_at is None or cancelled_at > now:
+            if part.cancelled_at is None or part.cancelled_at > now:
                 await events.publish(MaintenanceCancelled(target, maintenance, Instant(now)))
         await until_applied(lambda: windows()[maintenance].phase in _OVER)
         return await show(maintenance)
+
+    @routes.post("/maintenance/{maintenance}/restore", dependencies=events.in_turn(UPTIME_CHANGES))
+    async def restore(maintenance: AnyId, audience: Post | None = None) -> MaintenanceResponse:
+        """Undoes the cancellation or early end of a maintenance, which keeps its notice. Without a body, the
+        same people are told as of the cancellation. A repeated request changes nothing."""
+        window, parts, now = find(maintenance), parts_of(maintenance), clock()
+        again = [one for one in repeat(maintenance, now) if parts[one.target].cancelled_at is not None]
+        if window.phase in _OVER and all(one.ends_at <= now for one in again):
+            raise Conflict(f"the planned end of maintenance {maintenance} has passed; plan another")
+        if again:
+            changed = partial(store_change, maintenance=maintenance, action="changed")
+            await write(partial(changed, now=now, audience=audience))
+            await publish(again)
+        return await show(maintenance)
+
+    @routes.post("/maintenance/{maintenance}/review", dependencies=events.in_turn(UPTIME_CHANGES))
+    async def review(maintenance: AnyId, exclude: bool) -> MaintenanceResponse:
+        """Decides on the downtime in `lost_ms`. With `exclude`, the time that was announced early enough is
+        excluded again, and credits are recalculated. Otherwise the downtime and its credits stand."""
+        if not (await show(maintenance)).lost_ms:
+            raise Conflict(f"maintenance {maintenance} has been reviewed already, or needs no review")
+        for target, part in parts_of(maintenance).items() if exclude else ():
+            times = map(Instant, (part.starts_at, part.ends_at, part.announced_at))
+            await events.publish(MaintenanceAnnounced(target, maintenance, *times))
+            if part.cancelled_at is not None:
+                await events.publish(MaintenanceCancelled(target, maintenance, Instant(part.cancelled_at)))
+        await write(partial(store_change, maintenance=maintenance, action="changed", now=clock()))
+        return await show(maintenance)
+
+    @routes.get("/maintenance/{maintenance}/cost")
+    async def cost(
+        maintenance: AnyId, starts_at: InstantText | None = None, ends_at: InstantText | None = None
+    ) -> MaintenanceCost:
+        """What new times would cost. Without times, what it would cost to exclude `lost_ms` again."""
+        window, now = find(maintenance), clock()
+        start, end = Instant(starts_at or window.starts_at), Instant(ends_at or window.ends_at)
+        if end <= start and (starts_at or ends_at):
+            raise InvalidRequest("ends_at: it must end after it begins")
+        changed = [replace(one, starts_at=start, ends_at=end) for one in repeat(maintenance, now)]
+        coming, changes_past = preview_notice(projection.state, changed, now)
+        totals = Counter[str]()
+        if coming or changes_past:
+            for one in await asyncio.to_thread(preview_credits, replica, changed, now, coming=coming):
+                totals[one.currency] += one.difference
+        counted = _describe_times(merge_overlaps(one[1:] for one in coming))
+        return MaintenanceCost.model_validate({"counted": counted, "credits": dict(sorted(totals.items()))})
 
     return routes
 
@@ -199,6 +278,16 @@ def _read(engine: Engine, maintenance: Iterable[str]) -> dict[str, list[Row[Any]
 def _write(engine: Engine, write: Callable[[Connection], Any]) -> Any:
     with write_transaction(engine) as connection:
         return write(connection)
+
+
+def _has_times(
+    known: PlannedMaintenance | MaintenanceWindow, new: MaintenancePlan | MaintenanceAnnounced
+) -> bool:
+    return (known.starts_at, known.ends_at) == (new.starts_at, new.ends_at)
+
+
+def _describe_times(spans: Iterable[tuple[int, int]]) -> list[dict[str, int]]:
+    return [{"starts_at": start, "ends_at": end} for start, end in spans]
 
 
 def _has_texts(text: MaintenanceText, plan: MaintenancePlan) -> bool:

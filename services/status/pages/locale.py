@@ -56,10 +56,13 @@ class Locale(locale.Locale):
         """Returns the name in this language as one sanitised line, or `fallback` if the name is empty."""
         return one_line(self.pick(texts)) or fallback
 
-    def maintenance_note(self, work: MaintenanceWindow) -> str:
+    def maintenance_note(self, work: MaintenanceWindow, zone_name: str) -> str:
         """Returns a note on whether downtime in the maintenance counts, or "" if no uptime is promised."""
         if work.exclusion == "no promise":
             return ""
+        if work.counted:
+            periods = Markup("; ").join(self.period(start, end, zone_name) for start, end in work.counted)
+            return self.markup("excluded_partly", periods=periods)
         if not work.excluded:
             return self.text("excluded_no")
         return self.text("excluded_limited" if work.exclusion == "limited" else "excluded_yes")

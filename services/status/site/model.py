@@ -332,6 +332,10 @@ class MaintenanceWindow(Struct, frozen=True):
     """Whether `awaits_recovery` has lasted longer than it takes to confirm a recovery."""
     recovered_at: int = 0
     """When the last of the targets that were down at `ends_at` was seen up (ms), or 0."""
+    counted: tuple[tuple[int, int], ...] = ()
+    """If only a part of the maintenance is excluded: the other parts (ms), in which downtime counts."""
+    resumed: bool = False
+    """Whether the maintenance was announced again after it had been cancelled or had ended."""
 
     @property
     def shown_phase(self) -> ShownPhase:

@@ -87,7 +87,8 @@ def find_announcements(site: Site, since: int) -> Iterator[Announcement]:
             at = max(one.phase_since, one.announced_at) if phase in _CURRENT else one.phase_since
         if at is None or at > since:
             # Moving a maintenance changes `announced_at`, so it gets a new key and is announced again.
-            version = f"/{one.announced_at}" if phase in _CURRENT else ""
+            # A maintenance that was resumed can also end or be cancelled again.
+            version = f"/{one.announced_at}" if phase in _CURRENT or one.resumed else ""
             # An overrun that is reported late follows a "done", so its own end needs another key.
             if one.overrunning or one.recovered_at > one.ends_at + AFTER_MAINTENANCE_MS:
                 version = f"/{one.ends_at}"

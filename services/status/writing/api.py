@@ -11,15 +11,17 @@ from msgspec.structs import replace
 from sqlalchemy import Engine
 
 from garant.choices import Language
-from garant.client.status.maintenance import Phase
 from garant.errors import NotFound, Unavailable
-from services.status.history.maintenance import exclusion_at, is_excluded
+from garant.events import MaintenanceAnnounced
+from garant.time import Instant
+from services.sla.projections.measures.timeline import change_maintenance
+from services.status.history.maintenance import combine_parts
 from services.status.history.projection import PageProjection
 from services.status.incidents.store import find_incident
 from services.status.pages.renderer import PageRenderer, asset, asset_name
 from services.status.site.model import (
     Incident,
-    MaintenanceWindow,
+    MaintenanceText,
     PostMortem,
     Site,
     Update,
@@ -98,21 +100,16 @@ def preview_routes(
         return render("incident.html", language, assets, incident=replace(found, post_mortem=written))
 
     @routes.post("/previews/maintenance", response_class=HTMLResponse)
-    def preview_maintenance(new: NewMaintenance, language: Language, assets: _Assets = "") -> Response:
-        """What `POST /maintenance` would add to the page."""
-        now = clock()
-        window = MaintenanceWindow(
-            _ID,
-            new.components,
-            new.starts_at,
-            new.ends_at,
-            now,
-            Phase.ANNOUNCED if now < new.starts_at else Phase.RUNNING,
-            is_excluded(new.starts_at, now, projection.state.terms),
-            in_every_language(new.title),
-            in_every_language(new.text),
-            exclusion=exclusion_at(new.starts_at, projection.state.terms),
-        )
+    def preview_maintenance(
+        new: NewMaintenance, language: Language, assets: _Assets = "", maintenance: str = ""
+    ) -> Response:
+        """What `POST /maintenance` would add to the page, or what a change of `maintenance` would show."""
+        now, state = clock(), projection.state
+        event = MaintenanceAnnounced("", _ID, Instant(new.starts_at), Instant(new.ends_at), Instant(now))
+        known = [one.timeline.maintenance.get(maintenance) for one in [*state.targets.values()]]
+        parts = [change_maintenance(one, event) for one in known if one] or [change_maintenance(None, event)]
+        text = MaintenanceText(new.title, new.text, now)
+        window = combine_parts(_ID, parts, new.components, now, now, state.terms, text)
         return render("maintenance.html", language, assets, work=window)
 
     @routes.post("/previews/terms", response_class=HTMLResponse)
