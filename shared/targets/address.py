@@ -7,14 +7,35 @@ from contextlib import suppress
 
 from shared.targets.checks import HOST, MAX_PATH_LENGTH, ParsedCheck, parse_check
 from shared.user_input.errors import UnreadableValue
-from shared.user_input.urls import WebAddress, read_url
+from shared.user_input.urls import WebAddress, read_url, unwrap_url
+
+_PARTS = re.compile(
+    r"(?:(?P<scheme>[A-Za-z][A-Za-z0-9+.-]*)://)?(?P<user>[^/?#]*@)?"
+    r"(?P<host>\[[^]]*]|[^/?#:]*)(?::(?P<port>[^/?#]*))?"
+)
 
 
 def read_target_address(text: str) -> WebAddress:
-    """Reads a host, with or without scheme, port and path. Raises UnreadableValue."""
+    """Reads a host, with or without scheme, port and path, or "tcp://host:port". Raises UnreadableValue,
+    whose `kind` names the cause: "scheme", "user", "port", "tcp", or "url" for the host."""
+    text = unwrap_url(text)
     if re.fullmatch(HOST, text) and text.count(":") != 1:  # a single colon separates a port
         return WebAddress(None, text, None, "")
-    address = read_url(text)
+    parts = _PARTS.match(text)
+    assert parts  # every part is optional
+    scheme, port = (parts["scheme"] or "").lower(), parts["port"]
+    if scheme not in ("", "http", "https", "tcp"):
+        advice = "use http://, https:// or tcp://host:port, or give only the host and choose its checks"
+        raise UnreadableValue("scheme", f"{scheme}://", f"is not supported; {advice}")
+    if parts["user"]:  # it may have a password
+        raise UnreadableValue("user", f"…@{parts['host']}", "has a user name; leave it out")
+    if port is not None and not (re.fullmatch("[0-9]{1,5}", port) and 1 <= int(port) <= 65_535):
+        raise UnreadableValue("port", text, "has no port from 1 to 65535; an IPv6 address goes in brackets")
+    address = read_url(text[parts.start("host") :] if scheme == "tcp" else text)
+    if scheme == "tcp":
+        if not address.port or address.path not in ("", "/"):
+            raise UnreadableValue("tcp", text, "needs a port and no path, like tcp://db.example.com:5432")
+        address = address._replace(scheme="tcp", path="")
     if not re.fullmatch(HOST, address.host):
         raise UnreadableValue("url", text, "is not a host; begin it with a letter or a digit")
     return address
@@ -40,7 +61,7 @@ def check_of_address(address: WebAddress, scheme: str = "", path: str = "") -> P
     UnreadableValue."""
     if not (address.scheme or address.port or address.path):
         return None
-    if not (address.scheme or scheme or address.path):
+    if address.scheme == "tcp" or not (address.scheme or scheme or address.path):
         return ParsedCheck("tcp", address.port)
     scheme = address.scheme or ("http" if address.port == 80 else scheme or "https")
     path = address.path or path or "/"

@@ -24,7 +24,7 @@ class WebAddress(NamedTuple):
     """A parsed host or URL. `scheme` and `port` are None, and `path` is empty, if they were not typed. `path`
     includes the query string, and is percent-encoded."""
 
-    scheme: Literal["http", "https"] | None
+    scheme: Literal["http", "https", "tcp"] | None
     host: str
     port: int | None
     path: str
@@ -32,9 +32,7 @@ class WebAddress(NamedTuple):
 
 def read_url(text: str) -> WebAddress:
     """Reads "shop.example", "[::1]:8080" or "https://müller.example/my page?x=1". Raises UnreadableValue."""
-    typed = clean_text(text)
-    if typed[:1] + typed[-1:] in ("<>", '""'):
-        typed = typed[1:-1]
+    typed = unwrap_url(text)
     with suppress(ValueError):
         return WebAddress(None, format_ipv6(typed), None, "")
     url = _URL.fullmatch(typed)
@@ -53,6 +51,12 @@ def read_url(text: str) -> WebAddress:
     path = quote(url["path"], safe=_KEPT)
     scheme = url["scheme"] and url["scheme"].lower()
     return WebAddress(scheme, host, port, f"/{path}" if path.startswith("?") else path)  # type: ignore[arg-type]
+
+
+def unwrap_url(text: str) -> str:
+    """Removes the invisible characters, and the surrounding quotes or angle brackets, of a pasted URL."""
+    typed = clean_text(text)
+    return typed[1:-1] if typed[:1] + typed[-1:] in ("<>", '""') else typed
 
 
 def encode_path(path: str) -> str:

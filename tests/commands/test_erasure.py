@@ -34,7 +34,7 @@ from services.support.settings import SupportSettings
 from shared.database import read_transaction, write_transaction
 from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, garant, garant_json, refusal, run, serve_api
-from tests.console.console import form_token, new_console, sign_in
+from tests.console.console import form_token, new_console, open_form, sign_in
 from tests.databases import SetClock, migrated_database
 from tests.status.helper import subscribe
 from tests.support.helper import store_email, support_database
@@ -227,15 +227,13 @@ def test_the_console_erases_a_contact_and_offers_to_repeat(engines: Engines, tmp
 
 
 def test_saving_a_contact_keeps_an_opt_out_unless_staff_change_it(engines: Engines, tmp_path: Path) -> None:
+    visitor, path = new_console(tmp_path, CLOCK), "/customers/A-1/contacts/C-1"
+    sign_in(visitor)
+    older = open_form(visitor, path, "contact")
     garant("contact put C-1 --account A-1 --no-incident-emails")
     garant("contact put C-1 --account A-1")
-    visitor = new_console(tmp_path, CLOCK)
-    sign_in(visitor)
-    page = visitor.get("/customers/A-1/contacts/C-1").text
-    assert 'name="had_incident_emails" value="False"' in page
-    form = {"form": form_token(page), "name": "Eva", "language": "de", "incident_emails": "on"}
-    for shown, expected in (("True", False), ("False", True)):  # the first form is older than the opt-out
-        visitor.post("/customers/A-1/contacts/C-1", data=form | {"had_incident_emails": shown})
+    for form, expected in ((older, False), (open_form(visitor, path, "contact"), True)):
+        assert visitor.post(path, data=form | {"name": "Eva", "incident_emails": "on"}).status_code == 303
         assert garant_json("contact list --account A-1")[0]["incident_emails"] is expected
 
 

@@ -12,6 +12,7 @@ from garant.errors import OperatorError
 from services.billing.api import build_api
 from shared.targets.address import check_of_address, read_target_address
 from tests.billing.helper import RULES, billing_database
+from shared.user_input.errors import UnreadableValue
 from tests.commands.helper import TOKEN, run, serve_api
 from tests.databases import SetClock
 
@@ -22,6 +23,8 @@ from tests.databases import SetClock
         ("Shop.example", "Shop.example", None),
         ("2001:db8::1", "2001:db8::1", None),
         ("db:5432", "db", "tcp:5432"),
+        ("tcp://db:5432", "db", "tcp:5432"),
+        ("<TCP://[2001:db8::1]:80/>", "2001:db8::1", "tcp:80"),
         ("shop.example/up", "shop.example", "https:/up"),
         ("shop.example:80/up", "shop.example", "http:/up"),
         ("HTTP://shop.example:8080?x=1#top", "shop.example", "http:8080/?x=1"),
@@ -32,6 +35,24 @@ def test_an_address_gives_a_host_and_a_check(typed: str, host: str, check: str |
     address = read_target_address(typed)
     found = check_of_address(address)
     assert (address.host, found and found.name) == (host, check)
+
+
+@pytest.mark.parametrize(
+    ("typed", "cause"),
+    [
+        *((f"{scheme}://db:22", "scheme") for scheme in ("ssh", "ping", "udp", "postgres")),
+        ("ssh://eva:secret@db", "scheme"),
+        ("https://eva:secret@db/up", "user"),
+        ("eva@db", "user"),
+        *((typed, "port") for typed in ("db:ssh", "db:", "tcp://db:70000", "http://2001:db8::1/")),
+        *((typed, "tcp") for typed in ("tcp://db", "tcp://db:22/up")),
+        *((typed, "url") for typed in ("my db", "tcp://my db:22", "tcp://", "-db")),
+    ],
+)
+def test_a_refused_address_names_the_cause_and_no_password(typed: str, cause: str) -> None:
+    with pytest.raises(UnreadableValue) as refused:
+        read_target_address(typed)
+    assert (refused.value.kind, "secret" in str(refused.value)) == (cause, False)
 
 
 @pytest.fixture

@@ -9,6 +9,7 @@ import socket
 from pathlib import Path
 from typing import Any
 
+import lxml.html
 from fastapi import FastAPI, Request
 from fastapi.testclient import TestClient
 
@@ -50,6 +51,16 @@ def form_token(page: str) -> str:
     found = re.search(r'name="form" value="([^"]+)"', page)
     assert found
     return found[1]
+
+
+def submitted_fields(page: str, id: str) -> dict[str, str]:
+    """What a browser would submit of the form `id`."""
+    return dict(lxml.html.fromstring(page).get_element_by_id(id).form_values())
+
+
+def open_form(browser: TestClient, path: str, id: str) -> dict[str, str]:
+    """Opens a page, and returns the `submitted_fields` of its form `id`."""
+    return submitted_fields(browser.get(path).text, id)
 
 
 def answer_batches(api: FastAPI) -> FastAPI:

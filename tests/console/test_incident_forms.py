@@ -30,7 +30,7 @@ from shared.database import write_transaction
 from shared.settings import KafkaSettings
 from shared.web.support_client import SupportClient
 from tests.commands.helper import TOKEN, garant, refusal, serve_api
-from tests.console.console import form_token, new_console, sign_in
+from tests.console.console import form_token, new_console, open_form, sign_in, submitted_fields
 from tests.databases import SetClock, migrated_database
 from tests.figures.replicas import replica_of
 from tests.sla.story import Story, instant, observed, started, state
@@ -165,6 +165,59 @@ def test_the_offered_sentences_resolve_an_incident_and_its_post_mortem_does_not(
     STATUS.request("PUT", f"{path}/post-mortem", {"text": {"en": "# Cause"}})
     labels = re.findall(r"<header><b>(.*?)</b>", console.get(f"/status-page{path}").text)
     assert labels == ["Post-mortem", "Resolved", "Investigating"]
+
+
+def open_update(console):
+    """Publishes an incident, and returns its path in the API and the fields of its update form."""
+    path = f"/incidents/{publish(console, 'component=api', **{'title-en': 'Slow'})['incident']}"
+    return path, open_form(console, f"/status-page{path}", "update") | {"text-en": "Still looking."}
+
+
+@pytest.mark.parametrize("author", ["anna", "ben"])
+@pytest.mark.parametrize("status", ["identified", "resolved"])
+def test_an_older_form_undoes_nothing_of_a_later_update(console, author, status):
+    path, form = open_update(console)
+    later = {"status": status, "impact": "critical", "components": ["api", "web"], "targets": ["bank"]}
+    STATUS._replace(author=author).post(f"{path}/updates", later | {"text": {"en": "It has spread."}})
+
+    page = console.post(f"/status-page{path}", data=form).text
+    assert "posted an update while you were writing" in page
+    assert console.post(f"/status-page{path}", data=submitted_fields(page, "update")).status_code == 303
+
+    incident = STATUS.get(path)
+    assert later.items() <= incident.items()
+    assert incident["updates"][0]["text"]["en"] == "Still looking."
+
+
+def test_an_update_that_is_sent_twice_is_published_once(console):
+    path, form = open_update(console)
+    answers = [console.post(f"/status-page{path}", data=form | {"then": "resolve"}) for _ in range(2)]
+    assert ([one.status_code for one in answers], len(STATUS.get(path)["updates"])) == ([303, 303], 2)
+
+
+def test_a_post_mortem_does_not_replace_another_unseen(console):
+    path, _ = open_update(console)
+    address = f"/status-page{path}/edit/post-mortem"
+    form = open_form(console, address, "edit") | {"text-en": "A disk was full."}
+    STATUS.request("PUT", f"{path}/post-mortem", {"text": {"en": "A cable was cut."}})
+
+    page = console.post(address, data=form).text
+    assert "Saved in the meantime: A cable was cut." in page
+    console.post(address, data=submitted_fields(page, "edit"))
+    assert STATUS.get(path)["post_mortem"]["text"]["en"] == "A disk was full."
+
+
+def test_a_new_title_keeps_the_exact_times_of_a_maintenance_that_was_moved(console):
+    plan = {"title": {"en": "Disks"}, "text": {"en": "New disks."}, "starts_at": "2026-11-20T20:00:30Z"}
+    planned = STATUS.post("/maintenance", plan | {"ends_at": "2026-11-20T21:00:00Z", "components": ["api"]})
+    path = f"/maintenance/{planned['maintenance']}"
+    first, second = (open_form(console, f"/status-page{path}", "maintenance") for _ in range(2))
+    console.post(f"/status-page{path}", data=first | {"ends_at": "2026-11-20T23:00"})
+    console.post(f"/status-page{path}", data=second | {"title-en": "Storage"})
+
+    saved = STATUS.get(path)
+    assert (saved["title"]["en"], saved["starts_at"]) == ("Storage", planned["starts_at"])
+    assert saved["ends_at"].startswith("2026-11-20T22:00")
 
 
 def test_customers_are_told_even_while_they_cannot_be_counted(console):

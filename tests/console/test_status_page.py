@@ -82,14 +82,24 @@ def test_an_incident_is_written_and_resolved_by_mouse(olga: Page, installation: 
     (incident,) = STATUS.get("/incidents", open=True)
     assert (incident["components"], incident["updates"][0]["author"]) == (["app"], "olga")
 
+    colleague = STATUS._replace(author="anna")
+    olga.get_by_label(
+        "Impact"
+    ).focus()  # an untouched field follows a live update, even with the cursor in it
+    colleague.post(
+        f"/incidents/{incident['incident']}/updates", {"text": {"en": "Worse."}, "impact": "critical"}
+    )
+    olga.evaluate("reload()")
+    expect(olga.get_by_label("Impact")).to_have_value("critical")
+
     olga.get_by_label("Application").uncheck()
     write(olga, "", "It works again.")
-    body = {"text": {"en": "A disk was full."}, "status": "identified"}
-    colleague = STATUS._replace(author="anna")
+    body = {"text": {"en": "A disk was full."}, "status": "identified", "impact": "major"}
     colleague.post(f"/incidents/{incident['incident']}/updates", body)
     olga.get_by_role("button", name="Publish and resolve").click()
     expect(olga.get_by_text("Anna posted an update while you were writing")).to_be_visible()
     expect(olga.get_by_text("A disk was full.").first).to_be_visible()
+    expect(olga.get_by_label("Impact")).to_have_value("major")
     olga.get_by_role("button", name="Publish and resolve").click()
     expect(olga.get_by_text("Published.")).to_be_visible()
     assert STATUS.get("/incidents", open=True) == []

@@ -98,6 +98,34 @@ def test_options_are_tried_and_a_wrong_one_opens_its_fold(olga: Page, installati
     assert find_accessibility_problems(olga) == []
 
 
+def test_a_tcp_address_is_added_once_and_an_older_form_keeps_a_later_change(
+    olga: Page, installation: dict[str, str]
+) -> None:
+    port = installation["GARANT_DEMO_TCP_PORT"]
+
+    def add(host: str) -> None:
+        olga.goto("/targets/new")
+        olga.get_by_label("Name").fill("Ledger")
+        olga.get_by_label("Host").first.fill(host)
+        olga.get_by_role("button", name="Add target").click()
+
+    add(f"ssh://127.0.0.1:{port}")
+    expect(olga.get_by_text("ssh:// is not supported")).to_be_visible()
+    add(f"tcp://127.0.0.1:{port}")
+    expect(olga.get_by_role("heading", name="Ledger")).to_be_visible()
+    assert [one["check"] for one in STATUS.get("/targets/ledger")["checks"]] == [f"tcp:{port}"]
+    add("127.0.0.1")
+    expect(olga.get_by_text("This name is taken").get_by_role("link", name="Ledger")).to_be_visible()
+
+    olga.goto("/targets/ledger/change")
+    garant_in(installation)("target", "change", "ledger", "--timeout", "3")
+    olga.get_by_label("Name").fill("General ledger")
+    olga.get_by_role("button", name="Save").click()
+    expect(olga.get_by_role("heading", name="General ledger", exact=True)).to_be_visible()
+    assert STATUS.get("/targets/ledger")["checks"][0]["options"]["timeout_s"] == 3
+    garant_in(installation)("target", "remove", "ledger")
+
+
 def test_a_server_is_tried_and_added_on_the_command_line(address: str, installation: dict[str, str]) -> None:
     del address
     garant, port = garant_in(installation), installation["GARANT_DEMO_HTTP_PORT"]

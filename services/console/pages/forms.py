@@ -6,6 +6,7 @@ When the page is rendered again, the message appears beside the field, which sti
 
 from __future__ import annotations
 
+import json
 import re
 import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -19,6 +20,7 @@ from garant.client.fields import ID
 from garant.money import format_amount
 from garant.text import clean_text
 from garant.time import parse_instant
+from services.console.pages.form_merge import FormFields, merge_fields, read_opened
 from shared.calendar import zone
 from shared.locales.locale import Locale
 from shared.locales.mistakes import word_mistake
@@ -97,6 +99,31 @@ class Form:
     def key_of(self, id: str) -> str:
         """Returns the idempotency key for the form `id`, on a page that may have several forms."""
         return self.key if self.was_sent(id) else secrets.token_urlsafe(16)
+
+    def opened_with(self, id: str, html: str) -> str:
+        """Returns the field `opened` of the edit form `id`, whose fields are `html`. If the form is shown
+        again, `html` has the user's input, so the values from the last `merge` are returned instead."""
+        if self.values and self.was_sent(id):
+            return self.values.get("opened", "")
+        return json.dumps(FormFields(html).values, ensure_ascii=False)
+
+    def merge(self, page: str) -> None:
+        """Takes over what was saved since this edit form was opened. `page` is the HTML of the form's page as
+        it would open now. A field that both sides changed is refused, but only once."""
+        now = FormFields(page, self.values.get("sent", ""))
+        opened, current = (read_opened(one.get("opened", "")) for one in (self.values, now.values))
+        if opened is None or current is None:  # if the form is gone, its handler says why
+            return
+        merged, conflicts = merge_fields(opened, self.values, current)
+        self.values = merged | {"opened": now.values["opened"]}
+        for name in conflicts:
+            self.refuse(name, "form_saved_value", value=now.labels.get(name) or current.get(name) or "–")
+            self.refuse("", "form_conflict")
+
+    def is_unchanged(self, name: str) -> bool:
+        """Whether an edit form's field has the stored value, which may be more exact than the field shows."""
+        opened = read_opened(self.values.get("opened", "")) or {}
+        return name in opened and opened[name] == self.values.get(name)
 
     def text(self, name: str, most: int = 1_000, *, required: bool = True) -> str:
         """Reads a text of at most `most` characters, without surrounding whitespace."""
@@ -181,6 +208,8 @@ class Form:
 
     def currency(self, name: str, *, required: bool = True) -> str | None:
         """Reads a currency and returns its code, such as "EUR"."""
+        if name in self.errors:
+            return None
         code = self.read(name, read_currency, required=required)
         if self.errors.pop(name, None):  # the usual message is about an amount in another currency
             self.refuse(name, "form_currency_code")

@@ -76,12 +76,8 @@ def save(request: StaffRequest) -> Response:
     if not (offered := [one for one in LANGUAGES if f"offer-{one}" in form.values]):
         form.refuse("languages", "languages_choose")
     body["languages"] = ",".join(offered) if len(offered) < len(LANGUAGES) else ""
-    if "outage_severity_before" in form.values:  # the checkbox is shown only where tickets are used
-        chosen = "" if "outage_severity" in form.values else "off"
-        stored = request.support.call(GET_PROFILE).outage_severity
-        # An untouched box confirms the setting, but must not undo what a colleague has saved meanwhile.
-        if chosen != form.values["outage_severity_before"] or chosen == stored:
-            body["outage_severity"] = chosen
+    if request.uses("tickets"):  # otherwise the checkbox is not shown
+        body["outage_severity"] = "" if "outage_severity" in form.values else "off"
     if (logo := request.read_file("logo_file")) or "remove_logo" in form.values:
         body["logo_file"] = b64encode(logo or b"").decode()
     if logo is not None and not 0 < len(logo) <= MAX_LOGO_BYTES:

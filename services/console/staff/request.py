@@ -8,11 +8,13 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import cached_property, partial
 from typing import Annotated, Any
+from urllib.parse import unquote
 
 import structlog
 from fastapi import Depends, Request
 from starlette.concurrency import run_in_threadpool
 from starlette.datastructures import FormData, UploadFile
+from starlette.types import Message
 
 from garant.choices import Language
 from garant.client import BILLING, SLA, STATUS, SUPPORT, ServiceClient
@@ -22,6 +24,7 @@ from garant.client.support.contacts import NO_CUSTOMER
 from garant.client.support.profile import GET_SEVERITIES, Brand, Profile, SeverityTexts
 from garant.client.support.staff import LIST_STAFF, StaffMember
 from garant.time import parse_instant
+from services.console.access.browser_security import LIVE_HEADER
 from services.console.access.errors import ForeignForm, SignInNeeded
 from services.console.access.sessions import Session, Sessions
 from services.console.lookups.colleagues import read_colleagues, read_contact_name
@@ -263,7 +266,8 @@ class RequestContext(PageContext):
 
 
 async def read_context(request: Request) -> RequestContext:
-    """Builds the request context for a signed-in person. Raises SignInNeeded and ForeignForm."""
+    """Builds the request context for a signed-in person, and merges an edit form with the current values.
+    Raises SignInNeeded and ForeignForm."""
     console: Console = request.app.state.console
     session: Session | None = request.state.session
     if session is None:
@@ -277,7 +281,24 @@ async def read_context(request: Request) -> RequestContext:
         console.zone.doubt()
         console.conditions.forget()
     await run_in_threadpool(console.profile.read)  # its country decides how numbers are written
-    return RequestContext(request, console, session, form)
+    context = RequestContext(request, console, session, form)
+    # Previews send an edit form's fields to other addresses.
+    if unquote(context.form.values.get("edits", "")) == request.scope["path"]:
+        await run_in_threadpool(context.form.merge, await _open_page(request))
+    return context
+
+
+async def _open_page(request: Request) -> str:
+    """Returns the HTML that a GET of the request's address gives now. Raises what its handler raises."""
+    chunks: list[bytes] = []
+
+    async def collect(message: Message) -> None:
+        chunks.append(message.get("body", b""))
+
+    headers = [*request.scope["headers"], (LIVE_HEADER.encode(), b"1")]  # it skips the count of recipients
+    scope = {**request.scope, "method": "GET", "headers": headers, "starlette.exception_handlers": ({}, {})}
+    await request.app.router(scope, request.receive, collect)
+    return b"".join(chunks).decode()
 
 
 StaffRequest = Annotated[RequestContext, Depends(read_context)]

@@ -257,7 +257,9 @@ htmx.defineExtension("morph", {
   handleSwap: (style, target, fresh) => {
     const [kind, morphStyle] = style.split(":");
     if (kind !== "morph") return false;
-    Idiomorph.morph(target, fresh.children, { morphStyle, ignoreActiveValue: isLive });
+    /* In an untouched edit form, a field that kept its old value would count as the person's change. */
+    const ignoreActiveValue = isLive && !document.activeElement?.form?.elements.opened;
+    Idiomorph.morph(target, fresh.children, { morphStyle, ignoreActiveValue });
     htmx.process(target);
     return true;
   },

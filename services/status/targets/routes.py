@@ -174,8 +174,9 @@ def target_routes(
         target = new.target or new_id(new.name, taken)
         for known in projection.state.configured.values():
             if known.event.target == target or known.event.name.casefold() == new.name.casefold():
-                when = format_instant(known.at)
-                raise Conflict(f"{known.event.author} has added {known.event.name} already, at {when}")
+                taken_part = f"id {target}" if known.event.target == target else "name"
+                added = f"{known.event.author} has added {known.event.name} at {format_instant(known.at)}"
+                raise Conflict(f"the {taken_part} is taken: {added}; choose another")
         _check_not_in_file(views.find(target, clock()))
         return await configure(target, new)
 

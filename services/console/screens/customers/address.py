@@ -99,7 +99,8 @@ def save_address(request: StaffRequest, account: str) -> Response:
                 )
                 request.announce("subscriptions", account)
                 if printed := ", ".join(stored.printed_as.values()):
-                    return _render_form(request, account, body["country"], printed)
+                    form.values = {}  # further edits start from what was saved
+                    return _render_form(request, account, None, printed)
                 return request.redirect(address_of(account), request.locale.text("address_saved"))
             except RequestRefused as refusal:
                 if not refusal.fields:

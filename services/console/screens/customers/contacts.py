@@ -57,12 +57,9 @@ def save_contact(request: StaffRequest, account: str, contact: str) -> Response:
         "addresses": [one.address for one in addresses],
         "language": form.choice("language", LANGUAGES),
         "notifications": "notifications" in form.values,
+        "incident_emails": "incident_emails" in form.values,
         "subscription": form.values.get("subscription") or None,
     }
-    # The contact may have opted out since the form was opened, so only a change is sent.
-    is_ticked = "incident_emails" in form.values
-    if form.values.get("had_incident_emails") == str(not is_ticked):
-        body["incident_emails"] = is_ticked
     if not form.errors:
         id = _new_id(account, form.key) if contact == _NEW else contact
         with form.sending():

@@ -36,6 +36,7 @@ from garant.client.status.expected_credits import fetch_expected_total
 from garant.events import SubscriptionCancelled
 from garant.events.codec import decode_event, encode
 from garant.money import format_amount, parse_amount
+from services.console.pages.form_merge import merge_ids
 from services.console.pages.forms import name_choices
 from services.console.screens.customers.following_credits import describe_credits
 from services.console.screens.customers.late_invoices import read_invoices_to_void, void_invoices
@@ -200,6 +201,9 @@ def change(request: StaffRequest, subscription: str) -> Response:
         _question_price(request, before, price)
     if not form.errors:
         on_that_day = request.billing.call(GET_SUBSCRIPTION, subscription, on=effective_on)
+        if effective_on > str(request.today) and {*picker.picked} != {*before.targets}:
+            # The form does not show the targets that an earlier change adds or removes by that day.
+            typed["targets"] = merge_ids(before.targets, picker.picked, on_that_day.targets)
         differs = _find_changes(on_that_day, typed)
         body = _find_changes(before, differs) or differs
         if not body and _is_mismatched(request, subscription):

@@ -175,7 +175,8 @@ def update(request: StaffRequest, incident: str) -> Response:
     status = "resolved" if resolves else form.choice("status", STATUSES)
     is_same = status == form.values.get("status_before")  # an unchanged status is not sent
     body = _read_post(request, status) | {"status": None if is_same else status}
-    if not form.errors and not _was_updated_meanwhile(request, incident):
+    _check_seen(request, incident, body["text"])
+    if not form.errors:
         with form.sending():
             request.status.call(UPDATE_INCIDENT, incident, body=body, key=form.key)
             request.announce("status-page", incident)
@@ -183,13 +184,11 @@ def update(request: StaffRequest, incident: str) -> Response:
     return show(request, incident)
 
 
-def _was_updated_meanwhile(request: RequestContext, incident: str) -> bool:
-    """Whether a colleague has posted an update since the page was opened. If so, adds a form error, so that
-    the person can check their text against the new update."""
+def _check_seen(request: RequestContext, incident: str, text: Mapping[str, str]) -> None:
+    """Adds a form error if an update was posted since the form was opened, because `text` may contradict it.
+    The person's own update with this text does not count: it is this form's, whose response was lost."""
     latest = request.status.call(GET_INCIDENT, incident).updates[0]
-    seen = request.form.values.get("seen", "")
-    if seen in ("", latest.update) or latest.author == request.person.id:
-        return False
-    who = request.who_and_when(latest.author, latest.at)
-    request.form.errors[""] = request.locale.text("updated_meanwhile", **who)
-    return True
+    is_repeated = latest.author == request.person.id and text.items() <= latest.text.items()
+    if request.form.values.get("seen", "") not in ("", latest.update) and not is_repeated:
+        who = request.who_and_when(latest.author, latest.at)
+        request.form.errors[""] = request.locale.text("updated_meanwhile", **who)

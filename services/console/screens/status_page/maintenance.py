@@ -70,7 +70,9 @@ def show(request: StaffRequest, maintenance: str) -> Response:
 @SCREEN.post("/maintenance/{maintenance}", *WRITERS)
 def change(request: StaffRequest, maintenance: str) -> Response:
     """Saves a maintenance's new texts and times."""
-    body = _read_plan(request)
+    body, stored = _read_plan(request), dict(request.status.call(GET_MAINTENANCE, maintenance))
+    # The fields have no seconds, so an untouched time must not be read back from them.
+    body |= {name: stored[name] for name in ("starts_at", "ends_at") if request.form.is_unchanged(name)}
     if not request.form.errors and not _is_over(request, maintenance):
         with request.form.sending():
             request.status.call(CHANGE_MAINTENANCE, maintenance, body=body)

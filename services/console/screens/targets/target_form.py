@@ -6,6 +6,7 @@ import re
 from typing import Any
 
 from fastapi.responses import Response
+from markupsafe import Markup
 
 from garant.choices import Role
 from garant.client.status.locations import LIST_LOCATIONS
@@ -98,11 +99,12 @@ def _submit(request: RequestContext, before: TargetDetailsResponse | None) -> Re
 
 
 def _check_is_new(request: RequestContext, name: str) -> None:
-    """Adds a form error if staff have already configured a target with this name, saying who and when."""
+    """Adds a form error if staff have already configured a target with this name, and links to it."""
     for one in request.status.call(LIST_TARGETS, q=name, limit=20):
         if one.name.casefold() == name.casefold() and one.configured_at:
-            who = request.who_and_when(one.author, one.configured_at)
-            request.form.refuse("name", "done_already", **who)
+            request.form.errors["name"] = Markup('{} <a href="{}">{}</a>').format(
+                request.locale.text("target_name_taken"), address_of(one.target), one.name
+            )
 
 
 def _read_settings(
@@ -113,7 +115,7 @@ def _read_settings(
     form = request.form
     locations = [one.removeprefix(_LOCATION) for one in form.values if one.startswith(_LOCATION)]
     has_checks = not (locations and monitors.issuperset(locations)) or form.values.get("host", "").strip()
-    name, host = form.line("name", 200), _read_host(form) if has_checks else None
+    name, host = form.line("name", 200), _read_host(form, is_new=not before) if has_checks else None
     form.values = values = {**_first_settings(before), **form.values}
     interval_s = _read_interval(form, before)
     if not locations:
@@ -157,7 +159,7 @@ def _list_intervals(target: TargetDetailsResponse | None) -> list[int]:
     return sorted({*_INTERVALS, own or _INTERVALS[0]})
 
 
-def _read_host(form: Form) -> str:
+def _read_host(form: Form, *, is_new: bool) -> str:
     """Reads the host. The scheme, port and path of a pasted URL move into their own, visible fields."""
     typed, values = form.text("host", 3_000), form.values
     if "host" in form.errors:
@@ -170,11 +172,14 @@ def _read_host(form: Form) -> str:
         scheme = values["web"] if values.get("web") in SCHEMES else ""
         check = check_of_address(address, scheme, page.path if page else "")
     except UnreadableValue as error:
-        form.refuse("host", "path_too_long" if error.kind == "path" else "host_wrong")
+        message = {"path": "path_too_long", "url": "host_wrong"}.get(error.kind, f"host_{error.kind}_wrong")
+        form.refuse("host", message, typed=error.typed)
         return ""
     moved = {"host": address.host}
     if check and check.kind == "tcp":
         moved["ports"] = f"{values.get('ports', '')} {check.port}".strip()
+        if is_new and values.get("page") == "/":  # the preset web check would report a database as down
+            moved["web"] = ""
     elif check:
         moved["web"] = check.kind
         if page or address.path:  # otherwise the invalid path stays, with its error

@@ -327,6 +327,8 @@ def show_work(request: StaffRequest, ticket: str, entry: str) -> Response:
 def correct_work(request: StaffRequest, ticket: str, entry: str) -> Response:
     """Replaces a time entry's minutes, day and description. Zero minutes cancel the entry."""
     work = {"entry": entry, **_read_work(request, least=0)}
+    if request.form.is_unchanged("at"):
+        del work["at"]  # the entry keeps its time of day
     response = _act(request, ticket, CORRECT_WORK.path_to(ticket), work, "work_corrected")
     return show_work(request, ticket, entry) if request.form.errors else response
 
