@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
+from typing import cast
 
 from shared.targets.checks import HOST, MAX_PATH_LENGTH, ParsedCheck, parse_check
 from shared.user_input.errors import UnreadableValue
@@ -21,8 +22,7 @@ def read_target_address(text: str) -> WebAddress:
     text = unwrap_url(text)
     if re.fullmatch(HOST, text) and text.count(":") != 1:  # a single colon separates a port
         return WebAddress(None, text, None, "")
-    parts = _PARTS.match(text)
-    assert parts  # every part is optional
+    parts = cast("re.Match[str]", _PARTS.match(text))  # every part is optional
     scheme, port = (parts["scheme"] or "").lower(), parts["port"]
     if scheme not in ("", "http", "https", "tcp"):
         advice = "use http://, https:// or tcp://host:port, or give only the host and choose its checks"

@@ -11,8 +11,8 @@ from fastapi import FastAPI
 from garant.errors import OperatorError
 from services.billing.api import build_api
 from shared.targets.address import check_of_address, read_target_address
-from tests.billing.helper import RULES, billing_database
 from shared.user_input.errors import UnreadableValue
+from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, run, serve_api
 from tests.databases import SetClock
 

@@ -207,19 +207,6 @@ def test_a_post_mortem_does_not_replace_another_unseen(console):
     assert STATUS.get(path)["post_mortem"]["text"]["en"] == "A disk was full."
 
 
-def test_a_new_title_keeps_the_exact_times_of_a_maintenance_that_was_moved(console):
-    plan = {"title": {"en": "Disks"}, "text": {"en": "New disks."}, "starts_at": "2026-11-20T20:00:30Z"}
-    planned = STATUS.post("/maintenance", plan | {"ends_at": "2026-11-20T21:00:00Z", "components": ["api"]})
-    path = f"/maintenance/{planned['maintenance']}"
-    first, second = (open_form(console, f"/status-page{path}", "maintenance") for _ in range(2))
-    console.post(f"/status-page{path}", data=first | {"ends_at": "2026-11-20T23:00"})
-    console.post(f"/status-page{path}", data=second | {"title-en": "Storage"})
-
-    saved = STATUS.get(path)
-    assert (saved["title"]["en"], saved["starts_at"]) == ("Storage", planned["starts_at"])
-    assert saved["ends_at"].startswith("2026-11-20T22:00")
-
-
 def test_customers_are_told_even_while_they_cannot_be_counted(console):
     console.is_behind = True
     assert "cannot be counted now" in console.get(NEW).text

@@ -4,6 +4,7 @@ emails and the log."""
 from __future__ import annotations
 
 import re
+from datetime import date, timedelta
 from typing import Any
 
 import httpx2 as httpx
@@ -183,3 +184,19 @@ def test_terms_are_compared_and_published(olga: Page, installation: dict[str, st
     assert (str(published.terms.uptime.target_percent), published.major) == ("99.9", True)
     assert published.terms.support.week.sat == (("08:00", "12:00"),)
     eventually(lambda: len(read_emails("terms")) == emails > 0)
+
+
+def test_a_new_title_keeps_the_exact_times_of_a_maintenance_that_was_moved(olga: Page) -> None:
+    day = date.today() + timedelta(days=40)
+    plan = {"title": {"en": "Disks"}, "text": {"en": "New disks."}, "starts_at": f"{day}T20:00:30Z"}
+    planned = STATUS.post("/maintenance", plan | {"ends_at": f"{day}T21:00:00Z", "components": ["app"]})
+    path = f"/maintenance/{planned['maintenance']}"
+    olga.goto(f"/status-page{path}")
+    moved = STATUS.put(path, plan | {"ends_at": f"{day}T22:00:30Z"})
+
+    olga.locator("#field-title-en").fill("Storage")
+    olga.get_by_role("button", name="Save").click()
+    expect(olga.get_by_role("heading", name="Storage")).to_be_visible()
+    saved = STATUS.get(path)
+    assert (saved["starts_at"], saved["ends_at"]) == (planned["starts_at"], moved["ends_at"])
+    STATUS.request("DELETE", path)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 from html.parser import HTMLParser
+from typing import override
 
 _TARGETS = "picked"
 """The field of the picker for targets. It holds a set of ids, separated by spaces."""
@@ -27,6 +28,7 @@ class FormFields(HTMLParser):
         self._text_goes_to: dict[str, str] | None = None
         self.feed(html)
 
+    @override
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
         has = {name: value or "" for name, value in attrs}
         if tag == "form":
@@ -42,10 +44,12 @@ class FormFields(HTMLParser):
         elif tag == "option" and self._name and ("selected" in has or self._name not in self.values):
             self.values[self._name], self._text_goes_to = has.get("value", ""), self.labels
 
+    @override
     def handle_data(self, data: str) -> None:
         if self._text_goes_to is not None:
             self._text_goes_to[self._name] = data
 
+    @override
     def handle_endtag(self, tag: str) -> None:
         self._text_goes_to = None
 
