@@ -18,14 +18,18 @@ from cli.commands.page_texts import (
 )
 from cli.terminal.options import json_option, key_option
 from cli.terminal.output import print_json, print_table
+from cli.terminal.typed_values import INSTANT
 from garant.choices import Language
 from garant.client import STATUS
 from garant.client.status.maintenance import (
     CANCEL_MAINTENANCE,
     CHANGE_MAINTENANCE,
     GET_MAINTENANCE,
+    GET_MAINTENANCE_COST,
     LIST_MAINTENANCE,
     PLAN_MAINTENANCE,
+    RESTORE_MAINTENANCE,
+    CountedTime,
     MaintenanceResponse,
 )
 
@@ -54,21 +58,32 @@ def plan_maintenance(titles: tuple[str, ...], texts: tuple[str, ...], key: str |
 
 @app.command("change")
 @click.argument("maintenance")
-@title_option
-@text_option
-@from_option
-@until_option
+@click.option("--title", "titles", multiple=True, metavar="[LANGUAGE=]TITLE", help="The new title.")
+@click.option("--text", "texts", multiple=True, metavar="[LANGUAGE=]TEXT", help="The new text.")
+@click.option("--from", "starts_at", type=INSTANT, metavar="INSTANT", help="The new start.")
+@click.option("--until", "ends_at", type=INSTANT, metavar="INSTANT", help="The new end.")
+@click.option("--dry-run", is_flag=True, help="Only show what the new times would cost.")
 @notify_options
 def change_maintenance(
-    maintenance: str, titles: tuple[str, ...], texts: tuple[str, ...], **values: Any
+    maintenance: str, titles: tuple[str, ...], texts: tuple[str, ...], dry_run: bool, **values: Any
 ) -> None:
     """Change the text or times of scheduled maintenance.
 
-    If the times change, subscribers are notified again.
+    What you leave out stays as it is. If the times change, subscribers are notified again.
     """
-    body = {"title": texts_by_language(titles), "text": texts_by_language(texts), **values}
     before = STATUS.call(GET_MAINTENANCE, maintenance)
-    _print_change(before, STATUS.call(CHANGE_MAINTENANCE, maintenance, body=body))
+    times = {name: values[name] or getattr(before, name) for name in ("starts_at", "ends_at")}
+    if dry_run:
+        cost = STATUS.call(GET_MAINTENANCE_COST, maintenance, **times)
+        _print_counted(cost.counted)
+        amounts = ", ".join(f"{currency} {amount}" for currency, amount in cost.credits.items()) or "none"
+        click.echo(f"change in credits{', if the targets are down then' if cost.counted else ''}: {amounts}")
+        return
+    wording = {
+        "title": texts_by_language(titles) or before.title,
+        "text": texts_by_language(texts) or before.text,
+    }
+    _print_change(before, STATUS.call(CHANGE_MAINTENANCE, maintenance, body=wording | values | times))
 
 
 @app.command("cancel")
@@ -78,6 +93,15 @@ def cancel_maintenance(maintenance: str, **notify: Any) -> None:
     """Cancel maintenance, or end it now if it has begun."""
     before = STATUS.call(GET_MAINTENANCE, maintenance)
     _print_change(before, STATUS.call(CANCEL_MAINTENANCE, maintenance, **notify))
+
+
+@app.command("restore")
+@click.argument("maintenance")
+@notify_options
+def restore_maintenance(maintenance: str, **notify: Any) -> None:
+    """Undo the cancellation or early end of maintenance."""
+    before = STATUS.call(GET_MAINTENANCE, maintenance)
+    _print_change(before, STATUS.call(RESTORE_MAINTENANCE, maintenance, body=notify))
 
 
 @app.command("list")
@@ -121,8 +145,14 @@ def _print(maintenance: MaintenanceResponse, as_json: bool = False) -> None:
     affected = ", ".join(maintenance.components + maintenance.targets)
     click.echo(f"{maintenance.maintenance}: {maintenance.phase} ({affected})")
     click.echo(f"from {maintenance.starts_at} to {maintenance.ends_at}")
+    _print_counted(maintenance.counted)
     print_languages(maintenance.title)
     print_languages(maintenance.text)
+
+
+def _print_counted(counted: list[CountedTime]) -> None:
+    for one in counted:
+        click.echo(f"downtime counts from {one.starts_at} to {one.ends_at}: this part has too little notice")
 
 
 def _pick(texts: dict[Language, str]) -> str:

@@ -49,6 +49,7 @@ ROUTINE = """
 /status-page/incidents/{incident}/outages
 /status-page/incidents/{incident}/replies
 /status-page/incidents/{incident}/withdrawal
+/status-page/maintenance/{maintenance}/cost
 /status-page/preview/incident
 /status-page/preview/incidents/{incident}
 /status-page/preview/incidents/{incident}/post-mortem

@@ -202,9 +202,9 @@ def maintenance_routes(
         return await show(maintenance)
 
     @routes.post("/maintenance/{maintenance}/restore", dependencies=events.in_turn(UPTIME_CHANGES))
-    async def restore(maintenance: AnyId, audience: Post | None = None) -> MaintenanceResponse:
-        """Undoes the cancellation or early end of a maintenance, which keeps its notice. Without a body, the
-        same people are told as of the cancellation. A repeated request changes nothing."""
+    async def restore(maintenance: AnyId, audience: Post) -> MaintenanceResponse:
+        """Undoes the cancellation or early end of a maintenance, which keeps its notice, and announces it
+        again. A repeated request changes nothing."""
         window, parts, now = find(maintenance), parts_of(maintenance), clock()
         again = [one for one in repeat(maintenance, now) if parts[one.target].cancelled_at is not None]
         if window.phase in _OVER and all(one.ends_at <= now for one in again):
@@ -244,8 +244,9 @@ def maintenance_routes(
         if coming or changes_past:
             for one in await asyncio.to_thread(preview_credits, replica, changed, now, coming=coming):
                 totals[one.currency] += one.difference
+        credits = {currency: amount for currency, amount in sorted(totals.items()) if amount}
         counted = _describe_times(merge_overlaps(one[1:] for one in coming))
-        return MaintenanceCost.model_validate({"counted": counted, "credits": dict(sorted(totals.items()))})
+        return MaintenanceCost.model_validate({"counted": counted, "credits": credits})
 
     return routes
 

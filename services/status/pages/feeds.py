@@ -205,15 +205,20 @@ def _maintenance_entry(work: MaintenanceWindow, site: Site, locale: Locale) -> F
     if len(names) > 8:
         names = [*names[:8], locale.text("others_more", n=len(names) - 8)]
     phase = locale.text(f"phase_{work.shown_phase}")
-    start, end = _local_and_utc(work.starts_at, site, locale), _local_and_utc(work.ends_at, site, locale)
+    when, *counted = (
+        locale.text(
+            "from_to", start=_local_and_utc(start, site, locale), end=_local_and_utc(end, site, locale)
+        )
+        for start, end in ((work.starts_at, work.ends_at), *work.counted)
+    )
     title = locale.label(work.title)
-    lines = [phase, locale.text("from_to", start=start, end=end)]
+    lines = [phase, when]
     if title:
         lines.append(locale.text("affected", names=locale.listing(names)))
     if work.phase is not Phase.CANCELLED and work.text:
         lines += ["", displayable(locale.pick(work.text)), ""]
     if work.phase is not Phase.CANCELLED and (note := locale.maintenance_note(work)):
-        lines.append(note)
+        lines += [note, *counted]
     id, at = _revision(work, site)
     return FeedEntry(
         id=id,

@@ -56,13 +56,13 @@ class Locale(locale.Locale):
         """Returns the name in this language as one sanitised line, or `fallback` if the name is empty."""
         return one_line(self.pick(texts)) or fallback
 
-    def maintenance_note(self, work: MaintenanceWindow, zone_name: str) -> str:
-        """Returns a note on whether downtime in the maintenance counts, or "" if no uptime is promised."""
+    def maintenance_note(self, work: MaintenanceWindow) -> str:
+        """Returns a note on whether downtime in the maintenance counts, or "" if no uptime is promised.
+        The note for a maintenance that is partly excluded must be followed by its `counted` times."""
         if work.exclusion == "no promise":
             return ""
         if work.counted:
-            periods = Markup("; ").join(self.period(start, end, zone_name) for start, end in work.counted)
-            return self.markup("excluded_partly", periods=periods)
+            return self.text("excluded_partly")
         if not work.excluded:
             return self.text("excluded_no")
         return self.text("excluded_limited" if work.exclusion == "limited" else "excluded_yes")

@@ -7,12 +7,17 @@ from typing import Any
 
 from fastapi.responses import Response
 
+from garant.choices import Role
 from garant.client import quote_path
 from garant.client.status.maintenance import (
     CANCEL_MAINTENANCE,
     CHANGE_MAINTENANCE,
     GET_MAINTENANCE,
+    GET_MAINTENANCE_COST,
     PLAN_MAINTENANCE,
+    RESTORE_MAINTENANCE,
+    REVIEW_MAINTENANCE,
+    MaintenanceCost,
     MaintenanceResponse,
     Phase,
 )
@@ -34,9 +39,11 @@ from services.console.screens.status_page.screen import (
 )
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
+from shared.web.refusals import ignore_refusal
 
 _OVER = (Phase.DONE, Phase.CANCELLED)
 _MAX_NAMED = 20
+_TIMES = ("starts_at", "ends_at")
 _USUAL_MOST_MS = 7 * DAY
 """Longer maintenance needs confirmation: the date may be mistyped, and subscribers are emailed at once."""
 
@@ -76,10 +83,9 @@ def show(request: StaffRequest, maintenance: str) -> Response:
 @SCREEN.post("/maintenance/{maintenance}", *WRITERS)
 def change(request: StaffRequest, maintenance: str) -> Response:
     """Saves a maintenance's new texts and times."""
-    body, stored = _read_plan(request), dict(request.status.call(GET_MAINTENANCE, maintenance))
-    # The fields have no seconds, so an untouched time must not be read back from them.
-    body |= {name: stored[name] for name in ("starts_at", "ends_at") if request.form.is_unchanged(name)}
-    if not request.form.errors and not _is_over(request, maintenance):
+    details = request.status.call(GET_MAINTENANCE, maintenance)
+    body = _read_plan(request, details)
+    if not request.form.errors and (details.awaits_recovery or not _is_over(request, maintenance)):
         with request.form.sending():
             request.status.call(CHANGE_MAINTENANCE, maintenance, body=body)
             request.announce("status-page", maintenance)
@@ -96,6 +102,42 @@ def cancel(request: StaffRequest, maintenance: str) -> Response:
             request.announce("status-page", maintenance)
             return request.redirect(_address(maintenance), request.locale.text("cancelled"))
     return show(request, maintenance)
+
+
+@SCREEN.post("/maintenance/{maintenance}/restore", *WRITERS)
+def restore(request: StaffRequest, maintenance: str) -> Response:
+    """Undoes the cancellation or early end of the maintenance."""
+    with request.form.sending():
+        request.status.call(RESTORE_MAINTENANCE, maintenance, body=read_notify(request.form))
+        request.announce("status-page", maintenance)
+        return request.redirect(_address(maintenance), request.locale.text("restored"))
+    return show(request, maintenance)
+
+
+@SCREEN.post("/maintenance/{maintenance}/review", Role.OPERATIONS)
+def review(request: StaffRequest, maintenance: str) -> Response:
+    """Excludes the time that lost its notice under an earlier release, or lets its downtime stand."""
+    with request.form.sending():
+        request.status.call(REVIEW_MAINTENANCE, maintenance, exclude="exclude" in request.form.values)
+        request.announce("status-page", maintenance)
+        return request.redirect(_address(maintenance), request.locale.text("saved"))
+    return show(request, maintenance)
+
+
+@SCREEN.post("/maintenance/{maintenance}/cost", *WRITERS, is_routine=True)
+def show_cost(request: StaffRequest, maintenance: str) -> Response:
+    """Renders the part of the form that says what the typed times would cost."""
+    plan = _read_plan(request, request.status.call(GET_MAINTENANCE, maintenance))
+    times = {name: plan[name] for name in _TIMES}
+    if None in times.values() or times["ends_at"] <= times["starts_at"]:
+        return Response()
+    return request.render("maintenance_cost.html", 200, cost=_read_cost(request, maintenance, **times))
+
+
+def _read_cost(request: RequestContext, maintenance: str, **times: str) -> MaintenanceCost | None:
+    with ignore_refusal(503):  # the status service is still reading the journal
+        return request.status.call(GET_MAINTENANCE_COST, maintenance, **times)
+    return None
 
 
 def _render_form(
@@ -120,16 +162,21 @@ def _render_form(
         title=pick(request, maintenance.title) if maintenance else "",
         text=pick(request, maintenance.text) if maintenance else "",
         address=_address(maintenance.maintenance) if maintenance else "/status-page/maintenance/new",
-        is_over=maintenance is not None and maintenance.phase in _OVER,
+        is_over=maintenance is not None and maintenance.phase in _OVER and not maintenance.awaits_recovery,
+        cost=_read_cost(request, maintenance.maintenance) if maintenance and maintenance.lost_ms else None,
         starts_at=local_moment(starts_at, request.zone)[:16],  # to the minute
         ends_at=local_moment(ends_at, request.zone)[:16],
     )
 
 
-def _read_plan(request: RequestContext) -> dict[str, Any]:
+def _read_plan(request: RequestContext, stored: MaintenanceResponse | None = None) -> dict[str, Any]:
     form = request.form
-    starts_at, ends_at = form.moment("starts_at", request.zone), form.moment("ends_at", request.zone)
-    if starts_at is not None and ends_at is not None:
+    # The fields have no seconds, so an untouched time must not be read back from them.
+    kept = {name: getattr(stored, name) for name in _TIMES if stored and form.is_unchanged(name)}
+    starts_at, ends_at = (
+        parse_instant(kept[name]) if name in kept else form.moment(name, request.zone) for name in _TIMES
+    )
+    if starts_at is not None and ends_at is not None and len(kept) < len(_TIMES):
         if ends_at <= starts_at:
             form.refuse("ends_at", "ends_before")
         elif ends_at <= request.now:

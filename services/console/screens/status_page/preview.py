@@ -56,7 +56,9 @@ def preview_maintenance(request: StaffRequest) -> Response:
         "starts_at": format_instant(starts_at),
         "ends_at": format_instant(ends_at),
     }
-    return _render(request, "/previews/maintenance", body)
+    return _render(
+        request, "/previews/maintenance", body, maintenance=request.form.values.get("maintenance", "")
+    )
 
 
 def _incident(request: RequestContext) -> dict[str, Any]:
@@ -74,9 +76,9 @@ def _texts(request: RequestContext, name: str) -> dict[str, str]:
     return {language: text for language, text in typed.items() if text} or {"en": _UNWRITTEN}
 
 
-def _render(request: RequestContext, path: str, body: dict[str, Any]) -> Response:
+def _render(request: RequestContext, path: str, body: dict[str, Any], **more: str) -> Response:
     chosen = request.form.values.get("language")
-    query = {"language": chosen if chosen in LANGUAGES else LANGUAGES[0], "assets": ASSETS}
+    query = {"language": chosen if chosen in LANGUAGES else LANGUAGES[0], "assets": ASSETS, **more}
     try:
         page = request.status.request("POST", path, body, query=query).text
     except RequestRefused:
