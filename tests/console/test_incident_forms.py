@@ -8,11 +8,13 @@ from types import SimpleNamespace
 
 import pytest
 from fastapi import FastAPI
+from fastapi.responses import JSONResponse
 from sqlalchemy import insert
 
 from garant.client import STATUS, SUPPORT, RequestRefused
 from garant.errors import Unavailable
 from garant.time import format_instant
+from services.console.screens.status_page import preview
 from services.console.screens.status_page.incidents import choose_texts
 from services.console.staff.picker import TargetOptions
 from services.status.api import build_api, only_when
@@ -34,7 +36,7 @@ from tests.console.console import form_token, new_console, sign_in
 from tests.databases import SetClock, migrated_database
 from tests.figures.replicas import replica_of
 from tests.sla.story import Story, instant, observed, started, state
-from tests.status.projected_page import SILENT_AFTER, ProjectedPage
+from tests.status.projected_page import SILENT_AFTER, ProjectedPage, page_config
 from tests.support.helper import support_database
 
 NOW = "2026-11-10 12:00"
@@ -81,7 +83,7 @@ def console(tmp_path, clean_environment):
         api = build_api(engine, TOKEN, clock, lambda: projection.config, AddressRules(), list, list, routes)
         stack.enter_context(serve_api(api, "status"))
         browser = new_console(tmp_path, clock)
-        browser.is_behind, browser.support = False, support
+        browser.is_behind, browser.support, browser.page = False, support, page
         sign_in(browser)
         yield browser
 
@@ -115,10 +117,53 @@ def list_outages(incident):
     return [outage["target"] for outage in outages if outage["is_included"]]
 
 
-def test_a_form_for_a_private_target_keeps_its_name_out_of_the_title_and_takes_its_last_outage(console):
+def test_a_form_for_a_private_target_keeps_its_name_out_of_the_title(console):
     incident = publish(console, "target=bank")
-    assert (incident["is_private"], incident["targets"], list_outages(incident)) == (True, ["bank"], ["bank"])
+    assert (incident["is_private"], incident["targets"]) == (True, ["bank"])
     assert (incident["title"]["en"], incident["title"]["fr"]) == ("Service outage", "Panne du service")
+
+
+def test_an_incident_takes_an_outage_that_has_just_ended_and_an_older_one_only_if_staff_add_it(console):
+    incident = publish(console, "target=bank")
+    assert list_outages(incident) == []
+    outage = {"target": "bank", "starts_at": format_instant(instant("2026-11-10 09:00"))}
+    assert list_outages(STATUS.post(f"/incidents/{incident['incident']}/outages", outage)) == ["bank"]
+    console.page.record(state("2026-11-10 11:40", "down", "api-1"), state("2026-11-10 11:50", "up", "api-1"))
+    recent = publish(console, "target=api-1")["incident"]
+    outages = STATUS.get(f"/incidents/{recent}/impact")["outages"]
+    assert [one["is_included"] for one in outages if one["target"] == "api-1"] == [False, True]
+
+
+def test_an_incident_keeps_a_component_that_has_left_the_page(console):
+    console.page.record(state("2026-11-10 11:40", "down", "api-1"), state("2026-11-10 11:50", "up", "api-1"))
+    path = f"/incidents/{publish(console, 'target=api-1')['incident']}"
+    before = STATUS.get(f"{path}/impact")
+    console.page.projection.config = page_config({"web": ("web-1",)})
+
+    page = console.get(f"/status-page{path}").text
+    assert 'name="component-api" checked' in page
+    assert "Affected customers <small>1</small>" in page
+    sent = {"form": form_token(page), "status": "identified", "impact": "major", "text-en": "Over."}
+    console.post(f"/status-page{path}", data=sent | {"component-api": "on", "then": "resolve"})
+    assert (STATUS.get(path)["status"], STATUS.get(path)["components"]) == ("resolved", ["api"])
+    assert STATUS.get(f"{path}/impact") == before
+    assert [one["account"] for one in before["customers"]] == ["B"]
+
+
+def test_the_preview_of_a_short_maintenance_has_the_end_that_was_typed(console, monkeypatch):
+    monkeypatch.setattr(preview, "_render", lambda _request, _path, body: JSONResponse(body))
+    sent = {"form": form_token(console.get(NEW).text), "starts_at": "2026-11-12T20:00"}
+    body = console.post(
+        "/status-page/preview/maintenance", data=sent | {"ends_at": "2026-11-12T20:20"}
+    ).json()
+    assert body["ends_at"] == format_instant(instant("2026-11-12 20:20"))
+
+
+def test_the_form_for_maintenance_of_a_hidden_target_counts_its_customers(console):
+    page = console.get("/status-page/maintenance/new?target=bank").text
+    assert 'name="picked" value="bank"' in page
+    assert "Private: this" in page
+    assert "Affected customers <small>1</small>" in page
 
 
 def test_what_was_suggested_goes_when_staff_write_a_title_and_tick_another_target(console):
@@ -197,6 +242,7 @@ def test_an_outage_that_is_over_stays_with_the_incident_that_was_about_it(consol
 
 
 def test_a_recovered_component_keeps_its_outage_and_its_customers(console):
+    console.page.record(state("2026-11-10 11:40", "down", "api-1"), state("2026-11-10 11:50", "up", "api-1"))
     incident = publish(console, "target=api-1&component=web")["incident"]
     updated = STATUS.post(
         f"/incidents/{incident}/updates", {"text": {"en": "The API is back."}, "components": ["web"]}

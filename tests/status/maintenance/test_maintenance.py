@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -98,6 +99,33 @@ def test_maintenance_is_planned_moved_and_cancelled(page: StatusPage, topics: Ka
     assert (first.target, first.maintenance, first.starts_at) == ("api-target", id, now + DAY)
     assert (second.maintenance, second.starts_at) == (id, now + 2 * DAY)
     assert isinstance(last, MaintenanceCancelled)
+
+
+def test_maintenance_keeps_its_targets_public_or_private_whatever_happens_to_them(
+    page: StatusPage, topics: KafkaSettings
+) -> None:
+    now = wall_clock()
+    server = {"host": "shop.example.ch", "checks": [{"check": "icmp"}], "locations": ["paris"]}
+    assert ask(page, "POST", "/targets", server | {"name": "Shop", "page_group": "group-1"}).is_success
+    assert ask(page, "POST", "/targets", server | {"name": "Meier"}).is_success
+    for wrong in ("nothing", "shop"):
+        assert ask(page, "POST", "/maintenance", plan(now) | {"targets": [wrong]}).status_code == 422
+    secret = plan(now, title={"en": "Secret"}, targets=["meier"])
+    private = ask(page, "POST", "/maintenance", secret).json()
+    assert (private["components"], private["targets"]) == ([], ["meier"])
+    both = ask(page, "POST", "/maintenance", plan(now, components=["shop"], targets=["meier"])).json()
+    publish(topics, MaintenanceAnnounced("meier", "M-7", Instant(now), Instant(now + DAY), Instant(now)))
+    eventually(lambda: len(ask(page, "GET", "/maintenance").json()) == 3)
+
+    assert ask(page, "DELETE", "/targets/shop").is_success
+    moved = ask(page, "PUT", f"/maintenance/{both['maintenance']}", plan(now, 2 * DAY, title={"en": "Moved"}))
+    assert (moved.json()["components"], moved.json()["targets"]) == (["shop"], ["meier"])
+    feed = eventually(lambda: "Moved" in (text := page.get("/en/feed.json").text) and text)
+    assert "Shop" in feed
+    listed = page.get("/api/v2/scheduled-maintenances.json").json()["scheduled_maintenances"]
+    assert [[one["name"] for one in work["components"]] for work in listed] == [["Shop"]]
+    assert not re.search("secret|meier", feed + page.get("/en/").text, re.IGNORECASE)
+    assert ask(page, "DELETE", f"/maintenance/{private['maintenance']}").json()["phase"] == "cancelled"
 
 
 def test_a_change_that_was_published_in_part_is_completed_when_it_is_sent_again(

@@ -11,7 +11,7 @@ from garant.choices import LANGUAGES
 from garant.client.status.incidents import GET_INCIDENT, OPEN_INCIDENT, UPDATE_INCIDENT, IncidentResponse
 from garant.client.status.page import GET_PAGE, PageResponse
 from garant.client.status.targets import GET_TARGET
-from garant.time import DAY, parse_instant
+from garant.time import HOUR, parse_instant
 from services.console.pages.forms import name_choices
 from services.console.pages.renderer import read_locale
 from services.console.screens.status_page.audience import read_audience, read_notify
@@ -27,7 +27,6 @@ from services.console.screens.status_page.screen import (
     pick,
     pick_targets,
     read_components,
-    read_targets,
     read_texts,
 )
 from services.console.staff.request import RequestContext, StaffRequest
@@ -41,7 +40,8 @@ _MAX_NAMED = 3
 
 @SCREEN.get("/incidents/new")
 def begin(request: StaffRequest, component: Chosen = (), target: Chosen = ()) -> Response:
-    """Shows the form for a new incident. Ticks each `component`, and prefills the outage of each `target`."""
+    """Shows the form for a new incident. Ticks each `component`, and suggests texts for an outage of each
+    `target`."""
     page = request.status.call(GET_PAGE)
     own = [one for one in page.components if not set(target).isdisjoint(one.targets)]
     # A target need not be listed if all targets of its component are affected.
@@ -53,9 +53,7 @@ def begin(request: StaffRequest, component: Chosen = (), target: Chosen = ()) ->
     single = (
         request.unless_away(lambda: request.status.call(GET_TARGET, *target)) if len(target) == 1 else None
     )
-    ended = single.outages[0] if single and single.outages and single.state != "down" else None
-    ended = ended if ended and ended.ends_at and parse_instant(ended.ends_at) > request.now - DAY else None
-    tick = f"target-{targets[0]}" if targets else f"component-{components[0]}" if components else ""
+    ended_at = single.outages[0].ends_at if single and single.outages and single.state != "down" else None
     titles = {}
     for language in request.languages if target else ():
         locale = read_locale(language, SCREEN.name)
@@ -66,7 +64,7 @@ def begin(request: StaffRequest, component: Chosen = (), target: Chosen = ()) ->
         "new_incident.html",
         **_describe_form(request, page, components, targets),
         titles=titles,
-        ended=ended and f"{tick} {target[0]} {ended.starts_at} {ended.ends_at}",
+        has_recovered=ended_at and parse_instant(ended_at) > request.now - HOUR,
     )
 
 
@@ -128,10 +126,6 @@ def open_incident(request: StaffRequest) -> Response:
     }
     status = form.choice("status", STATUSES)
     body = _read_post(request, status) | {"title": own or titles, "status": status}
-    tick, *outage = form.values.get("ended", "").split(" ")
-    # Attach the outage that the form was opened for, unless its target was deselected.
-    if tick in (*form.values, *(f"target-{one}" for one in read_targets(form))):
-        body["outages"] = [dict(zip(("target", "starts_at", "ends_at"), outage, strict=False))]
     if not form.errors:
         with form.sending():
             opened = request.status.call(OPEN_INCIDENT, body=body, key=form.key)

@@ -34,13 +34,16 @@ def summarize_outage(request: RequestContext, targets: Sequence[TargetResponse])
     """Summarises the targets that are down, or returns None if none is. Omits data that is slow or fails."""
     if not (down := [one for one in targets if one.state == "down"][:MAX_DOWN]):
         return None
-    ids, components = [one.target for one in down], {name for one in down for name in one.components}
+    ids = [one.target for one in down]
     status, customers, incidents = request.status._replace(timeout_s=_TIMEOUT_S), None, {}
     with suppress(RequestRefused):
         incidents = {
             address_of(one.incident): pick(request, one.title)
             for one in status.call(LIST_INCIDENTS, open=True, private=True)
-            if not (components.isdisjoint(one.components) and set(ids).isdisjoint(one.targets))
+            if set(ids)
+            & set(one.targets).union(
+                *(part.targets for part in one.component_details if part.component in one.components)
+            )
         }
         customers = status.call(GET_AUDIENCE, target=ids, private=True, with_contacts=False).customers
     form = f"/status-page/incidents/new?{urlencode({'target': ids}, doseq=True)}"
