@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
@@ -42,7 +43,7 @@ def shop(*recorded: Any, targets: tuple[str, ...] = ("app",)) -> ProjectedPage:
 
 
 def staff_view(projection: PageProjection, time: str) -> TargetView:
-    view = TargetViews(projection, LatestResults(), SILENT_AFTER).find("app", instant(on(time)))
+    view = TargetViews(projection, Mock(LatestResults, of=lambda _: {}), SILENT_AFTER).find("app", instant(on(time)))
     assert view is not None
     return view
 
@@ -153,12 +154,14 @@ def tell(engine: Engine, *steps: tuple[Any, ...], targets: tuple[str, ...] = ("a
     subscribe(engine, ANNA, None, instant(on("09:01")))
     for time, *recorded in (("09:02",), *steps):
         site = replace(page.record(*recorded).at(on(time)), url="https://status.example")
-        before = len(queued_emails(engine))
+        before = queued_emails(engine)
         for _ in range(2):
             Dispatcher(engine, clock(page.now)).dispatch(site)
-        told += sorted(
-            about.get("phase") or about["condition"] for _, about in queued_emails(engine)[before:]
-        )
+        new = queued_emails(engine)
+        for email in before:
+            if email in new:  # a recovery withdraws the waiting email about its outage
+                new.remove(email)
+        told += sorted(about.get("phase") or about["condition"] for _, about in new)
     return told
 
 
@@ -192,8 +195,7 @@ def test_subscribers_hear_of_the_maintenance_and_of_no_outage(engine: Engine, st
 
 def test_an_outage_from_before_the_maintenance_still_gets_its_recovery_email(engine: Engine) -> None:
     told = tell(engine, ("09:31", state(on("09:30"), "down")), ("10:00",), up("10:30", "10:31"))
-    assert told[:2] == ["down", "running"]
-    assert "up" in [about.get("condition") for _, about in queued_emails(engine)]
+    assert told == ["down", "running", "up"]
 
 
 def test_maintenance_of_one_target_does_not_hide_the_outage_of_another(engine: Engine) -> None:

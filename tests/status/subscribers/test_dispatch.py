@@ -107,7 +107,7 @@ def test_subscribers_of_a_component_that_goes_down_are_notified_once(engine: Eng
     assert announced[0][1] == {
         "kind": "change",
         "condition": "down",
-        "components": [{"name": "API", "at": "2026-11-24T12:00:00.000Z", "lasted_ms": None}],
+        "components": [{"name": "API", "at": "2026-11-24T12:00:00.000Z", "lasted_ms": None, "gap_ms": 0}],
         "unlisted": 0,
     }
     assert dispatcher.dispatch(page) == 0
@@ -346,7 +346,7 @@ def expected(moves: list[tuple[str, Condition]]) -> list[tuple[str, str]]:
             if move == (id, UP if len(turns) % 2 else DOWN):
                 turns.append((number, move[1]))
         for number, condition in turns[:5][-1:]:
-            components = [{"name": id.upper(), "at": f"2026-11-24T12:00:00.{number:03d}Z", "lasted_ms": None}]
+            components = [{"name": id.upper(), "at": f"2026-11-24T12:00:00.{number:03d}Z", "lasted_ms": None, "gap_ms": 0}]
             about = {"kind": "change", "condition": condition.value, "components": components, "unlisted": 0}
             emails += [(who, str(about)) for who in recipients]
     return sorted(emails)
